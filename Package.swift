@@ -58,7 +58,7 @@ func tests(
         dependencies: dependencies + ["CTestParallelism"],
         path: "Tests/\(path)",
         exclude: excluding,
-        // Optimising tests takes longer than running them as they are written.
+        // Optimizing the tests takes longer than running them unoptimized.
         swiftSettings: settings + [.unsafeFlags(["-Onone"])]
     )
 }
@@ -76,7 +76,7 @@ let sockets: [Target.Dependency] = [
     .product(name: "NIOTLS", package: "swift-nio"),
     .product(name: "NIOSSL", package: "swift-nio-ssl"),
 ]
-/// For calls to web servers.
+/// Dependencies for outbound HTTP requests.
 let outgoing: [Target.Dependency] = [
     .product(name: "NIOCore", package: "swift-nio"),
     .product(name: "NIOPosix", package: "swift-nio"),
@@ -231,7 +231,7 @@ let package = Package(
             linkerSettings: [.linkedLibrary("ldap"), .linkedLibrary("lber")]
         ),
         effectful(
-            "Reading",
+            "Queries",
             in: "Server",
             [
                 "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
@@ -257,7 +257,7 @@ let package = Package(
             [
                 "AuditLog", "Blobs", "ChangeFeeds", "Encryption", "HTTPService", "Homeserver",
                 "Identity", "KeyValue", "Keyspace", "MatrixModel", "MatrixRules", "Media",
-                "MultiRaft", "Partitions", "Platform", "Primitives", "Providers", "Reading",
+                "MultiRaft", "Partitions", "Platform", "Primitives", "Providers", "Queries",
             ]
         ),
         effectful(
@@ -266,7 +266,7 @@ let package = Package(
             [
                 "AuditLog", "Encryption", "GatewayCore", "HTTPService", "Homeserver", "Identity",
                 "Keyspace", "MatrixModel", "MatrixRules", "Platform", "Primitives", "Providers",
-                "Reading",
+                "Queries",
             ]
         ),
         effectful(
@@ -275,7 +275,7 @@ let package = Package(
             [
                 "Accounts", "Blobs", "ChangeFeeds", "Egress", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "Identity", "Keyspace", "MatrixModel", "MatrixRules",
-                "Media", "MultiRaft", "Platform", "Primitives", "Reading", "Sync",
+                "Media", "MultiRaft", "Platform", "Primitives", "Queries", "Sync",
             ]
         ),
         effectful(
@@ -284,14 +284,14 @@ let package = Package(
             [
                 "Accounts", "AuditLog", "CQRCode", "Encryption", "GatewayCore", "HTTPService",
                 "Homeserver", "Identity", "Keyspace", "MatrixModel", "Platform", "Primitives",
-                "Providers", "Reading",
+                "Providers", "Queries",
             ]
         ),
         effectful(
-            "Pushing",
+            "PushDelivery",
             in: "Server",
             [
-                "Primitives", "MatrixModel", "Homeserver", "Keyspace", "Reading",
+                "Primitives", "MatrixModel", "Homeserver", "Keyspace", "Queries",
                 "Egress", "Platform", "ChangeFeeds",
             ]
         ),
@@ -316,7 +316,7 @@ let package = Package(
                 "Blobs", "ChangeFeeds", "Configuration", "Egress", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "LogFiles",
                 "MatrixModel", "Media", "MessageLog", "MultiRaft", "Observability", "Partitions",
-                "PeerLinks", "Platform", "Projections", "Providers", "Reading", "RocksKeyValue",
+                "PeerLinks", "Platform", "Projections", "Providers", "Queries", "RocksKeyValue",
                 "AdminDefinitions", logging,
             ]
         ),
@@ -327,7 +327,7 @@ let package = Package(
                 "Primitives", "AdminProtocol", "AuditLog", "Backups", "Blobs", "Configuration",
                 "Encryption", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "MatrixModel",
                 "MessageLog", "MultiRaft", "NodeRuntime", "Observability", "Partitions", "Platform",
-                "Projections", "Reading", "RocksKeyValue", "AdminDefinitions", logging,
+                "Projections", "Queries", "RocksKeyValue", "AdminDefinitions", logging,
             ]
         ),
         effectful(
@@ -339,7 +339,7 @@ let package = Package(
                 "HTTPService", "Homeserver", "Identity", "KeyFiles", "KeyValue", "Keyspace",
                 "LogFiles", "MatrixModel", "Media", "MessageLog", "MultiRaft", "NodeRuntime",
                 "Observability", "Partitions", "PeerLinks", "Platform", "Projections", "Providers",
-                "Reading", "RocksKeyValue", "AdminDefinitions",
+                "Queries", "RocksKeyValue", "AdminDefinitions",
             ]
         ),
         .executableTarget(
@@ -348,8 +348,8 @@ let package = Package(
                 "Primitives", "MatrixModel", "Homeserver", "Keyspace", "KeyValue", "Encryption",
                 "KeyFiles", "Projections", "RocksKeyValue", "Partitions", "MultiRaft",
                 "Configuration", "AdminProtocol", "Observability", "HTTPService", "Identity",
-                "Reading", "GatewayCore", "Accounts", "ClientAPI", "WebUI", "Platform", "Blobs",
-                "Media", "Egress", "Pushing", "Providers", "AdminAPI", "BackupService",
+                "Queries", "GatewayCore", "Accounts", "ClientAPI", "WebUI", "Platform", "Blobs",
+                "Media", "Egress", "PushDelivery", "Providers", "AdminAPI", "BackupService",
                 "ChangeFeeds", "NodeRuntime", arguments, logging,
             ],
             path: "Sources/Server/WarblerServer",
@@ -373,7 +373,7 @@ let package = Package(
             [
                 "Primitives", "Raft", "MatrixModel", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft", "Identity",
-                "Reading", "AuditLog", "ChangeFeeds",
+                "Queries", "AuditLog", "ChangeFeeds",
             ]
         ),
         .executableTarget(
@@ -408,7 +408,7 @@ let package = Package(
                 "Primitives", "Accounts", "Blobs", "ChangeFeeds", "ClientAPI", "Egress",
                 "Encryption", "GatewayCore", "HTTPService", "Homeserver", "Identity", "KeyValue",
                 "Keyspace", "MatrixModel", "Media", "MessageLog", "MultiRaft", "Partitions",
-                "Platform", "Projections", "Providers", "Pushing", "Reading", "WebUI", logging,
+                "Platform", "Projections", "Providers", "PushDelivery", "Queries", "WebUI", logging,
             ],
             path: "Tests/Support/GatewayTestSupport",
             swiftSettings: settings + [.unsafeFlags(["-Onone"])]
@@ -420,13 +420,13 @@ let package = Package(
             swiftSettings: settings
         ),
         .executableTarget(
-            name: "record-forger",
+            name: "audit-forger",
             dependencies: [
                 "Primitives", "AuditLog", "Homeserver", "Keyspace", "KeyValue", "Encryption",
                 "KeyFiles",
                 "MessageLog", "Projections", "RocksKeyValue", "Partitions", "MultiRaft", arguments,
             ],
-            path: "Tests/Integration/Forger",
+            path: "Tests/Integration/AuditForger",
             swiftSettings: settings + [.unsafeFlags(["-Onone"])]
         ),
         .executableTarget(
@@ -617,11 +617,11 @@ let package = Package(
             ] + sockets
         ),
         tests(
-            "ReadingTests",
-            at: "Server/ReadingTests",
+            "QueriesTests",
+            at: "Server/QueriesTests",
             [
                 "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
-                "Encryption", "Projections", "MultiRaft", "Sync", "Reading", "TestLiterals",
+                "Encryption", "Projections", "MultiRaft", "Sync", "Queries", "TestLiterals",
                 "ChangeFeeds",
             ]
         ),
@@ -647,7 +647,7 @@ let package = Package(
             [
                 "Primitives", "Accounts", "AdminAPI", "GatewayCore", "GatewayTestSupport",
                 "HTTPService", "Homeserver", "Identity", "Keyspace", "MatrixModel", "MultiRaft",
-                "Platform", "Providers", "Reading", "TestLiterals", logging,
+                "Platform", "Providers", "Queries", "TestLiterals", logging,
             ]
         ),
         tests(
@@ -657,7 +657,7 @@ let package = Package(
                 "Primitives", "Accounts", "ChangeFeeds", "ClientAPI", "Encryption", "GatewayCore",
                 "GatewayTestSupport", "HTTPService", "Homeserver", "Identity", "KeyValue",
                 "Keyspace", "MatrixModel", "MultiRaft", "Partitions", "Platform", "Projections",
-                "Providers", "Pushing", "Reading", "Sync", "TestLiterals", "WebUI",
+                "Providers", "PushDelivery", "Queries", "Sync", "TestLiterals", "WebUI",
             ]
         ),
         tests(
@@ -666,7 +666,7 @@ let package = Package(
             [
                 "Primitives", "Accounts", "AdminAPI", "GatewayCore", "GatewayTestSupport",
                 "HTTPService", "Homeserver", "Identity", "MatrixModel", "Platform", "Providers",
-                "Reading", "TestLiterals", logging,
+                "Queries", "TestLiterals", logging,
             ]
         ),
         tests(

@@ -10,7 +10,7 @@ UNIT_TESTS=warblerPackageTests.xctest
 
 # The programs that only tests and benchmarks run.
 # shellcheck disable=SC2034
-TEST_PROGRAMS=(warbler-sim micro-benchmarks record-forger reference-data)
+TEST_PROGRAMS=(warbler-sim micro-benchmarks audit-forger reference-data)
 
 # The packages needed to build and run the server. libvips-tools creates thumbnails.
 # shellcheck disable=SC2034

@@ -1,4 +1,4 @@
-"""One account that does as much as the server lets it, on several connections, whatever it is told."""
+"""An abusive account that sends as many requests as possible on several connections and ignores all errors."""
 
 import itertools
 import multiprocessing
@@ -10,31 +10,31 @@ from collections import Counter
 
 from harness.wire import Connection
 
-HANDS = 8
+WORKERS = 8
 API = "/_matrix/client/v3"
-#: Closing resets the connection: no port is kept back for it.
+#: An SO_LINGER value that makes `close` reset the connection, so that its port does not stay in TIME_WAIT.
 RESET = struct.pack("ii", 1, 0)
 
 
-class Hand:
-    """One of the abuser's connections, in a thread of its own."""
+class Worker:
+    """One of the abuser's connections, used by a dedicated thread."""
 
-    def __init__(self, number, world, counts, turns, is_over):
+    def __init__(self, number, world, counts, counter, is_over):
         self.number = number
         self.world = world
         self.counts = counts
-        self.turns = turns
+        self.counter = counter
         self.is_over = is_over
-        self.client = world.abuser.twin(world.ports[0])
+        self.client = world.abuser.clone(world.ports[0])
         self.user = self.client.user
 
     def rounds(self):
-        """A number that no other hand gets, as long as there is time."""
+        """Yields numbers that are unique across workers until the case ends."""
         while not self.is_over.is_set():
-            yield next(self.turns)
+            yield next(self.counter)
 
-    def ask(self, method, path, body=None, token=None, api=API):
-        """Takes any answer, or none."""
+    def request(self, method, path, body=None, token=None, api=API):
+        """Sends a request and counts its status or connection error."""
         try:
             response = self.client.connection.request(method, api + path, body, token=token)
             self.counts[response.status] += 1
@@ -42,7 +42,7 @@ class Hand:
             self.counts["broken"] += 1
 
     def open(self):
-        """A connection beside that of `ask`; None where the server takes no more."""
+        """Opens a raw connection in addition to that of `request`. Returns None if the server refuses it."""
         try:
             connection = socket.create_connection(
                 ("127.0.0.1", self.client.connection.port), 5, (Connection.source, 0)
@@ -58,56 +58,56 @@ class Hand:
         lines = [f"{method} {API}{path} HTTP/1.1", "Host: x", f"Authorization: Bearer {self.client.token}"]
         return "\r\n".join([*lines, *more]).encode() + b"\r\n\r\n"
 
-    def hang_up_on(self, method, path):
-        """Asks, and does not wait for the answer."""
+    def abandon_request(self, method, path):
+        """Sends a request and closes the connection without waiting for the response."""
         connection = self.open()
         if connection:
             with connection:
                 connection.sendall(self.head(method, path))
-                # Long enough to be begun with.
+                # Give the server time to start processing the request.
                 time.sleep(0.005)
 
 
 class Abuser:
-    """A process of its own."""
+    """A separate process that runs the workers."""
 
     def __init__(self, world, kind):
         self.world = world
         self.kind = kind
         context = multiprocessing.get_context("fork")
         self.is_over = context.Event()
-        self.results, self.told = context.Pipe(duplex=False)
-        self.process = context.Process(target=self._live, daemon=True)
+        self.results, self.result_sender = context.Pipe(duplex=False)
+        self.process = context.Process(target=self._run, daemon=True)
 
     def begin(self):
         self.process.start()
 
     def end(self):
-        """How often what was answered."""
+        """Stops the abuser and returns a summary of the response counts."""
         self.is_over.set()
-        assert self.results.poll(30), "the abuser does not end"
+        assert self.results.poll(30), "the abuser did not stop"
         counts = self.results.recv()
         self.process.join()
-        assert isinstance(counts, Counter), f"the abuser is broken: {counts}"
+        assert isinstance(counts, Counter), f"the abuser failed: {counts}"
         return ", ".join(f"{count} × {what}" for what, count in counts.most_common())
 
-    def _live(self):
+    def _run(self):
         Connection.source = "127.0.0.66"
-        counts, turns = Counter(), itertools.count()
+        counts, counter = Counter(), itertools.count()
         failures = []
 
         def work(number):
             try:
-                self.kind.body(Hand(number, self.world, counts, turns, self.is_over))
-            except Exception as problem:  # noqa: BLE001 - told by `end`
-                failures.append(repr(problem))
+                self.kind.body(Worker(number, self.world, counts, counter, self.is_over))
+            except Exception as error:  # noqa: BLE001 - reported by `end`
+                failures.append(repr(error))
 
-        hands = [threading.Thread(target=work, args=(number,), daemon=True) for number in range(HANDS)]
-        for hand in hands:
-            hand.start()
+        workers = [threading.Thread(target=work, args=(number,), daemon=True) for number in range(WORKERS)]
+        for worker in workers:
+            worker.start()
         self.is_over.wait()
-        # Nobody has to wait for answers that the abuser still waits for.
+        # Do not wait long for requests that are still in flight.
         deadline = time.monotonic() + 1
-        for hand in hands:
-            hand.join(max(deadline - time.monotonic(), 0))
-        self.told.send(failures[0] if failures else Counter(counts))
+        for worker in workers:
+            worker.join(max(deadline - time.monotonic(), 0))
+        self.result_sender.send(failures[0] if failures else Counter(counts))

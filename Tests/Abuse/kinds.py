@@ -1,4 +1,4 @@
-"""The kinds of abuse, and by how much each may let the log grow."""
+"""The kinds of abuse, and the log growth that each one may cause."""
 
 import json
 import time
@@ -6,44 +6,44 @@ from urllib.parse import quote
 
 KINDS = []
 
-#: An event has 64 KiB at most, and so has an item of account data.
+#: Close to the limit of 64 KiB for an event or an account data item.
 LARGE = "x" * 60_000
 NOTHING = {"types": ["org.warbler.nothing"]}
 
 
 class Kind:
-    def __init__(self, body, at_once, per_second, each, crowd):
+    def __init__(self, body, burst, per_second, each, crowd):
         self.name = body.__name__
         self.body = body
-        self.at_once = at_once
+        self.burst = burst
         self.per_second = per_second
         self.each = each
         self.crowd = crowd
 
     def log_bytes(self, seconds):
-        """What the limits let through, once in tables and once in the write-ahead files; and another person
-        talks, too."""
-        let_through = self.at_once + self.per_second * seconds
-        return round(2 * (let_through * self.each + 500_000 + 25_000 * seconds))
+        """Returns the permitted log growth. Admitted data is stored twice, in table files and in the
+        write-ahead log, and the second user also sends messages."""
+        admitted = self.burst + self.per_second * seconds
+        return round(2 * (admitted * self.each + 500_000 + 25_000 * seconds))
 
 
-def kind(at_once=0, per_second=0, each=2_000, crowd=0):
-    """So many requests are let through at once and later on, which store so many bytes each."""
+def kind(burst=0, per_second=0, each=2_000, crowd=0):
+    """Registers a case whose rate limit admits `burst` requests and then `per_second`, each storing `each` bytes."""
 
     def register(body):
-        KINDS.append(Kind(body, at_once, per_second, each, crowd))
+        KINDS.append(Kind(body, burst, per_second, each, crowd))
         return body
 
     return register
 
 
 def messages(each=2_000):
-    """Limited as messages are."""
+    """Registers a case with the rate limit for messages."""
     return kind(100, 20, each)
 
 
 def others(each=2_000):
-    """Limited as most requests are."""
+    """Registers a case with the general rate limit."""
     return kind(200, 50, each)
 
 
@@ -51,240 +51,240 @@ def query(filter):
     return quote(json.dumps(filter))
 
 
-# What costs reading
+# Expensive reads
 
 
 @kind()
-def abandoned_initial_syncs(hand):
-    for _ in hand.rounds():
-        hand.hang_up_on("GET", "/sync?timeout=0")
+def abandoned_initial_syncs(worker):
+    for _ in worker.rounds():
+        worker.abandon_request("GET", "/sync?timeout=0")
 
 
 @kind()
-def full_state_syncs(hand):
-    for _ in hand.rounds():
-        hand.ask("GET", "/sync?full_state=true&timeout=0")
+def full_state_syncs(worker):
+    for _ in worker.rounds():
+        worker.request("GET", "/sync?full_state=true&timeout=0")
 
 
 @kind()
-def syncs_whose_filter_matches_nothing(hand):
-    chosen = query({"room": {"timeline": NOTHING, "state": NOTHING}})
-    for _ in hand.rounds():
-        hand.ask("GET", f"/sync?since={hand.world.early}&timeout=0&filter={chosen}")
+def syncs_whose_filter_matches_nothing(worker):
+    encoded_filter = query({"room": {"timeline": NOTHING, "state": NOTHING}})
+    for _ in worker.rounds():
+        worker.request("GET", f"/sync?since={worker.world.early_token}&timeout=0&filter={encoded_filter}")
 
 
 @kind()
-def sliding_syncs_from_scratch(hand):
+def sliding_syncs_from_scratch(worker):
     everything = {"ranges": [[0, 9_999]], "required_state": [["*", "*"]], "timeline_limit": 1_000}
-    wishes = {"lists": {str(number): everything for number in range(60)}}
-    for _ in hand.rounds():
-        hand.ask("POST", "/org.matrix.simplified_msc3575/sync", wishes, api="/_matrix/client/unstable")
+    parameters = {"lists": {str(number): everything for number in range(60)}}
+    for _ in worker.rounds():
+        worker.request("POST", "/org.matrix.simplified_msc3575/sync", parameters, api="/_matrix/client/unstable")
 
 
 @kind()
-def history_whose_filter_matches_nothing(hand):
-    path = hand.world.path(hand.world.hall, f"messages?dir=b&limit=1000&filter={query(NOTHING)}")
-    for _ in hand.rounds():
-        hand.ask("GET", path)
+def history_whose_filter_matches_nothing(worker):
+    path = worker.world.path(worker.world.large_room, f"messages?dir=b&limit=1000&filter={query(NOTHING)}")
+    for _ in worker.rounds():
+        worker.request("GET", path)
 
 
 @kind()
-def members_and_state_of_a_large_room(hand):
-    for turn in hand.rounds():
-        hand.ask("GET", hand.world.path(hand.world.hall, ("members", "state")[turn % 2]))
+def members_and_state_of_a_large_room(worker):
+    for iteration in worker.rounds():
+        worker.request("GET", worker.world.path(worker.world.large_room, ("members", "state")[iteration % 2]))
 
 
 @kind()
-def directory_searches(hand):
-    for turn in hand.rounds():
-        body = {"limit": 100, "filter": {"generic_search_term": f"nothing {turn}"}}
-        hand.ask("POST", "/publicRooms", body)
+def directory_searches(worker):
+    for iteration in worker.rounds():
+        body = {"limit": 100, "filter": {"generic_search_term": f"nothing {iteration}"}}
+        worker.request("POST", "/publicRooms", body)
 
 
 @kind()
-def notifications_whose_filter_matches_nothing(hand):
-    for _ in hand.rounds():
-        hand.ask("GET", "/notifications?limit=1000&only=highlight")
+def notifications_whose_filter_matches_nothing(worker):
+    for _ in worker.rounds():
+        worker.request("GET", "/notifications?limit=1000&only=highlight")
 
 
-# What is written, and kept
+# Writes that are stored permanently
 
 
 @messages(each=10_000)
-def bans_of_non_members(hand):
-    path = hand.world.path(hand.world.rooms[11], "ban")
-    for turn in hand.rounds():
-        hand.ask("POST", path, {"user_id": f"@stranger{turn}:warbler.test", "reason": "x" * 7_000})
+def bans_of_non_members(worker):
+    path = worker.world.path(worker.world.rooms[11], "ban")
+    for iteration in worker.rounds():
+        worker.request("POST", path, {"user_id": f"@stranger{iteration}:warbler.test", "reason": "x" * 7_000})
 
 
 @messages()
-def endless_thread_with_relation_reads(hand):
-    root = hand.world.events[0]
-    for turn in hand.rounds():
-        kind = ("m.thread", "m.reference")[turn % 2]
+def endless_thread_with_relation_reads(worker):
+    root = worker.world.events[0]
+    for iteration in worker.rounds():
+        kind = ("m.thread", "m.reference")[iteration % 2]
         body = {"body": "x", "m.relates_to": {"rel_type": kind, "event_id": root}}
-        hand.ask("PUT", hand.world.path(hand.world.hall, f"send/m.room.message/t{turn}"), body)
-        path = f"/rooms/{quote(hand.world.hall)}/relations/{quote(root)}?recurse=true&limit=1000"
-        hand.ask("GET", path, api="/_matrix/client/v1")
-        hand.ask("GET", f"/rooms/{quote(hand.world.hall)}/threads", api="/_matrix/client/v1")
+        worker.request("PUT", worker.world.path(worker.world.large_room, f"send/m.room.message/t{iteration}"), body)
+        path = f"/rooms/{quote(worker.world.large_room)}/relations/{quote(root)}?recurse=true&limit=1000"
+        worker.request("GET", path, api="/_matrix/client/v1")
+        worker.request("GET", f"/rooms/{quote(worker.world.large_room)}/threads", api="/_matrix/client/v1")
 
 
 @others(each=66_000)
-def repeated_account_data_writes(hand):
-    for turn in hand.rounds():
-        # Every other time what is there already.
-        content = {"x": LARGE, "n": turn * (turn % 2)}
-        hand.ask("PUT", f"/user/{quote(hand.user)}/account_data/a{turn % 2}", content)
+def repeated_account_data_writes(worker):
+    for iteration in worker.rounds():
+        # Every second write repeats the stored content.
+        content = {"x": LARGE, "n": iteration * (iteration % 2)}
+        worker.request("PUT", f"/user/{quote(worker.user)}/account_data/a{iteration % 2}", content)
 
 
 @messages(each=66_000)
-def large_state_events(hand):
-    path = hand.world.path(hand.world.rooms[1], "state/org.warbler.large")
-    for turn in hand.rounds():
-        hand.ask("PUT", path, {"x": LARGE, "n": turn})
+def large_state_events(worker):
+    path = worker.world.path(worker.world.rooms[1], "state/org.warbler.large")
+    for iteration in worker.rounds():
+        worker.request("PUT", path, {"x": LARGE, "n": iteration})
 
 
 @messages()
-def thousands_of_state_keys(hand):
-    for turn in hand.rounds():
-        path = hand.world.path(hand.world.rooms[2], f"state/org.warbler.key/{turn}")
-        hand.ask("PUT", path, {"n": turn})
+def thousands_of_state_keys(worker):
+    for iteration in worker.rounds():
+        path = worker.world.path(worker.world.rooms[2], f"state/org.warbler.key/{iteration}")
+        worker.request("PUT", path, {"n": iteration})
 
 
 @messages()
-def redactions_of_every_event(hand):
-    for turn in hand.rounds():
-        event = hand.world.events[turn % len(hand.world.events)]
-        hand.ask("PUT", hand.world.path(hand.world.hall, f"redact/{quote(event)}/r{turn}"), {})
+def redactions_of_every_event(worker):
+    for iteration in worker.rounds():
+        event = worker.world.events[iteration % len(worker.world.events)]
+        worker.request("PUT", worker.world.path(worker.world.large_room, f"redact/{quote(event)}/r{iteration}"), {})
 
 
 @others(each=132_000)
-def largest_push_rules_and_filters(hand):
-    for turn in hand.rounds():
-        if turn % 2:
-            rule = {"actions": ["notify"], "pattern": f"{turn}" + "*x" * 120}
-            hand.ask("PUT", f"/pushrules/global/content/r{turn % 400}", rule)
+def largest_push_rules_and_filters(worker):
+    for iteration in worker.rounds():
+        if iteration % 2:
+            rule = {"actions": ["notify"], "pattern": f"{iteration}" + "*x" * 120}
+            worker.request("PUT", f"/pushrules/global/content/r{iteration % 400}", rule)
         else:
-            filter = {"room": {"rooms": [f"!{turn}-{place}{'x' * 45}:warbler.test" for place in range(900)]}}
-            hand.ask("POST", f"/user/{quote(hand.user)}/filter", filter)
+            filter = {"room": {"rooms": [f"!{iteration}-{place}{'x' * 45}:warbler.test" for place in range(900)]}}
+            worker.request("POST", f"/user/{quote(worker.user)}/filter", filter)
 
 
 @kind(200, 50, each=4_000)
-def repeated_device_key_uploads(hand):
-    device = hand.client.device
-    about = {"user_id": hand.user, "device_id": device, "algorithms": [], "keys": {f"ed25519:{device}": "k"}}
-    for turn in hand.rounds():
+def repeated_device_key_uploads(worker):
+    device = worker.client.device
+    device_keys = {"user_id": worker.user, "device_id": device, "algorithms": [], "keys": {f"ed25519:{device}": "k"}}
+    for iteration in worker.rounds():
         body = {
-            "device_keys": {**about, "signatures": {hand.user: {"ed25519:x": str(turn)}}},
-            "one_time_keys": {f"signed_curve25519:{turn}-{n}": {"key": "x" * 40} for n in range(20)},
+            "device_keys": {**device_keys, "signatures": {worker.user: {"ed25519:x": str(iteration)}}},
+            "one_time_keys": {f"signed_curve25519:{iteration}-{n}": {"key": "x" * 40} for n in range(20)},
         }
-        hand.ask("POST", "/keys/upload", body)
+        worker.request("POST", "/keys/upload", body)
 
 
 @others(each=600_000)
-def key_backup_uploads(hand):
-    version = hand.world.backup
+def key_backup_uploads(worker):
+    version = worker.world.backup
     key = {"first_message_index": 1, "forwarded_count": 0, "is_verified": False, "session_data": {"x": "x" * 500}}
-    for turn in hand.rounds():
-        if turn % 10 == 9:
-            hand.ask("GET", f"/room_keys/keys?version={version}")
+    for iteration in worker.rounds():
+        if iteration % 10 == 9:
+            worker.request("GET", f"/room_keys/keys?version={version}")
             continue
-        sessions = {f"{turn}-{n}": key for n in range(800)}
-        hand.ask("PUT", f"/room_keys/keys/{quote(hand.world.hall)}?version={version}", {"sessions": sessions})
+        sessions = {f"{iteration}-{n}": key for n in range(800)}
+        worker.request("PUT", f"/room_keys/keys/{quote(worker.world.large_room)}?version={version}", {"sessions": sessions})
 
 
 @kind(50, 2)
-def repeated_large_uploads(hand):
-    for turn in hand.rounds():
-        hand.ask("POST", "/upload", {"x": LARGE * 50, "n": turn}, api="/_matrix/media/v3")
+def repeated_large_uploads(worker):
+    for iteration in worker.rounds():
+        worker.request("POST", "/upload", {"x": LARGE * 50, "n": iteration}, api="/_matrix/media/v3")
 
 
-# What others notice
+# Requests that affect other users
 
 
 @others(each=66_000)
-def to_device_flood(hand):
-    victim = hand.world.neighbour.user
-    for turn in hand.rounds():
-        hand.ask("PUT", f"/sendToDevice/m.flood/{turn}", {"messages": {victim: {"*": {"x": LARGE}}}})
+def to_device_flood(worker):
+    victim = worker.world.neighbour.user
+    for iteration in worker.rounds():
+        worker.request("PUT", f"/sendToDevice/m.flood/{iteration}", {"messages": {victim: {"*": {"x": LARGE}}}})
 
 
 @others()
-def one_time_key_claims(hand):
-    victim = hand.world.neighbour
-    for _ in hand.rounds():
-        wish = {victim.user: {victim.device: "signed_curve25519"}}
-        hand.ask("POST", "/keys/claim", {"one_time_keys": wish})
+def one_time_key_claims(worker):
+    victim = worker.world.neighbour
+    for _ in worker.rounds():
+        claims = {victim.user: {victim.device: "signed_curve25519"}}
+        worker.request("POST", "/keys/claim", {"one_time_keys": claims})
 
 
 @kind(20, 1, crowd=30)
-def typing_flood(hand):
-    path = hand.world.path(hand.world.hall, f"typing/{quote(hand.user)}")
-    for turn in hand.rounds():
-        hand.ask("PUT", path, {"typing": turn % 2 == 0})
+def typing_flood(worker):
+    path = worker.world.path(worker.world.large_room, f"typing/{quote(worker.user)}")
+    for iteration in worker.rounds():
+        worker.request("PUT", path, {"typing": iteration % 2 == 0})
 
 
 @kind(crowd=30)
-def presence_flood(hand):
-    path = f"/presence/{quote(hand.user)}/status"
-    for turn in hand.rounds():
-        words = {"presence": ("online", "offline")[turn % 2], "status_msg": f"{turn} " + "x" * 400}
-        hand.ask("PUT", path, words)
+def presence_flood(worker):
+    path = f"/presence/{quote(worker.user)}/status"
+    for iteration in worker.rounds():
+        body = {"presence": ("online", "offline")[iteration % 2], "status_msg": f"{iteration} " + "x" * 400}
+        worker.request("PUT", path, body)
 
 
 @others()
-def oscillating_read_markers(hand):
-    path = hand.world.path(hand.world.hall, "read_markers")
-    for turn in hand.rounds():
-        event = hand.world.events[-1 - turn % 100]
-        hand.ask("POST", path, {"m.fully_read": event, "m.read": event, "m.read.private": event})
+def oscillating_read_markers(worker):
+    path = worker.world.path(worker.world.large_room, "read_markers")
+    for iteration in worker.rounds():
+        event = worker.world.events[-1 - iteration % 100]
+        worker.request("POST", path, {"m.fully_read": event, "m.read": event, "m.read.private": event})
 
 
 @kind(10, 0.2, each=110 * 6_000)
-def rooms_with_a_hundred_invitations(hand):
-    people = [member.user for member in hand.world.members[:100]]
-    for _ in hand.rounds():
-        hand.ask("POST", "/createRoom", {"invite": people, "name": "x" * 200})
+def rooms_with_a_hundred_invitations(worker):
+    invitees = [member.user for member in worker.world.members[:100]]
+    for _ in worker.rounds():
+        worker.request("POST", "/createRoom", {"invite": invitees, "name": "x" * 200})
 
 
 @kind(40, 2, each=6_000)
-def repeated_joins_and_leaves(hand):
-    room = hand.world.others[hand.number]
-    for _ in hand.rounds():
-        hand.ask("POST", f"/join/{quote(room)}", {})
-        hand.ask("POST", hand.world.path(room, "leave"), {})
+def repeated_joins_and_leaves(worker):
+    room = worker.world.others[worker.number]
+    for _ in worker.rounds():
+        worker.request("POST", f"/join/{quote(room)}", {})
+        worker.request("POST", worker.world.path(room, "leave"), {})
 
 
-# What needs no account
+# Requests that need no account
 
 
 @kind(40, 2)
-def guessed_passwords_names_and_tokens(hand):
-    for turn in hand.rounds():
-        password = ("a long password", "a wrong password")[turn % 2]
+def guessed_passwords_names_and_tokens(worker):
+    for iteration in worker.rounds():
+        password = ("a long password", "a wrong password")[iteration % 2]
         login = {"type": "m.login.password", "password": password}
-        match hand.number % 4:
+        match worker.number % 4:
             case 0:
-                hand.ask("POST", "/login", {**login, "identifier": {"type": "m.id.user", "user": "mallory"}})
+                worker.request("POST", "/login", {**login, "identifier": {"type": "m.id.user", "user": "mallory"}})
             case 1:
-                hand.ask("POST", "/login", {**login, "identifier": {"type": "m.id.user", "user": f"x{turn}"}})
+                worker.request("POST", "/login", {**login, "identifier": {"type": "m.id.user", "user": f"x{iteration}"}})
             case 2:
-                new = {"username": f"new{turn}", "password": password, "auth": {"type": "m.login.dummy"}}
-                hand.ask("POST", "/register", new)
+                new = {"username": f"new{iteration}", "password": password, "auth": {"type": "m.login.dummy"}}
+                worker.request("POST", "/register", new)
             case 3:
-                hand.ask("GET", "/account/whoami", token=f"{hand.client.token[:-4]}{turn % 9_999:04}")
+                worker.request("GET", "/account/whoami", token=f"{worker.client.token[:-4]}{iteration % 9_999:04}")
 
 
 @kind()
-def slowly_sent_requests(hand):
-    """Heads without an end, and bodies just fast enough."""
+def slowly_sent_requests(worker):
+    """Sends headers that never end, and bodies at just above the minimum transfer rate."""
     starts = [
-        hand.head("GET", "/sync")[:-2],
-        hand.head("PUT", f"/user/{quote(hand.user)}/account_data/slow", "Content-Length: 60000"),
+        worker.head("GET", "/sync")[:-2],
+        worker.head("PUT", f"/user/{quote(worker.user)}/account_data/slow", "Content-Length: 60000"),
     ]
     held = []
-    for _ in hand.rounds():
-        while len(held) < 130 and (connection := hand.open()):
+    for _ in worker.rounds():
+        while len(held) < 130 and (connection := worker.open()):
             connection.setblocking(False)
             held.append((connection, (b"x: y\r\n", b"x" * 600)[len(held) % 2]))
             _push(connection, starts[(len(held) - 1) % 2])
@@ -304,19 +304,19 @@ def _push(connection, data):
 
 
 @kind()
-def idle_connections(hand):
+def idle_connections(worker):
     held = []
-    for _ in hand.rounds():
-        if connection := hand.open():
+    for _ in worker.rounds():
+        if connection := worker.open():
             held.append(connection)
         if len(held) > 200:
             held.pop(0).close()
 
 
-# Last, for the rooms hear of it for a while
+# This case is last because the changes keep propagating to the rooms for some time.
 
 
 @kind(10, 0.2, each=300 * 3_000)
-def display_name_changes_in_hundreds_of_rooms(hand):
-    for turn in hand.rounds():
-        hand.ask("PUT", f"/profile/{quote(hand.user)}/displayname", {"displayname": f"Mallory {turn}"})
+def display_name_changes_in_hundreds_of_rooms(worker):
+    for iteration in worker.rounds():
+        worker.request("PUT", f"/profile/{quote(worker.user)}/displayname", {"displayname": f"Mallory {iteration}"})

@@ -1,20 +1,25 @@
 import Foundation
 import Testing
 
-/// The compiler lets a target import an undeclared sibling once that was built, and knows nothing
-/// of quiet cores. These tests read the sources themselves.
-@Suite("Boundaries")
+/// Tests that scan the sources to enforce module boundaries.
+///
+/// The compiler lets a target import an undeclared sibling that has already been built, and it
+/// cannot check that the core modules are free of side effects.
+@Suite("Module boundaries")
 struct BoundaryTests {
-    @Test("Every module stands in the table, and every row has a module")
+    @Test("Every module is listed in the module table, and every row of the table has a module")
     func tableIsComplete() throws {
-        let folders = try SourceTree.modules()
+        let directories = try SourceTree.modules()
         let rows = Set(ModuleTable.modules.map(\.path))
-        #expect(folders.subtracting(rows).isEmpty, "modules without a row")
-        #expect(rows.subtracting(folders).isEmpty, "rows without a module")
+        #expect(directories.subtracting(rows).isEmpty, "modules without a row")
+        #expect(rows.subtracting(directories).isEmpty, "rows without a module")
         #expect(rows.count == ModuleTable.modules.count, "two rows for one module")
     }
 
-    @Test("Package.swift declares what the table allows", arguments: ModuleTable.modules)
+    @Test(
+        "Package.swift declares exactly the dependencies in the module table",
+        arguments: ModuleTable.modules
+    )
     func manifestAgrees(module: ModuleTable.Module) throws {
         let declared = PackageManifest.dependencies(
             of: module.path,
@@ -23,7 +28,7 @@ struct BoundaryTests {
         #expect(declared == Set(module.imports))
     }
 
-    @Test("A module imports only what its row allows", arguments: ModuleTable.modules)
+    @Test("A module imports only what the module table allows", arguments: ModuleTable.modules)
     func imports(module: ModuleTable.Module) throws {
         guard module.kind != .foreign else { return }
         for file in SourceTree.swiftFiles(under: module.path) {
@@ -32,7 +37,7 @@ struct BoundaryTests {
         }
     }
 
-    @Test("A row names nothing that its module does not import", arguments: ModuleTable.modules)
+    @Test("The module table lists no unused imports", arguments: ModuleTable.modules)
     func noIdleImports(module: ModuleTable.Module) throws {
         guard module.kind != .foreign else { return }
         var imported: Set<String> = []
@@ -43,7 +48,7 @@ struct BoundaryTests {
         #expect(Set(module.imports).subtracting(imported).isEmpty)
     }
 
-    @Test("Pure code neither waits nor looks at a clock nor prints", arguments: ModuleTable.modules)
+    @Test("Pure modules do not await, read a clock or print", arguments: ModuleTable.modules)
     func purity(module: ModuleTable.Module) throws {
         for file in SourceTree.swiftFiles(under: module.path) {
             let violations = BoundaryRules.purityViolations(try SourceTree.read(file), in: module)
@@ -51,7 +56,7 @@ struct BoundaryTests {
         }
     }
 
-    @Test("Imports make no cycle")
+    @Test("Module imports form no cycle")
     func noCycles() {
         let byName = Dictionary(
             uniqueKeysWithValues: ModuleTable.modules.map { ($0.name, $0) }
@@ -67,7 +72,7 @@ struct BoundaryTests {
         for module in ModuleTable.modules { visit(module.name, path: []) }
     }
 
-    @Test("A file stays below 600 lines, so that it can be read in one sitting")
+    @Test("No source file exceeds 600 lines")
     func fileLengths() throws {
         for module in ModuleTable.modules {
             for file in SourceTree.swiftFiles(under: module.path) {
@@ -81,7 +86,7 @@ struct BoundaryTests {
     }
 }
 
-@Suite("The boundary test itself")
+@Suite("Module boundary rules")
 struct BoundaryRulesTests {
     private let raft = ModuleTable.Module(
         "Core/Raft",
@@ -90,7 +95,7 @@ struct BoundaryRulesTests {
     )
 
     @Test(
-        "A planted import is found",
+        "A forbidden import is detected",
         arguments: [
             "import Foundation", "package import KeyValue", "@preconcurrency import Homeserver",
             "import struct Foundation.Date", "import Raft\nimport NIOCore",
@@ -100,7 +105,7 @@ struct BoundaryRulesTests {
         #expect(BoundaryRules.importViolations(source, in: raft).count == 1)
     }
 
-    @Test("Allowed imports and mentions in comments pass")
+    @Test("Allowed imports and imports in comments or strings are accepted")
     func allowedImports() {
         let source = """
             package import Primitives  // not Foundation
@@ -112,7 +117,7 @@ struct BoundaryRulesTests {
     }
 
     @Test(
-        "A planted word is found",
+        "A forbidden word in pure code is detected",
         arguments: [
             "let x = await y()", "Task { }", "let c = ContinuousClock()", "Int.random(in: 0..<3)",
             "print(1)", "  debugPrint(x)", "let d = Foundation.Date()", "Task.detached { }",
@@ -126,7 +131,7 @@ struct BoundaryRulesTests {
     }
 
     @Test(
-        "Words inside names, texts and comments pass",
+        "Forbidden words inside identifiers, strings and comments are accepted",
         arguments: [
             "let awaited = 1", "// await the sync", "/* print( */ let a = 1", "fingerprint(x)",
             "let s = \"print(x) await Task\"", "let t = \"\"\"\nawait\nTask\n\"\"\"",
@@ -137,13 +142,13 @@ struct BoundaryRulesTests {
         #expect(BoundaryRules.purityViolations(source, in: raft).isEmpty, "\(source)")
     }
 
-    @Test("Effectful modules may wait")
+    @Test("Effectful modules may await and print")
     func effectfulMayWait() {
         let gateway = ModuleTable.Module("Server/GatewayCore", .effectful)
         #expect(BoundaryRules.purityViolations("await f(); print(1)", in: gateway).isEmpty)
     }
 
-    @Test("A manifest's dependencies are found, and a target that is not there is not")
+    @Test("A target's dependencies are read from the manifest, and a missing target returns nil")
     func manifest() {
         let manifest = """
             pure("Raft", in: "Core"),
@@ -165,7 +170,7 @@ struct BoundaryRulesTests {
         #expect(found("Core/Absent") == nil)
     }
 
-    @Test("A line number points at the line")
+    @Test("A violation reports the correct line after multi-line strings and comments")
     func lineNumbers() {
         let source = "let a = \"\"\"\n\n\"\"\"\n/*\n*/\nlet b = await c"
         let violations = BoundaryRules.purityViolations(source, in: raft)
@@ -173,6 +178,7 @@ struct BoundaryRulesTests {
     }
 }
 
+/// The checks that find forbidden imports and side effects in a source file.
 enum BoundaryRules {
     static func importViolations(_ source: String, in module: ModuleTable.Module) -> [String] {
         let allowed = Set(module.imports + module.system + ["Swift", module.name])

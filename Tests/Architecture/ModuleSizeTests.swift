@@ -3,7 +3,7 @@ import Testing
 /// Limits the size of each module, so that a module is split before it acquires a second purpose.
 @Suite("Module sizes")
 struct ModuleSizeTests {
-    private static let exempt = ["Core/Homeserver", "Server/Reading"]
+    private static let exempt = ["Core/Homeserver", "Server/Queries"]
 
     /// Counts the Swift lines of a module that are neither blank nor a line comment.
     private func linesOfCode(in path: String) throws -> Int {

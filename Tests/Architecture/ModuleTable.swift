@@ -6,18 +6,18 @@ enum ModuleTable {
     enum Kind {
         /// Deterministic code that uses no clock, threads, waiting, randomness or output.
         case pure
-        /// Threads, files, sockets and clocks live here.
+        /// Code that may use threads, files, sockets and clocks.
         case effectful
-        /// C or C++ behind a C face; not read by this test.
+        /// C or C++ code with a C interface. These tests do not check its sources.
         case foreign
     }
 
     struct Module: Sendable {
         let path: String
         let kind: Kind
-        /// Every module of ours and of a package that it imports, and no other.
+        /// The exact set of Warbler and third-party modules that this module imports.
         let imports: [String]
-        /// What it takes from the toolchain beside `Swift`.
+        /// The toolchain modules that this module may import in addition to `Swift`.
         let system: [String]
 
         init(_ path: String, _ kind: Kind, _ imports: [String] = [], system: [String]? = nil) {
@@ -31,7 +31,7 @@ enum ModuleTable {
         var group: String { String(path.prefix { $0 != "/" }) }
     }
 
-    /// What effectful code may take from the system.
+    /// The system modules that effectful code may import.
     static let world = ["Glibc", "Musl", "Darwin", "Dispatch", "Synchronization"]
 
     static let modules: [Module] = core + system + store + cluster + server + tools
@@ -64,7 +64,7 @@ enum ModuleTable {
     ]
 
     private static let store = [
-        // The twin in memory has a lock.
+        // The in-memory implementation uses a lock.
         Module("Store/KeyValue", .pure, ["Primitives"], system: ["Synchronization"]),
         Module("Store/Keyspace", .pure, ["Primitives"]),
         Module("Store/CCipher", .foreign),
@@ -134,7 +134,7 @@ enum ModuleTable {
                 "NIOHPACK", "Logging",
             ]
         ),
-        // The one way out to machines that users name.
+        // The only module that connects to user-supplied hosts.
         Module(
             "Server/Egress",
             .effectful,
@@ -152,9 +152,9 @@ enum ModuleTable {
             ["Primitives", "MatrixModel", "Encryption", "Egress", "Platform", "CLDAP"]
         ),
         Module("Server/CLDAP", .foreign),
-        // What a user may see is decided here: another node will ask for it without HTTP.
+        // Decides what a user may see. It is independent of HTTP so that other nodes can query it.
         Module(
-            "Server/Reading",
+            "Server/Queries",
             .effectful,
             [
                 "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
@@ -176,7 +176,7 @@ enum ModuleTable {
             [
                 "AuditLog", "Blobs", "ChangeFeeds", "Encryption", "HTTPService", "Homeserver",
                 "Identity", "KeyValue", "Keyspace", "MatrixModel", "MatrixRules", "Media",
-                "MultiRaft", "Partitions", "Platform", "Primitives", "Providers", "Reading",
+                "MultiRaft", "Partitions", "Platform", "Primitives", "Providers", "Queries",
             ]
         ),
         Module(
@@ -185,7 +185,7 @@ enum ModuleTable {
             [
                 "AuditLog", "Encryption", "GatewayCore", "HTTPService", "Homeserver", "Identity",
                 "Keyspace", "MatrixModel", "MatrixRules", "Platform", "Primitives", "Providers",
-                "Reading",
+                "Queries",
             ]
         ),
         Module(
@@ -194,7 +194,7 @@ enum ModuleTable {
             [
                 "Accounts", "Blobs", "ChangeFeeds", "Egress", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "Identity", "Keyspace", "MatrixModel", "MatrixRules",
-                "Media", "MultiRaft", "Platform", "Primitives", "Reading", "Sync",
+                "Media", "MultiRaft", "Platform", "Primitives", "Queries", "Sync",
             ]
         ),
         Module(
@@ -203,14 +203,14 @@ enum ModuleTable {
             [
                 "Accounts", "AuditLog", "CQRCode", "Encryption", "GatewayCore", "HTTPService",
                 "Homeserver", "Identity", "Keyspace", "MatrixModel", "Platform", "Primitives",
-                "Providers", "Reading",
+                "Providers", "Queries",
             ]
         ),
         Module(
-            "Server/Pushing",
+            "Server/PushDelivery",
             .effectful,
             [
-                "Primitives", "MatrixModel", "Homeserver", "Keyspace", "Reading",
+                "Primitives", "MatrixModel", "Homeserver", "Keyspace", "Queries",
                 "Egress", "Platform", "ChangeFeeds",
             ]
         ),
@@ -226,7 +226,7 @@ enum ModuleTable {
                 "Primitives", "Encryption", "KeyFiles", "MessageLog", "AdminProtocol", "Platform",
                 "Blobs", "Homeserver", "AuditLog", "Egress", "Crypto",
             ],
-            // Crypto's functions take its `Data`.
+            // Crypto's functions take Foundation's `Data`.
             system: world + ["FoundationEssentials"]
         ),
         Module(
@@ -237,7 +237,7 @@ enum ModuleTable {
                 "Blobs", "ChangeFeeds", "Configuration", "Egress", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "LogFiles",
                 "MatrixModel", "Media", "MessageLog", "MultiRaft", "Observability", "Partitions",
-                "PeerLinks", "Platform", "Projections", "Providers", "Reading", "RocksKeyValue",
+                "PeerLinks", "Platform", "Projections", "Providers", "Queries", "RocksKeyValue",
                 "AdminDefinitions", "Logging",
             ]
         ),
@@ -248,7 +248,7 @@ enum ModuleTable {
                 "Primitives", "AdminProtocol", "AuditLog", "Backups", "Blobs", "Configuration",
                 "Encryption", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "MatrixModel",
                 "MessageLog", "MultiRaft", "NodeRuntime", "Observability", "Partitions", "Platform",
-                "Projections", "Reading", "RocksKeyValue", "AdminDefinitions", "Logging",
+                "Projections", "Queries", "RocksKeyValue", "AdminDefinitions", "Logging",
             ]
         ),
         Module(
@@ -260,7 +260,7 @@ enum ModuleTable {
                 "HTTPService", "Homeserver", "Identity", "KeyFiles", "KeyValue", "Keyspace",
                 "LogFiles", "MatrixModel", "Media", "MessageLog", "MultiRaft", "NodeRuntime",
                 "Observability", "Partitions", "PeerLinks", "Platform", "Projections", "Providers",
-                "Reading", "RocksKeyValue", "AdminDefinitions",
+                "Queries", "RocksKeyValue", "AdminDefinitions",
             ]
         ),
         Module(
@@ -270,8 +270,8 @@ enum ModuleTable {
                 "Primitives", "MatrixModel", "Homeserver", "Keyspace", "KeyValue", "Encryption",
                 "KeyFiles", "Projections", "RocksKeyValue", "Partitions", "MultiRaft",
                 "Configuration", "AdminProtocol", "Observability", "HTTPService", "Identity",
-                "Reading", "GatewayCore", "Accounts", "ClientAPI", "WebUI", "Platform", "Blobs",
-                "Media", "Egress", "Pushing", "Providers", "AdminAPI", "BackupService",
+                "Queries", "GatewayCore", "Accounts", "ClientAPI", "WebUI", "Platform", "Blobs",
+                "Media", "Egress", "PushDelivery", "Providers", "AdminAPI", "BackupService",
                 "ChangeFeeds", "NodeRuntime", "ArgumentParser", "Logging",
             ]
         ),
@@ -287,14 +287,14 @@ enum ModuleTable {
                 "ArgumentParser",
             ]
         ),
-        // Effectful modules run in it, and it must not do what they do: a seed decides everything.
+        // The simulator runs effectful modules but must stay pure: the seed determines every run.
         Module(
             "Tools/Simulator",
             .pure,
             [
                 "Primitives", "Raft", "MatrixModel", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft", "Identity",
-                "Reading", "AuditLog", "ChangeFeeds",
+                "Queries", "AuditLog", "ChangeFeeds",
             ],
             system: ["Synchronization"]
         ),

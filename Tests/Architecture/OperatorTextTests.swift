@@ -1,10 +1,10 @@
 import Foundation
 import Testing
 
-/// What operators read: codes that can be looked up, log lines that can be searched for.
-@Suite("Operator texts")
+/// Tests that operators can look up every error code and search for every log message.
+@Suite("Operator-facing text")
 struct OperatorTextTests {
-    @Test("Every error code in the sources can be explained, and no other is")
+    @Test("The error catalogue lists exactly the error codes that the sources use")
     func errorCodes() throws {
         let pattern = try NSRegularExpression(pattern: "\"(E-[A-Z]+(?:-[A-Z0-9]+)*)\"")
         let catalogue = "System/Observability/ErrorCatalogue"
@@ -31,7 +31,7 @@ struct OperatorTextTests {
         #expect(listed.subtracting(used.keys).isEmpty, "codes that nothing says")
     }
 
-    @Test("Every metric that has a name is fed")
+    @Test("Every declared metric is used")
     func metricsAreFed() throws {
         let namesFile = "System/Observability/MetricNames.swift"
         let named = try SourceTree.words(#"static let (\w+) = MetricName"#, in: [namesFile])
@@ -44,7 +44,7 @@ struct OperatorTextTests {
         #expect(named.subtracting(fed).isEmpty)
     }
 
-    @Test("Log messages are static: what differs is a field")
+    @Test("Log messages are static strings without interpolation")
     func staticLogMessages() throws {
         let pattern = try NSRegularExpression(
             pattern: "\\b(?:log|logger)\\.(?:trace|debug|info|notice|warning|error|critical)"

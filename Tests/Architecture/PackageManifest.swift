@@ -1,8 +1,9 @@
 import Foundation
 
-/// `Package.swift` as far as the boundary test needs it: what each target of ours depends on.
+/// A minimal parser of `Package.swift` that finds the dependencies of each target for the boundary
+/// tests.
 enum PackageManifest {
-    /// The manifest's constants for products of packages, and the modules behind them.
+    /// The manifest's constants for package products, with the modules that each provides.
     static let products = [
         "crypto": ["Crypto"], "logging": ["Logging"], "arguments": ["ArgumentParser"],
         "yams": ["Yams"],
@@ -16,7 +17,8 @@ enum PackageManifest {
         return try String(contentsOf: path, encoding: .utf8)
     }
 
-    /// Modules that the target at `Sources/<path>` may import; nil when there is no such target.
+    /// Returns the modules that the target at `Sources/<path>` may import, or nil if there is no
+    /// such target.
     static func dependencies(of path: String, in manifest: String) -> Set<String>? {
         let parts = path.split(separator: "/").map(String.init)
         let (group, name) = (parts[0], parts[1])
@@ -32,7 +34,8 @@ enum PackageManifest {
         return nil
     }
 
-    /// The first group of a match; empty when the match has none.
+    /// Returns the first capture group of the first match, or an empty string if that group did not
+    /// match.
     private static func firstMatch(_ pattern: String, in text: String) -> String? {
         guard let expression = try? NSRegularExpression(pattern: pattern),
             let match = expression.firstMatch(
@@ -43,7 +46,7 @@ enum PackageManifest {
         return Range(match.range(at: 1), in: text).map { String(text[$0]) } ?? ""
     }
 
-    /// `["Raft", logging] + nio` as a set of modules.
+    /// Converts a list such as `["Raft", logging] + nio` to a set of module names.
     private static func names(in list: String) -> Set<String> {
         var result: Set<String> = []
         for word in list.split(whereSeparator: { !$0.isLetter && !$0.isNumber && $0 != "\"" }) {

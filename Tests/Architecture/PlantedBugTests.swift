@@ -1,8 +1,9 @@
 import Foundation
 import Testing
 
-/// Bugs that the simulator must find stand between the lines of production code. These tests read the
-/// sources: nothing of them may get into a build that people run.
+/// Tests that scan the sources to ensure that no planted bug reaches a production build.
+///
+/// Planted bugs are deliberate defects within production code that the simulator must find.
 @Suite("Planted bugs")
 struct PlantedBugTests {
     private static let condition = "PLANTED_BUGS"
@@ -13,7 +14,7 @@ struct PlantedBugTests {
             .map { ($0, try SourceTree.read($0)) }
     }
 
-    @Test("They are named only where the condition holds, and replace nothing")
+    @Test("Planted bugs appear only inside #if PLANTED_BUGS, with no #else branch")
     func behindTheCondition() throws {
         for (file, text) in try sources() {
             let found = Self.outsideTheCondition(text)
@@ -21,27 +22,27 @@ struct PlantedBugTests {
         }
     }
 
-    @Test("Only the test variant of the build sets the condition")
-    func whoSetsIt() throws {
+    @Test("Only the test build variant defines PLANTED_BUGS")
+    func onlyTestBuildSetsCondition() throws {
         let flags = try PackageManifest.read().split(separator: "\n")
             .filter { $0.contains(Self.condition) }
         #expect(flags.count == 1 && flags[0].hasPrefix(#"    case "test": "#))
         let root = SourceTree.root
         var setters: [String] = []
-        for folder in ["Deploy", "Tests", ".ci"] {
+        for directory in ["Deploy", "Tests", ".ci"] {
             let walk = FileManager.default.enumerator(
-                atPath: root.appendingPathComponent(folder).path
+                atPath: root.appendingPathComponent(directory).path
             )
             for case let name as String in walk ?? .init() where !name.hasSuffix(".swift") {
-                let path = root.appendingPathComponent(folder).appendingPathComponent(name)
+                let path = root.appendingPathComponent(directory).appendingPathComponent(name)
                 guard let text = try? String(contentsOf: path, encoding: .utf8) else { continue }
-                if text.contains(Self.condition) { setters.append("\(folder)/\(name)") }
+                if text.contains(Self.condition) { setters.append("\(directory)/\(name)") }
             }
         }
         #expect(setters.isEmpty)
     }
 
-    @Test("Each stands in one place")
+    @Test("Each planted bug is used in exactly one place")
     func onePlaceEach() throws {
         let cases = try SourceTree.read(Self.list).split(separator: "\n").compactMap { line in
             line.firstMatch(of: #/^ *case (\w+) = /#).map { String($0.1) }
@@ -49,13 +50,13 @@ struct PlantedBugTests {
         #expect(!cases.isEmpty)
         let all = try sources().map(\.text).joined()
         for bug in cases {
-            let places = all.components(separatedBy: "PlantedBug.\(bug).isActive").count - 1
-            #expect(places == 1, "\(bug) stands in \(places) places")
+            let occurrences = all.components(separatedBy: "PlantedBug.\(bug).isActive").count - 1
+            #expect(occurrences == 1, "\(bug) stands in \(occurrences) places")
         }
     }
 
-    @Test("The test itself sees what is left outside")
-    func theTestItself() {
+    @Test("The check detects planted bugs outside the compilation condition")
+    func detectsUnguardedUse() {
         let inside = "#if PLANTED_BUGS\nif PlantedBug.a.isActive { return }\n#endif\nlet a = 1"
         #expect(Self.outsideTheCondition(inside).isEmpty)
         #expect(Self.outsideTheCondition(inside + "\nPlantedBug.active = nil").count == 1)
@@ -66,7 +67,7 @@ struct PlantedBugTests {
     private static func outsideTheCondition(_ text: String) -> [String] {
         guard text.contains("PlantedBug") || text.contains(condition) else { return [] }
         var found: [String] = []
-        /// Conditions around the line; true: this one.
+        /// The enclosing `#if` conditions. An element is true if it is `PLANTED_BUGS`.
         var open: [Bool] = []
         for (number, line) in text.split(separator: "\n", omittingEmptySubsequences: false)
             .enumerated()

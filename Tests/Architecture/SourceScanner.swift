@@ -1,6 +1,7 @@
-/// Reads Swift source as far as the boundary test needs it: without comments and texts, by line.
+/// A minimal Swift scanner for the boundary tests. It returns source lines without comments and
+/// string contents.
 enum SourceScanner {
-    /// Words that have no place in pure code.
+    /// Words that are forbidden in pure code.
     static let refusedInPureCode = [
         "await", "Task", "TaskGroup", "ContinuousClock", "SuspendingClock", "Foundation",
         "FoundationEssentials", "Dispatch", "DispatchQueue", "Thread", "clock_gettime",
@@ -8,8 +9,8 @@ enum SourceScanner {
     ]
     static let refusedCallsInPureCode = ["print", "debugPrint", "dump", "sleep", "usleep"]
 
-    /// The code of a file with comments and the content of texts blanked, line breaks kept.
-    /// Code inside `\( )` is blanked with the text around it.
+    /// Returns the lines of a file with comments and string contents removed and line breaks kept.
+    /// Code inside `\( )` is removed with the enclosing string.
     static func codeLines(_ source: String) -> [String] {
         var code: [Character] = []
         let characters = Array(source)
@@ -34,7 +35,7 @@ enum SourceScanner {
             .map(String.init)
     }
 
-    /// Modules a file imports, with their lines (from 1).
+    /// Returns the modules that a file imports, with their 1-based line numbers.
     static func imports(_ lines: [String]) -> [(line: Int, module: String)] {
         let access: Set<Substring> = ["public", "package", "internal", "fileprivate", "private"]
         var result: [(line: Int, module: String)] = []
@@ -53,7 +54,7 @@ enum SourceScanner {
         return result
     }
 
-    /// What pure code must not say, with the lines where it does.
+    /// Returns each use of a word that is forbidden in pure code, with its line number.
     static func refusedWords(_ lines: [String]) -> [(line: Int, word: String)] {
         var result: [(line: Int, word: String)] = []
         for (number, line) in lines.enumerated() {
@@ -146,7 +147,7 @@ enum SourceScanner {
             }
             return count
         }
-        // Two quotes and no third are an empty text.
+        // Exactly two quotes are an empty string.
         let opening = quotes(at: index)
         let width = opening >= 3 ? 3 : 1
         if opening == 2 { return index + 2 + hashes }
@@ -177,7 +178,8 @@ enum SourceScanner {
         return index
     }
 
-    /// Past `\x`, or past a whole `\( )` with the texts and brackets inside it.
+    /// Returns the index after an escape such as `\x`, or after a whole `\( )` including nested
+    /// strings and parentheses.
     private static func skipEscape(_ characters: [Character], from start: Int) -> Int {
         guard start + 1 < characters.count, characters[start + 1] == "(" else { return start + 2 }
         var index = start + 2

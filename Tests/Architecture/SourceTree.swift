@@ -1,19 +1,20 @@
 import Foundation
 
-/// The checkout this test was built from.
+/// The source files of the checkout from which the tests were built.
 enum SourceTree {
     static let root = URL(fileURLWithPath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
     static let sources = root.appendingPathComponent("Sources").resolvingSymlinksInPath()
 
-    /// `Group/Module` of every folder with a source file in it, whatever its language.
+    /// Returns `Group/Module` for every module directory that contains a source file in any
+    /// language.
     static func modules() throws -> Set<String> {
         let files = FileManager.default
         var result: Set<String> = []
         for group in try files.contentsOfDirectory(atPath: sources.path) {
-            let folder = sources.appendingPathComponent(group)
-            for module in try files.contentsOfDirectory(atPath: folder.path) {
-                let path = folder.appendingPathComponent(module).path
+            let directory = sources.appendingPathComponent(group)
+            for module in try files.contentsOfDirectory(atPath: directory.path) {
+                let path = directory.appendingPathComponent(module).path
                 let names = files.enumerator(atPath: path)?.compactMap { $0 as? String } ?? []
                 let isModule = names.contains { name in
                     [".swift", ".c", ".cpp"].contains { name.hasSuffix($0) }
@@ -24,15 +25,15 @@ enum SourceTree {
         return result
     }
 
-    /// Paths relative to `Sources`, sorted.
-    static func swiftFiles(under folder: String) -> [String] {
-        let base = sources.appendingPathComponent(folder)
+    /// Returns the sorted paths of the Swift files in a directory, relative to `Sources`.
+    static func swiftFiles(under directory: String) -> [String] {
+        let base = sources.appendingPathComponent(directory)
         guard let walk = FileManager.default.enumerator(atPath: base.path) else { return [] }
         return walk.compactMap { $0 as? String }.filter { $0.hasSuffix(".swift") }.sorted()
-            .map { "\(folder)/\($0)" }
+            .map { "\(directory)/\($0)" }
     }
 
-    /// What the first group of a pattern finds.
+    /// Returns the text of the pattern's first capture group for every match in the files.
     static func words(_ pattern: String, in files: [String]) throws -> Set<String> {
         let expression = try NSRegularExpression(pattern: pattern)
         var found: Set<String> = []

@@ -17,9 +17,9 @@ struct TypedValueTests {
     /// The modules that handle identifiers and keys from clients.
     private static let modules = [
         "Core/Homeserver", "Core/Sync", "Cluster/ChangeFeeds", "Cluster/MultiRaft",
-        "Cluster/Partitions", "Server/Reading",
+        "Cluster/Partitions", "Server/Queries",
         "Server/GatewayCore", "Server/Accounts", "Server/ClientAPI", "Server/WebUI",
-        "Server/Identity", "Server/Pushing",
+        "Server/Identity", "Server/PushDelivery",
     ]
 
     /// Returns whether a line breaks a rule. Comments and constant tables are exempt.

@@ -19,7 +19,7 @@ struct SimulationTests {
         return simulation.report
     }
 
-    @Test("A seed gives the same run, event for event")
+    @Test("The same seed produces the same run, event for event")
     func determinism() throws {
         let first = try run(7)
         let second = try run(7)
@@ -28,20 +28,26 @@ struct SimulationTests {
         #expect(try run(8).fingerprint != first.fingerprint)
     }
 
-    @Test("Faults break no promise", arguments: [1, 2, 3] as [UInt64])
-    func promises(seed: UInt64) throws {
+    @Test(
+        "A simulated cluster upholds its guarantees under faults",
+        arguments: [1, 2, 3] as [UInt64]
+    )
+    func guarantees(seed: UInt64) throws {
         let report = try run(seed)
         #expect(report.isSettled)
         #expect(report.requests > 0)
     }
 
-    @Test("Nodes come and go, and no promise is broken", arguments: [1, 3])
-    func members(founders: Int) throws {
-        #expect(try run(5, seconds: 40, nodes: founders, members: true).isSettled)
+    @Test(
+        "A simulated cluster upholds its guarantees while nodes join and leave",
+        arguments: [1, 3]
+    )
+    func members(initialNodes: Int) throws {
+        #expect(try run(5, seconds: 40, nodes: initialNodes, members: true).isSettled)
     }
 
-    @Test("A node by itself loses nothing either")
-    func alone() throws {
+    @Test("A simulated single node loses no data under faults")
+    func singleNode() throws {
         #expect(try run(4, nodes: 1).isSettled)
     }
 }

@@ -1,2 +1,2 @@
-// A C target needs a source.
+// SwiftPM requires at least one source file in a C target.
 #include "CLZ4.h"

@@ -1,20 +1,20 @@
 package import Primitives
 import Synchronization
 
-/// Somebody who waits until this node has applied what they know of already, to be given up again.
+/// A handle for cancelling a wait until this node has applied given log positions.
 package struct FeedMilestone: Sendable, Hashable {
     let serial: UInt64
 }
 
 extension ChangeFeed {
     struct Milestone {
-        /// Places of the partitions that are not there yet.
+        /// The array indexes of the partitions that have not yet reached their positions.
         var missing: [Int]
         let wake: Wake
     }
 
-    /// Calls back, with others through the feed's hand-over, once each of these partitions was published
-    /// up to its index: at most once. Nil when they are by now.
+    /// Calls `wake` at most once, through the feed's dispatcher, when each partition has been
+    /// published up to its index. Returns nil if all of them already have been.
     package func whenPublished(
         _ positions: some Sequence<(partition: PartitionID, index: LogIndex)>,
         _ wake: @escaping Wake
@@ -25,44 +25,45 @@ extension ChangeFeed {
             state.milestoneSerial += 1
             let serial = state.milestoneSerial
             for each in missing {
-                state.awaited[each.partition.feedPlace, default: [:]][serial] = each.index
+                state.awaited[each.partition.feedIndex, default: [:]][serial] = each.index
             }
             state.milestones[serial] = Milestone(
-                missing: missing.map { $0.partition.feedPlace },
+                missing: missing.map { $0.partition.feedIndex },
                 wake: wake
             )
             return FeedMilestone(serial: serial)
         }
     }
 
-    /// Takes a wait back. False when it was woken already.
-    package func giveUp(_ milestone: FeedMilestone) -> Bool {
+    /// Cancels a wait. Returns false if the waiter has already been woken.
+    package func cancel(_ milestone: FeedMilestone) -> Bool {
         state.withLock { state in
             guard let known = state.milestones.removeValue(forKey: milestone.serial) else {
                 return false
             }
-            for place in known.missing { state.forget(milestone.serial, at: place) }
+            for arrayIndex in known.missing { state.removeWait(milestone.serial, at: arrayIndex) }
             return true
         }
     }
 }
 
 extension ChangeFeed.State {
-    /// A partition was published further: whoever waited for nothing else is woken, in the order they came.
-    mutating func pass(_ partition: PartitionID, _ woken: inout [ChangeFeed.Wake]) {
-        let place = partition.feedPlace
-        guard !awaited.isEmpty, let waiting = awaited[place] else { return }
-        let published = positions[place]
+    /// Wakes, in registration order, the waiters for which this partition's new position was the
+    /// last one missing.
+    mutating func wakeMilestones(_ partition: PartitionID, _ woken: inout [ChangeFeed.Wake]) {
+        let arrayIndex = partition.feedIndex
+        guard !awaited.isEmpty, let waiting = awaited[arrayIndex] else { return }
+        let published = positions[arrayIndex]
         for serial in waiting.filter({ $0.value <= published }).keys.sorted() {
-            forget(serial, at: place)
-            milestones[serial]!.missing.removeAll { $0 == place }
+            removeWait(serial, at: arrayIndex)
+            milestones[serial]!.missing.removeAll { $0 == arrayIndex }
             guard milestones[serial]!.missing.isEmpty else { continue }
             woken.append(milestones.removeValue(forKey: serial)!.wake)
         }
     }
 
-    fileprivate mutating func forget(_ serial: UInt64, at place: Int) {
-        awaited[place]?[serial] = nil
-        if awaited[place]?.isEmpty == true { awaited[place] = nil }
+    fileprivate mutating func removeWait(_ serial: UInt64, at arrayIndex: Int) {
+        awaited[arrayIndex]?[serial] = nil
+        if awaited[arrayIndex]?.isEmpty == true { awaited[arrayIndex] = nil }
     }
 }

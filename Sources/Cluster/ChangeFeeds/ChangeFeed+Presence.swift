@@ -2,14 +2,15 @@ package import MatrixModel
 import Synchronization
 
 extension ChangeFeed {
-    /// Has the syncs of these people look again: somebody's presence changed, which is in no log.
-    package func ring(_ userIDs: [UserID]) {
+    /// Wakes the waiting syncs of these users after a presence change, which does not appear in any
+    /// log.
+    package func notify(_ userIDs: [UserID]) {
         guard !userIDs.isEmpty else { return }
         let wakes = state.withLock { state -> [Wake] in
             var woken: [Wake] = []
             for userID in userIDs {
                 guard let id = state.subscriptionIDs[userID] else { continue }
-                state.ring(subscription: id, &woken)
+                state.notify(subscription: id, &woken)
             }
             return woken
         }

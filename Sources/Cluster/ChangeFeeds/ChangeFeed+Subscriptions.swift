@@ -3,58 +3,62 @@ package import MatrixModel
 package import Primitives
 import Synchronization
 
-/// One user's place in the feed. Good until the user was idle for `ChangeFeed.idleLimit`.
+/// A handle for one user's subscription to the change feed. It is valid until the user has been
+/// idle for `ChangeFeed.idleLimit`.
 package struct FeedSubscription: Sendable, Hashable {
     let id: Int
     let generation: UInt32
 }
 
-/// What `listen` found.
-package struct FeedListening: Sendable {
+/// The result of `ChangeFeed.listen`: a subscription and a snapshot of the feed's positions.
+package struct FeedListenResult: Sendable {
     package let subscription: FeedSubscription
-    /// Counts what happened to the user; `wait` wants it back.
+    /// A counter of the changes that affect the user. Pass it to `wait`.
     package let serial: UInt64
-    /// The subscription was made just now: tell it the user's rooms with `follow`.
+    /// Whether the subscription is new, in which case the caller must pass the user's rooms to
+    /// `follow`.
     package let isNew: Bool
     package let account: AccountFloors
     let positions: [LogIndex]
 
-    /// Up to where a partition was published at this moment: an answer reaches up to there, and
-    /// whatever comes after it rings. No bound for a partition never published.
+    /// Returns the index up to which a partition was published when `listen` was called. A response
+    /// covers changes up to this index, and later changes wake the waiter. A partition that has
+    /// never been published is unbounded.
     package func bound(_ partition: PartitionID) -> LogIndex {
-        let place = partition.feedPlace
-        return place < positions.count ? positions[place] : LogIndex(.max)
+        let offset = partition.feedIndex
+        return offset < positions.count ? positions[offset] : LogIndex(.max)
     }
 }
 
-/// From these indexes of its partition on, nothing of this kind changed in an account; nil for unknown.
+/// For each kind of data in an account, the log index after which it has not changed, or nil if
+/// that is unknown.
 package struct AccountFloors: Sendable, Hashable {
     package private(set) var memberships: LogIndex?
     package private(set) var accountData: LogIndex?
-    package private(set) var wishes: LogIndex?
+    package private(set) var notificationSettings: LogIndex?
     package private(set) var devices: LogIndex?
 
     init(_ index: LogIndex?) {
         memberships = index
         accountData = index
-        wishes = index
+        notificationSettings = index
         devices = index
     }
 
-    mutating func note(_ part: AccountPart, at index: LogIndex) {
+    mutating func record(_ part: AccountPart, at index: LogIndex) {
         switch part {
         case .memberships: memberships = index
         case .accountData: accountData = index
-        case .wishes:
+        case .pushSettings:
             accountData = index
-            wishes = index
+            notificationSettings = index
         case .devices: devices = index
         case .pushers: break
         }
     }
 }
 
-/// One registered wait, to be given up again.
+/// A handle for cancelling a registered wait.
 package struct FeedWaiter: Sendable, Hashable {
     let subscription: FeedSubscription
     let serial: UInt64
@@ -77,14 +81,15 @@ extension ChangeFeed {
         let wake: Wake
     }
 
-    /// Makes or finds the user's subscription. From now on nothing of the user goes unnoticed.
-    /// - Parameters:
-    ///   - account: the partition of the user's account.
-    ///   - now: A reading of the clock that is also used for `sweep`.
-    package func listen(userID: UserID, account: PartitionID, now: WallTime) -> FeedListening {
+    /// Finds or creates the user's subscription. The feed tracks every change for the user from
+    /// this call onwards.
+    ///
+    /// - Parameter account: The partition of the user's account.
+    /// - Parameter now: A reading of the clock that is also used for `sweep`.
+    package func listen(userID: UserID, account: PartitionID, now: WallTime) -> FeedListenResult {
         state.withLock { state in
             let id = state.subscription(of: userID, account, now)
-            return FeedListening(
+            return FeedListenResult(
                 subscription: FeedSubscription(
                     id: id,
                     generation: state.subscriptions[id]!.generation
@@ -97,9 +102,11 @@ extension ChangeFeed {
         }
     }
 
-    /// The rooms the user was in when the caller looked, after `listen`; then listen again, for
-    /// what happened in them meanwhile rang nothing. Joins that the feed heard of meanwhile stay;
-    /// a leave it heard of may be undone, which wakes once too often.
+    /// Subscribes to the rooms that the caller read after calling `listen`.
+    ///
+    /// Call `listen` again afterwards, because changes in those rooms in the meantime did not wake
+    /// the subscription. Joins that the feed received in the meantime are preserved. A leave may be
+    /// undone, which only causes a spurious wake-up.
     package func follow(_ subscription: FeedSubscription, rooms: some Sequence<RoomID>) {
         state.withLock { state in
             guard state.isAlive(subscription) else { return }
@@ -112,9 +119,11 @@ extension ChangeFeed {
         }
     }
 
-    /// Waits for the next thing that happens to the user; `wake` is called at most once, with
-    /// others, through the feed's hand-over. Nil when something happened since `serial`, or the
-    /// subscription is gone: look again.
+    /// Registers a wait for the next change that affects the user. `wake` is called at most once,
+    /// through the feed's dispatcher.
+    ///
+    /// - Returns: Nil if a change has occurred since `serial` or the subscription has expired. The
+    ///   caller must then read again.
     package func wait(
         _ subscription: FeedSubscription,
         after serial: UInt64,
@@ -135,18 +144,18 @@ extension ChangeFeed {
         }
     }
 
-    /// Takes a wait back. False when it was woken already.
+    /// Cancels a wait. Returns false if the waiter has already been woken.
     @discardableResult
-    package func giveUp(_ waiter: FeedWaiter) -> Bool {
+    package func cancel(_ waiter: FeedWaiter) -> Bool {
         state.withLock { state in
             let id = waiter.subscription.id
             guard state.isAlive(waiter.subscription),
-                let place = state.subscriptions[id]!.waiters.firstIndex(where: {
+                let offset = state.subscriptions[id]!.waiters.firstIndex(where: {
                     $0.serial == waiter.serial
                 })
             else { return false }
             state.subscriptions[id]!.waiters.swapAt(
-                place,
+                offset,
                 state.subscriptions[id]!.waiters.count - 1
             )
             state.subscriptions[id]!.waiters.removeLast()
@@ -155,8 +164,8 @@ extension ChangeFeed {
         }
     }
 
-    /// What time alone changes: who stopped typing without saying so, and subscriptions nobody
-    /// used. Cheap when there is nothing to do; call it about once a second.
+    /// Expires typing notifications and idle subscriptions. Call it about once per second; it is
+    /// cheap when nothing has expired.
     package func sweep(now: WallTime) {
         let wakes = state.withLock { state -> [Wake] in
             var woken: [Wake] = []
@@ -216,15 +225,15 @@ extension ChangeFeed.State {
 
     mutating func unfollow(_ id: Int, _ roomID: RoomID) {
         guard let slot = slotsByRoom[roomID],
-            let place = subscriptions[id]?.rooms.firstIndex(of: slot)
+            let offset = subscriptions[id]?.rooms.firstIndex(of: slot)
         else { return }
-        subscriptions[id]!.rooms.remove(at: place)
+        subscriptions[id]!.rooms.remove(at: offset)
         removeSubscriber(id, from: slot)
     }
 
     private mutating func removeSubscriber(_ id: Int, from slot: Int) {
-        guard let place = slots[slot].subscribers.firstIndex(of: id) else { return }
-        slots[slot].subscribers.swapAt(place, slots[slot].subscribers.count - 1)
+        guard let offset = slots[slot].subscribers.firstIndex(of: id) else { return }
+        slots[slot].subscribers.swapAt(offset, slots[slot].subscribers.count - 1)
         slots[slot].subscribers.removeLast()
     }
 

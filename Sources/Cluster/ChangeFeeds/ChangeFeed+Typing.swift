@@ -3,21 +3,24 @@ package import Partitions
 package import Primitives
 import Synchronization
 
-/// Who is typing: the nodes' memory only, never logged.
+/// The typing notifications to send in one sync response. Typing state is held only in memory and
+/// is never logged.
 ///
-/// A token has no place for typing in the log's sense. It names what its device was last told: who types in
-/// which of the user's rooms, as digests. A sync tells what is different now, on whichever node, also where
-/// that node never heard of it. So a client that goes to and fro between nodes waits in peace, and sees nobody
-/// type for ever.
-package struct TypingNews: Sendable, Equatable {
+/// A sync token therefore has no log position for typing. Instead, it contains digests of the
+/// typing users per room that the device last received. Any node can send the differences, even if
+/// it never saw the earlier state. A client that alternates between nodes is not woken repeatedly,
+/// and never shows a user as typing indefinitely.
+package struct TypingUpdates: Sendable, Equatable {
+    /// The users who are typing in one room.
     package struct Room: Sendable, Equatable {
         package let roomID: RoomID
-        /// Sorted; empty when the last one stopped.
+        /// The typing users, sorted. The list is empty when the last user has stopped.
         package let userIDs: [UserID]
     }
     package let rooms: [Room]
-    /// What the device knows once it was told: of each of the user's rooms where somebody types, in order, a
-    /// digest of the room and, in the lower half, one of them all.
+    /// The device's state after this response, as one sorted value for each of the user's rooms in
+    /// which a user is typing. The upper 32 bits are a digest of the room ID, and the lower 32 bits
+    /// are a digest of the typing users.
     package let known: [UInt64]
 }
 
@@ -26,39 +29,41 @@ extension ChangeFeed {
         let userID: UserID
         var until: WallTime
 
-        /// Nobody said so for longer than the limit: if it seems so, the machine's time was set back since.
+        /// A timeout never exceeds the limit. An expiry beyond the limit means that the system
+        /// clock was set back, so it counts as expired.
         func isTyping(_ now: WallTime) -> Bool {
             until > now && until <= now.adding(milliseconds: ChangeFeed.typingLimit)
         }
     }
 
-    /// Somebody types in a room until a moment, or stopped (nil).
+    /// Records that a user is typing in a room until the given time, or has stopped if `until` is
+    /// nil.
     package func setTyping(roomID: RoomID, userID: UserID, until: WallTime?, now: WallTime) {
         let wakes = state.withLock { state -> [Wake] in
             var woken: [Wake] = []
             let slot = state.slot(roomID)
             state.expireTyping(slot, now, &woken)
-            let place = state.slots[slot].typing.firstIndex { $0.userID == userID }
-            switch (place, until) {
-            case (let place?, let until?) where until > now:
-                state.slots[slot].typing[place].until = until
+            let offset = state.slots[slot].typing.firstIndex { $0.userID == userID }
+            switch (offset, until) {
+            case (let offset?, let until?) where until > now:
+                state.slots[slot].typing[offset].until = until
                 return woken
             case (nil, let until?) where until > now:
                 state.slots[slot].typing.append(TypingUser(userID: userID, until: until))
-            case (let place?, _): state.slots[slot].typing.remove(at: place)
+            case (let offset?, _): state.slots[slot].typing.remove(at: offset)
             default: return woken
             }
-            state.noteTyping(slot, &woken)
+            state.typingChanged(slot, &woken)
             return woken
         }
         deliver(wakes)
     }
 
-    /// The longest that somebody types without saying so again, in milliseconds.
+    /// The maximum duration of a typing notification that is not renewed, in milliseconds.
     package static let typingLimit: UInt64 = 120_000
 
-    /// The same, as another node says.
-    package func hear(_ typing: PeerTyping, now: WallTime) {
+    /// Applies a typing notification from another node.
+    package func receive(_ typing: PeerTyping, now: WallTime) {
         let end = now.adding(milliseconds: min(typing.milliseconds, Self.typingLimit))
         setTyping(
             roomID: typing.roomID,
@@ -68,7 +73,7 @@ extension ChangeFeed {
         )
     }
 
-    /// Who types in a room now, sorted.
+    /// Returns the users who are typing in a room, sorted.
     package func typing(in roomID: RoomID, now: WallTime) -> [UserID] {
         state.withLock { state in
             guard let slot = state.slotsByRoom[roomID] else { return [] }
@@ -76,44 +81,46 @@ extension ChangeFeed {
         }
     }
 
-    /// What is different from what a device knows (`TypingNews.known`) of who types in the user's rooms. What ran
-    /// out by `now` is taken out first: nobody waits for a timer to learn it.
+    /// Returns the typing state of the user's rooms where it differs from `known` (see
+    /// `TypingUpdates.known`). Expired notifications are removed first, so the result does not
+    /// depend on a timer.
     ///
-    /// - Parameter roomsMax: Of more rooms at once it is told nothing, since it could not say so again.
-    package func typingNews(
+    /// - Parameter roomsMax: The maximum number of rooms that the device's token can track. Further
+    ///   rooms are omitted.
+    package func typingUpdates(
         _ subscription: FeedSubscription,
         known: [UInt64],
         roomsMax: Int,
         now: WallTime
-    ) -> TypingNews {
-        let (news, wakes) = state.withLock { state -> (TypingNews, [Wake]) in
+    ) -> TypingUpdates {
+        let (update, wakes) = state.withLock { state -> (TypingUpdates, [Wake]) in
             var woken: [Wake] = []
             guard state.isAlive(subscription), !state.typingRooms.isEmpty || !known.isEmpty else {
-                return (TypingNews(rooms: [], known: known), [])
+                return (TypingUpdates(rooms: [], known: known), [])
             }
-            let told = Dictionary(known.map { ($0 >> 32, $0) }) { $1 }
-            var rooms: [TypingNews.Room] = []
+            let sentDigests = Dictionary(known.map { ($0 >> 32, $0) }) { $1 }
+            var rooms: [TypingUpdates.Room] = []
             var typists: [UInt64] = []
-            var untold: [Int] = []
+            var unsent: [Int] = []
             for slot in state.subscriptions[subscription.id]!.rooms {
-                guard !state.slots[slot].typing.isEmpty || !told.isEmpty else { continue }
+                guard !state.slots[slot].typing.isEmpty || !sentDigests.isEmpty else { continue }
                 state.expireTyping(slot, now, &woken)
                 let room = state.slots[slot]
-                guard let before = told[room.digest] else {
-                    if room.typists > 0 { untold.append(slot) }
+                guard let before = sentDigests[room.digest] else {
+                    if room.typists > 0 { unsent.append(slot) }
                     continue
                 }
                 if room.typists > 0 { typists.append(room.typists) }
-                if room.typists != before { rooms.append(room.news) }
+                if room.typists != before { rooms.append(room.update) }
             }
-            for slot in untold.prefix(max(0, roomsMax - typists.count)) {
+            for slot in unsent.prefix(max(0, roomsMax - typists.count)) {
                 typists.append(state.slots[slot].typists)
-                rooms.append(state.slots[slot].news)
+                rooms.append(state.slots[slot].update)
             }
-            return (TypingNews(rooms: rooms, known: typists.sorted()), woken)
+            return (TypingUpdates(rooms: rooms, known: typists.sorted()), woken)
         }
         deliver(wakes)
-        return news
+        return update
     }
 }
 
@@ -122,8 +129,8 @@ extension ChangeFeed.RoomSlot {
         typing.filter { $0.isTyping(now) }.map(\.userID).sorted()
     }
 
-    /// The same on every node that has heard of the same people.
-    fileprivate mutating func noteTypists() {
+    /// Recomputes the digest, which is identical on all nodes that know of the same typing users.
+    fileprivate mutating func updateTypistsDigest() {
         guard !typing.isEmpty else {
             typists = 0
             return
@@ -134,40 +141,40 @@ extension ChangeFeed.RoomSlot {
 
     fileprivate var digest: UInt64 { UInt64(CRC32C.of(Array(roomID.utf8))) }
 
-    /// To be read once those whose time is up are out of it.
-    fileprivate var news: TypingNews.Room {
-        TypingNews.Room(roomID: roomID, userIDs: typing.map(\.userID).sorted())
+    /// The room's current typing state. Remove expired notifications before reading it.
+    fileprivate var update: TypingUpdates.Room {
+        TypingUpdates.Room(roomID: roomID, userIDs: typing.map(\.userID).sorted())
     }
 }
 
 extension ChangeFeed.State {
-    mutating func noteTyping(_ slot: Int, _ woken: inout [ChangeFeed.Wake]) {
-        slots[slot].noteTypists()
+    mutating func typingChanged(_ slot: Int, _ woken: inout [ChangeFeed.Wake]) {
+        slots[slot].updateTypistsDigest()
         if slots[slot].typing.isEmpty {
             typingRooms.remove(slot)
         } else {
             typingRooms.insert(slot)
         }
-        ring(slot, &woken)
+        notify(slot, &woken)
     }
 
-    /// Who is no longer in a room types there no longer.
+    /// Removes the typing notification of a user who has left the room.
     mutating func stopTyping(
         _ userID: UserID,
         in roomID: RoomID,
         _ woken: inout [ChangeFeed.Wake]
     ) {
         guard let slot = slotsByRoom[roomID],
-            let place = slots[slot].typing.firstIndex(where: { $0.userID == userID })
+            let offset = slots[slot].typing.firstIndex(where: { $0.userID == userID })
         else { return }
-        slots[slot].typing.remove(at: place)
-        noteTyping(slot, &woken)
+        slots[slot].typing.remove(at: offset)
+        typingChanged(slot, &woken)
     }
 
     mutating func expireTyping(_ slot: Int, _ now: WallTime, _ woken: inout [ChangeFeed.Wake]) {
         let before = slots[slot].typing.count
         guard before > 0 else { return }
         slots[slot].typing.removeAll { !$0.isTyping(now) }
-        if slots[slot].typing.count != before { noteTyping(slot, &woken) }
+        if slots[slot].typing.count != before { typingChanged(slot, &woken) }
     }
 }

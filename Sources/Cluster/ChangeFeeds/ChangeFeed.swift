@@ -4,60 +4,64 @@ package import MatrixModel
 package import Primitives
 import Synchronization
 
-/// Tells this node's waiting syncs what its own replicas have applied, and keeps what it learns
-/// on the way: which rooms and accounts were quiet since when, and who is typing where.
+/// An in-memory index of recent changes that wakes this node's waiting `/sync` requests. It tracks
+/// the last change of each room and account, and the users who are typing.
 ///
-/// A hint, never the truth: positions decide. What the feed calls quiet *is* quiet, because
-/// every applied batch passes through it before the applied position is shown to anybody; what it
-/// does not know it says so, and the reader asks the store.
+/// The feed is an optimisation; log positions remain authoritative. A room that it reports as
+/// unchanged is guaranteed to be unchanged, because every applied batch passes through the feed
+/// before its position becomes visible. If the feed reports that it does not know, the reader
+/// queries the store.
 ///
-/// Waiting goes by the rule "listen, then look": `listen` gives a subscription and its serial,
-/// the caller looks at the store, and `wait` takes the serial back and refuses when something
-/// happened since. A user's rooms are indexed once, when the subscription is made; registering a
-/// long poll costs the same for ten rooms as for ten thousand.
+/// To avoid lost wake-ups, subscribe before reading. `listen` returns a subscription and a serial
+/// number, the caller reads the store, and `wait` refuses to wait if the serial number has changed.
+/// A user's rooms are indexed once, when the subscription is created, so registering a long poll
+/// takes constant time.
 ///
-/// Safe from any thread. Wake-ups are handed over outside the lock, all of one publish at once.
+/// The feed is thread-safe. The wake-ups of one publish are dispatched together, outside the lock.
 package final class ChangeFeed: Sendable {
     package typealias Wake = @Sendable () -> Void
 
-    /// How long a subscription nobody waits on is kept, in milliseconds: longer than a client
-    /// takes between two polls.
+    /// The time for which a subscription without waiters is retained, in milliseconds. It is longer
+    /// than the gap between a client's polls.
     package static let idleLimit: UInt64 = 5 * 60 * 1_000
-    /// Rooms remembered at most; above it those that nobody follows are forgotten.
+    /// The number of tracked rooms above which rooms without subscribers are evicted.
     package static let roomsMax = 200_000
 
     let state: Mutex<State>
     private let observers = Mutex<[@Sendable (Change) -> Void]>([])
     private let listeners = Mutex<[@Sendable ([Change]) -> Void]>([])
-    private let handOver: @Sendable ([Wake]) -> Void
+    private let dispatch: @Sendable ([Wake]) -> Void
 
-    /// - Parameter handOver: takes the wake-ups of one publish, on the publishing thread; must not block.
-    package init(handOver: @escaping @Sendable ([Wake]) -> Void) {
-        self.handOver = handOver
+    /// - Parameter dispatch: Receives the wake-ups of one publish, on the publishing thread. It
+    ///   must not block.
+    package init(dispatch: @escaping @Sendable ([Wake]) -> Void) {
+        self.dispatch = dispatch
         state = Mutex(State())
     }
 
-    /// What `observe` tells: changes that caches elsewhere must heed at once.
+    /// Registers an observer for the changes that must invalidate caches immediately.
     package func observe(_ body: @escaping @Sendable (Change) -> Void) {
         observers.withLock { $0.append(body) }
     }
 
-    /// Tells all changes there are, in the order of each partition, on the publishing thread, which must not be held
-    /// up. Their rows can be read by then.
-    package func hearAll(_ body: @escaping @Sendable ([Change]) -> Void) {
+    /// Registers a listener for all changes, in log order within each partition. It runs on the
+    /// publishing thread and must not block. The changed rows are already readable.
+    package func observeAll(_ body: @escaping @Sendable ([Change]) -> Void) {
         listeners.withLock { $0.append(body) }
     }
 
-    /// A batch of `partition` is in the state database up to `applied`. Call it before any answer
-    /// leaves; once per partition with no changes when the node starts. Readers may see the rows a
-    /// moment earlier: who listens reads no further than what was published when it began.
+    /// Publishes the changes of a batch that has been applied to the state store up to `applied`.
+    ///
+    /// Call it before sending any response, and once per partition with no changes at startup. The
+    /// rows may be readable slightly earlier, so a subscriber reads only up to the positions that
+    /// were published when it called `listen`.
     package func publish(_ changes: [Change], partition: PartitionID, applied: LogIndex) {
         let wakes = state.withLock { state -> [Wake] in
             var woken: [Wake] = []
-            for change in changes { state.note(change, partition, applied, &woken) }
+            for change in changes { state.apply(change, partition, applied, &woken) }
             state.setPublished(partition, applied)
-            state.pass(partition, &woken)
-            state.forgetRooms(above: Self.roomsMax)
+            state.wakeMilestones(partition, &woken)
+            state.evictRooms(above: Self.roomsMax)
             return woken
         }
         let observers = observers.withLock { $0 }
@@ -71,15 +75,16 @@ package final class ChangeFeed: Sendable {
     }
 
     func deliver(_ wakes: [Wake]) {
-        if !wakes.isEmpty { handOver(wakes) }
+        if !wakes.isEmpty { dispatch(wakes) }
     }
 
-    /// How far a partition was published; nil before its first publish.
+    /// Returns the index up to which a partition has been published, or nil before its first
+    /// publish.
     package func published(_ partition: PartitionID) -> LogIndex? {
         state.withLock { $0.published(partition) }
     }
 
-    /// What is known of rooms since an index each, exclusive, in their order.
+    /// Returns the activity of each room after its `since` index, in the order of `rooms`.
     package func activity(
         of rooms: [(roomID: RoomID, partition: PartitionID, since: LogIndex)]
     ) -> [FeedActivity] {
@@ -89,7 +94,8 @@ package final class ChangeFeed: Sendable {
         }
     }
 
-    /// The only event that came to a room between two places; nil where more came or none, or that is not known.
+    /// Returns the position of a room's only event in `lower..<upper`. Returns nil if there are
+    /// none or several, or if the feed does not know.
     package func onlyEvent(
         in roomID: RoomID,
         of partition: PartitionID,
@@ -97,21 +103,21 @@ package final class ChangeFeed: Sendable {
         to upper: StreamPosition
     ) -> StreamPosition? {
         state.withLock { state in
-            let place = partition.feedPlace
-            guard place < state.floors.count, let floor = state.floors[place],
+            let offset = partition.feedIndex
+            guard offset < state.floors.count, let floor = state.floors[offset],
                 lower >= .after(floor), let slot = state.slotsByRoom[roomID]
             else { return nil }
             let last = state.slots[slot].lastEvent
-            return state.slots[slot].lastButOne < lower && lower <= last && last < upper
+            return state.slots[slot].previousEvent < lower && lower <= last && last < upper
                 ? last : nil
         }
     }
 
-    /// From here on no receipt of a room changed; nil for unknown.
+    /// Returns an index after which no receipt in the room has changed, or nil if that is unknown.
     package func lastReceipt(in roomID: RoomID, of partition: PartitionID) -> LogIndex? {
         state.withLock { state in
-            let place = partition.feedPlace
-            guard place < state.floors.count, let floor = state.floors[place] else { return nil }
+            let offset = partition.feedIndex
+            guard offset < state.floors.count, let floor = state.floors[offset] else { return nil }
             return max(
                 floor,
                 state.slotsByRoom[roomID].map { state.slots[$0].lastReceipt } ?? .zero
@@ -119,108 +125,115 @@ package final class ChangeFeed: Sendable {
         }
     }
 
-    /// Since when nothing came to a room's timeline, or changed in it; nil where that is not known of all up to
-    /// `applied`.
-    package func standing(
+    /// Returns the indexes after which a room's timeline has had no new events and no redactions.
+    /// Returns nil unless the feed has seen all changes up to `applied`.
+    package func changeIndexes(
         of roomID: RoomID,
         in partition: PartitionID,
         asOf applied: LogIndex
-    ) -> FeedStanding? {
+    ) -> RoomChangeIndexes? {
         state.withLock { state in
-            let place = partition.feedPlace
-            guard place < state.floors.count, let floor = state.floors[place],
-                state.positions[place] >= applied
+            let offset = partition.feedIndex
+            guard offset < state.floors.count, let floor = state.floors[offset],
+                state.positions[offset] >= applied
             else { return nil }
             guard let slot = state.slotsByRoom[roomID] else {
-                return FeedStanding(lastEvent: floor, lastRedaction: floor)
+                return RoomChangeIndexes(lastEvent: floor, lastRedaction: floor)
             }
-            return FeedStanding(
+            return RoomChangeIndexes(
                 lastEvent: max(floor, state.slots[slot].lastEvent.index),
                 lastRedaction: max(floor, state.slots[slot].lastRedaction)
             )
         }
     }
 
-    /// Messages to devices that had to make room for others, since the start.
+    /// The number of to-device messages that were dropped to make room for others since startup.
     package var messagesDropped: Int { state.withLock { $0.messagesDropped } }
 
-    /// Everything at once, for tests and metrics.
+    /// The current sizes of the feed's tables, for tests and metrics.
     package var statistics: FeedStatistics {
         state.withLock {
             FeedStatistics(
                 rooms: $0.slots.count,
                 subscriptions: $0.subscriptionIDs.count,
                 waiters: $0.waiterCount,
-                places: $0.positions.count
+                positionCount: $0.positions.count
             )
         }
     }
 }
 
+/// The sizes of a change feed's tables.
 package struct FeedStatistics: Sendable, Equatable {
     package let rooms: Int
     package let subscriptions: Int
     package let waiters: Int
-    /// What is copied for each listener: one position per partition.
-    package let places: Int
+    /// The length of the position array, with one element per partition, that each `listen` call
+    /// copies.
+    package let positionCount: Int
 }
 
-/// Entries of a room's partition, no later than the last ones that did something to the room.
-package struct FeedStanding: Sendable, Equatable {
+/// Log indexes in a room's partition after which the room has had no further changes of each kind.
+package struct RoomChangeIndexes: Sendable, Equatable {
     package let lastEvent: LogIndex
-    /// The last one that emptied an event.
+    /// The index after which no event has been redacted.
     package let lastRedaction: LogIndex
 }
 
+/// The change feed's classification of a room's activity since a log index.
 package enum FeedActivity: Sendable, Equatable {
     case quiet
-    /// Events came, and no receipts.
-    case said
+    /// The room has new events but no new receipts.
+    case eventsOnly
     case changed
     case unknown
 }
 
 extension PartitionID {
-    /// Where the feed keeps a partition. Keys and audit, whose numbers are the greatest, come
-    /// first: the array stays as short as there are partitions, and is copied while a sync looks.
-    var feedPlace: Int { Int(raw &+ 2) }
+    /// The partition's index in the feed's arrays. The key and audit partitions have the highest
+    /// IDs and wrap around to the front. This keeps the array short, which matters because each
+    /// sync pass copies it.
+    var feedIndex: Int { Int(raw &+ 2) }
 }
 
 extension Change {
-    /// Opened content, access tokens or somebody's rooms may be cached beyond it.
+    /// Whether the change can invalidate cached data, such as decrypted content, access tokens or a
+    /// user's rooms.
     fileprivate var concernsCaches: Bool {
         switch self {
-        case .keysDestroyed, .tokensVoided, .deactivated, .locked, .media, .user(_, .memberships):
+        case .keysDestroyed, .tokensRevoked, .deactivated, .locked, .media, .user(_, .memberships):
             true
-        case .role, .founder: true
-        case .list, .listTrial: true
+        case .role, .initialOwner: true
+        case .ipRules, .pendingIPRuleChange: true
         default: false
         }
     }
 }
 
 extension ChangeFeed {
-    /// One room as the feed knows it.
+    /// The feed's state for one room.
     struct RoomSlot {
         let roomID: RoomID
-        /// The latest event and the one before, zero for none since the start.
+        /// The positions of the last two events, or zero if there were none since startup.
         var lastEvent = StreamPosition.zero
-        var lastButOne = StreamPosition.zero
+        var previousEvent = StreamPosition.zero
         var lastReceipt = LogIndex.zero
         var lastRedaction = LogIndex.zero
         var typing: [TypingUser] = []
-        /// Digests of the room and of who types there, zero for nobody.
+        /// The combined digest of the room ID and the typing users, or zero if no user is typing.
         var typists: UInt64 = 0
-        /// Subscriptions to wake, in no order.
+        /// The subscriptions to wake, in no particular order.
         var subscribers: [Int] = []
     }
 
     struct State: Sendable {
         var slotsByRoom: [RoomID: Int] = [:]
         var slots: [RoomSlot] = []
-        /// By place of the partition; the greatest number where nothing was published yet.
+        /// The published index of each partition, by `feedIndex`. It is the maximum value before
+        /// the first publish.
         var positions: [LogIndex] = []
-        /// Likewise: from here on every change is known. Nil before the first publish.
+        /// For each partition, the index after which the feed knows every change. It is nil before
+        /// the first publish.
         var floors: [LogIndex?] = []
         var subscriptions: [Subscription?] = []
         var freeSubscriptions: [Int] = []
@@ -229,15 +242,15 @@ extension ChangeFeed {
         var waiterCount = 0
         var waiterSerial: UInt64 = 0
         var messagesDropped = 0
-        /// Rooms where somebody types.
+        /// The slots of the rooms in which a user is typing.
         var typingRooms: Set<Int> = []
         var lastSweep = WallTime.zero
-        /// Rooms that were left when some were last forgotten.
+        /// The number of rooms that remained after the last eviction.
         var roomsKept = 0
-        /// Who waits for positions, by serial.
+        /// The waits for log positions, by serial number.
         var milestones: [UInt64: Milestone] = [:]
         var milestoneSerial: UInt64 = 0
-        /// By place of the partition: which milestones wait for which index of it.
+        /// For each `feedIndex`, the log index that each milestone is waiting for.
         var awaited: [Int: [UInt64: LogIndex]] = [:]
 
         mutating func slot(_ roomID: RoomID) -> Int {
@@ -247,25 +260,25 @@ extension ChangeFeed {
             return slots.count - 1
         }
 
-        // MARK: Positions
+        // MARK: =
 
         func published(_ partition: PartitionID) -> LogIndex? {
-            let place = partition.feedPlace
-            guard place < floors.count, floors[place] != nil else { return nil }
-            return positions[place]
+            let offset = partition.feedIndex
+            guard offset < floors.count, floors[offset] != nil else { return nil }
+            return positions[offset]
         }
 
         mutating func setPublished(_ partition: PartitionID, _ applied: LogIndex) {
-            let place = partition.feedPlace
-            while positions.count <= place {
+            let offset = partition.feedIndex
+            while positions.count <= offset {
                 positions.append(LogIndex(.max))
                 floors.append(nil)
             }
-            if floors[place] == nil {
-                floors[place] = applied
-                positions[place] = applied
-            } else if applied > positions[place] {
-                positions[place] = applied
+            if floors[offset] == nil {
+                floors[offset] = applied
+                positions[offset] = applied
+            } else if applied > positions[offset] {
+                positions[offset] = applied
             }
         }
 
@@ -274,17 +287,17 @@ extension ChangeFeed {
             _ partition: PartitionID,
             since index: LogIndex
         ) -> FeedActivity {
-            let place = partition.feedPlace
-            let isKnown = place < floors.count && floors[place].map { index >= $0 } == true
+            let offset = partition.feedIndex
+            let isKnown = offset < floors.count && floors[offset].map { index >= $0 } == true
             guard let slot = slotsByRoom[roomID] else { return isKnown ? .quiet : .unknown }
             if slots[slot].lastReceipt > index { return .changed }
-            if slots[slot].lastEvent.index > index { return isKnown ? .said : .changed }
+            if slots[slot].lastEvent.index > index { return isKnown ? .eventsOnly : .changed }
             return isKnown ? .quiet : .unknown
         }
 
-        // MARK: Changes
+        // MARK: =
 
-        mutating func note(
+        mutating func apply(
             _ change: Change,
             _ partition: PartitionID,
             _ applied: LogIndex,
@@ -294,17 +307,17 @@ extension ChangeFeed {
             case .room(let roomID, let position):
                 let slot = slot(roomID)
                 if position > slots[slot].lastEvent {
-                    slots[slot].lastButOne = slots[slot].lastEvent
+                    slots[slot].previousEvent = slots[slot].lastEvent
                     slots[slot].lastEvent = position
                 }
-                ring(slot, &woken)
+                notify(slot, &woken)
             case .redaction(let roomID, let index):
                 let slot = slot(roomID)
                 slots[slot].lastRedaction = max(slots[slot].lastRedaction, index)
             case .receipts(let roomID, let index), .deviceLists(let roomID, let index):
                 let slot = slot(roomID)
                 slots[slot].lastReceipt = max(slots[slot].lastReceipt, index)
-                ring(slot, &woken)
+                notify(slot, &woken)
             case .membership(let userID, let roomID, let membership):
                 if membership != "join" { stopTyping(userID, in: roomID, &woken) }
                 guard let id = subscriptionIDs[userID] else { break }
@@ -315,26 +328,26 @@ extension ChangeFeed {
                 }
             case .user(let userID, let part):
                 guard let id = subscriptionIDs[userID] else { break }
-                subscriptions[id]?.account.note(part, at: applied)
-                ring(subscription: id, &woken)
+                subscriptions[id]?.account.record(part, at: applied)
+                notify(subscription: id, &woken)
             case .deactivated(let userID), .locked(let userID):
                 guard let id = subscriptionIDs[userID] else { break }
-                ring(subscription: id, &woken)
-            case .tokensVoided(let userID, _):
-                // Whoever waits with a token that is void now must be told.
+                notify(subscription: id, &woken)
+            case .tokensRevoked(let userID, _):
+                // A request that is waiting with a revoked token must be woken.
                 guard let id = subscriptionIDs[userID] else { break }
-                ring(subscription: id, &woken)
-            case .list, .listTrial: break
+                notify(subscription: id, &woken)
+            case .ipRules, .pendingIPRuleChange: break
             case .messagesDropped(let count): messagesDropped += count
-            case .outbox, .keyBlock, .keysDestroyed, .media, .role, .founder: break
+            case .outbox, .keyBlock, .keysDestroyed, .media, .role, .initialOwner: break
             }
         }
 
-        mutating func ring(_ slot: Int, _ woken: inout [Wake]) {
-            for id in slots[slot].subscribers { ring(subscription: id, &woken) }
+        mutating func notify(_ slot: Int, _ woken: inout [Wake]) {
+            for id in slots[slot].subscribers { notify(subscription: id, &woken) }
         }
 
-        mutating func ring(subscription id: Int, _ woken: inout [Wake]) {
+        mutating func notify(subscription id: Int, _ woken: inout [Wake]) {
             guard subscriptions[id] != nil else { return }
             subscriptions[id]!.serial += 1
             guard !subscriptions[id]!.waiters.isEmpty else { return }
@@ -343,12 +356,13 @@ extension ChangeFeed {
             subscriptions[id]!.waiters.removeAll(keepingCapacity: true)
         }
 
-        /// Forgets rooms that nobody follows once there are too many. What was known of quiet
-        /// rooms ends at the positions published so far.
+        /// Evicts rooms that have no subscribers and no typing users once there are more than
+        /// `limit` rooms. The floors then advance to the published positions, because earlier
+        /// changes are no longer known.
         ///
-        /// Where people follow more rooms than that, there is little to forget: it waits until half as many
-        /// came again, for it goes through all of them.
-        mutating func forgetRooms(above limit: Int) {
+        /// Eviction scans all rooms and frees little if most have subscribers, so it does not run
+        /// again until the table has grown by half.
+        mutating func evictRooms(above limit: Int) {
             guard slots.count > max(limit, roomsKept + roomsKept / 2) else { return }
             var kept: [RoomSlot] = []
             var moved: [Int: Int] = [:]
@@ -366,8 +380,8 @@ extension ChangeFeed {
                 guard let rooms = subscriptions[id]?.rooms else { continue }
                 subscriptions[id]?.rooms = rooms.compactMap { moved[$0] }
             }
-            for place in floors.indices where floors[place] != nil {
-                floors[place] = positions[place]
+            for offset in floors.indices where floors[offset] != nil {
+                floors[offset] = positions[offset]
             }
         }
     }

@@ -5,13 +5,16 @@ package import Partitions
 package import Primitives
 import Synchronization
 
-/// What carries messages between this node and the others of its cluster: mutual TLS 1.3, a connection for
-/// each lane and direction. Messages may be lost, as they always may (`Specs/Reference/Formats/PeerMessages.md`);
-/// those of one lane come in order while a connection holds. Nobody who sends ever waits.
+/// The transport between cluster nodes, which uses mutual TLS 1.3 and one connection for each lane
+/// and direction.
 ///
-/// `start` once, then `stop`.
+/// Messages may be lost (`Specs/Reference/Formats/PeerMessages.md`). Messages on one lane arrive in
+/// order while the connection lasts. Sending never blocks.
+///
+/// Call `start` once, and then `stop`.
 package final class PeerLinks: Sendable {
-    /// Decides about a machine that wants to become a node. Called on an event loop, and answered from anywhere.
+    /// A callback that decides on a join request. It is called on an event loop and may reply from
+    /// any thread.
     package typealias Admit =
         @Sendable (
             JoinRequest, _ machine: PeerKey, _ reply: @escaping @Sendable (JoinReply) -> Void
@@ -32,21 +35,23 @@ package final class PeerLinks: Sendable {
     private let receive: @Sendable (PeerMessage, _ from: NodeID, _ isAlone: Bool) -> Void
     private let event: @Sendable (LinkEvent) -> Void
     private let admit: Admit
-    private let roster = Roster()
+    private let registry = PeerRegistry()
     private let group: MultiThreadedEventLoopGroup
     private let state = Mutex(State())
 
-    /// - Parameters:
-    ///   - receive: called on event loops, in the order of each lane. While it is held up, that connection's
-    ///     sender is, too. A message is alone if no other one came with it.
-    ///   - event: called on event loops: must not block.
+    /// Creates the transport.
+    ///
+    /// - Parameter receive: Called on an event loop, in order for each lane. Blocking it applies
+    ///   backpressure to the sender. `isAlone` is true if no other message arrived in the same
+    ///   read.
+    /// - Parameter event: Called on an event loop. It must not block.
     package convenience init(
         of node: NodeID,
         in cluster: ClusterID,
         key: NodeKey,
         settings: LinkSettings = LinkSettings(),
         receive: @escaping @Sendable (PeerMessage, _ from: NodeID, _ isAlone: Bool) -> Void,
-        admit: @escaping Admit = { $2(.turnedAway("This node does not accept join requests")) },
+        admit: @escaping Admit = { $2(.rejected("This node does not accept join requests")) },
         event: @escaping @Sendable (LinkEvent) -> Void = { _ in }
     ) throws {
         try self.init(
@@ -67,7 +72,7 @@ package final class PeerLinks: Sendable {
         tls: PeerTLS,
         settings: LinkSettings,
         receive: @escaping @Sendable (PeerMessage, _ from: NodeID, _ isAlone: Bool) -> Void,
-        admit: @escaping Admit = { $2(.turnedAway("This node does not accept join requests")) },
+        admit: @escaping Admit = { $2(.rejected("This node does not accept join requests")) },
         event: @escaping @Sendable (LinkEvent) -> Void
     ) {
         self.node = node
@@ -78,18 +83,19 @@ package final class PeerLinks: Sendable {
         self.receive = receive
         self.event = event
         self.admit = admit
-        // One for who is alive, one for all that is large.
+        // One loop serves the liveness lane, and the other serves the lanes with large messages.
         group = MultiThreadedEventLoopGroup(numberOfThreads: 2)
     }
 
-    /// Listens, and calls the peers. Returns where it listens.
+    /// Starts listening, dials the peers and returns the bound address.
     ///
-    /// - Parameter advertised: as others reach this node; what it listens on unless said otherwise.
+    /// - Parameter advertised: The address at which peers reach this node. The default is the bound
+    ///   address.
     package func start(
         listeningOn address: PeerAddress,
         advertised: PeerAddress? = nil
     ) async throws -> PeerAddress {
-        // Looking an address up refuses "::" where IPv6 is turned off; a socket takes it all the same.
+        // The resolver rejects "::" if IPv6 is disabled, but a socket can still bind to it.
         let literal = try? SocketAddress(ipAddress: address.host, port: Int(address.port))
         let binding =
             if let literal { bootstrap().bind(to: literal) } else {
@@ -108,7 +114,7 @@ package final class PeerLinks: Sendable {
         return bound
     }
 
-    /// Ends all connections and threads, for good.
+    /// Permanently closes all connections and stops the threads.
     package func stop() async {
         let (links, listener) = state.withLock { state in
             defer {
@@ -120,10 +126,11 @@ package final class PeerLinks: Sendable {
             return (state.links.values.flatMap(\.self), state.listener)
         }
         for link in links { link.end() }
-        roster.set([])
+        registry.set([])
         if let listener {
             try? await listener.close()
-            // A connection that was just accepted goes from one loop to the other, and back: both must still be there.
+            // A newly accepted connection passes from one loop to the other and back, so both must
+            // keep running until then.
             for _ in 0..<2 {
                 for loop in group.makeIterator() { try? await loop.submit {}.get() }
             }
@@ -131,24 +138,24 @@ package final class PeerLinks: Sendable {
         try? await group.shutdownGracefully()
     }
 
-    /// Says who the other nodes are. Whoever is none of them any more is cut off at once; so is one whose key
-    /// changed, until it calls with the new one.
+    /// Replaces the list of peers. A node that is no longer listed is disconnected immediately, as
+    /// is a node whose key changed until it reconnects with the new key.
     package func setPeers(_ peers: [Peer]) {
         let ended = state.withLock { state in
             let old = state.peers
             state.peers = Dictionary(
                 peers.filter { $0.node != node }.map { ($0.node, $0) }
             ) { $1 }
-            // Before the links: they look themselves up in it.
-            roster.set(Array(state.peers.values))
+            // The registry is updated first, because the links look up their peers in it.
+            registry.set(Array(state.peers.values))
             var ended: [Link] = []
             for (node, links) in state.links {
                 let (before, now) = (old[node], state.peers[node])
-                if now == nil || before?.key != now?.key || before?.standing != now?.standing {
+                if now == nil || before?.key != now?.key || before?.membership != now?.membership {
                     ended += links
                     state.links[node] = nil
                 } else if before?.address != now?.address {
-                    for link in links { link.hurry() }
+                    for link in links { link.retryNow() }
                 }
             }
             guard let context = state.context else { return ended }
@@ -162,25 +169,26 @@ package final class PeerLinks: Sendable {
         for link in ended { link.end() }
     }
 
-    /// Takes what leaves for other nodes, from any thread. Never waits; what does not fit is dropped.
-    package func send(_ parcels: [(to: NodeID, message: PeerMessage)]) {
+    /// Queues messages for other nodes, from any thread. This never blocks, and drops messages that
+    /// do not fit.
+    package func send(_ messages: [(to: NodeID, message: PeerMessage)]) {
         let all = state.withLock { $0.links }
         var woken: [Link] = []
-        for (node, message) in parcels {
+        for (node, message) in messages {
             guard let links = all[node] else { continue }
-            // One who was removed has a single link, and hears nothing else.
-            guard links.count > 1 || message.isFarewell else { continue }
+            // A removed node has a single link and receives only the request to destroy its keys.
+            guard links.count > 1 || message.isKeyDestructionMessage else { continue }
             guard let link = links.first(where: { $0.lane == message.lane }) else { continue }
-            if link.outbox.put(message) { woken.append(link) }
+            if link.sendQueue.put(message) { woken.append(link) }
         }
-        // Not before the last message is there: they leave together.
+        // The links are woken after all messages are queued, so that they are sent together.
         for link in woken { link.wake() }
     }
 
-    /// What went to each node, and what waits.
-    package var counters: [NodeID: [PeerLane: OutboxCounters]] {
+    /// The send queue statistics for each node and lane.
+    package var counters: [NodeID: [PeerLane: SendQueueCounters]] {
         state.withLock { $0.links }.mapValues { links in
-            Dictionary(uniqueKeysWithValues: links.map { ($0.lane, $0.outbox.counters) })
+            Dictionary(uniqueKeysWithValues: links.map { ($0.lane, $0.sendQueue.counters) })
         }
     }
 
@@ -190,7 +198,7 @@ package final class PeerLinks: Sendable {
             cluster: cluster,
             version: version,
             tls: tls,
-            roster: roster,
+            registry: registry,
             settings: settings,
             address: address,
             event: event,
@@ -206,32 +214,34 @@ package final class PeerLinks: Sendable {
     private func bootstrap() -> ServerBootstrap {
         let context = context(nil)
         let receive = self.receive
-        let greeted: @Sendable (NodeID) -> Void = { [weak self] node in
-            // It is alive: whatever waits before it tries that node again need not.
-            self?.state.withLock { $0.links[node] }?.forEach { $0.hurry() }
+        let onHandshake: @Sendable (NodeID) -> Void = { [weak self] node in
+            // The peer is evidently running, so outbound links to it can skip their backoff.
+            self?.state.withLock { $0.links[node] }?.forEach { $0.retryNow() }
         }
-        // What others say of entries is answered on the loop that sends the answer.
+        // Inbound connections use the log lane's loop, which also sends the responses to appends.
         return ServerBootstrap(group: group, childGroup: loop(of: .log))
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
-            // This end only listens: of a machine that vanished it learns by asking.
+            // This side only receives, so it needs keep-alive probes to detect a dead peer.
             .childChannelOption(.socketOption(.so_keepalive), value: 1)
             .childChannelOption(.tcpOption(NIOBSDSocket.Option(rawValue: TCP_KEEPIDLE)), value: 10)
             .childChannelOption(.tcpOption(NIOBSDSocket.Option(rawValue: TCP_KEEPINTVL)), value: 5)
             .childChannelOption(.tcpOption(NIOBSDSocket.Option(rawValue: TCP_KEEPCNT)), value: 3)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    let stranger = context.roster.letIn { channel.close(promise: nil) }
+                    let handshakeID = context.registry.addPendingHandshake {
+                        channel.close(promise: nil)
+                    }
                     let handler = context.tls.acceptor()
                     let pipeline = channel.pipeline.syncOperations
                     try pipeline.addHandler(handler)
                     try pipeline.addHandler(
-                        AnsweringHandler(
+                        InboundHandler(
                             context,
                             handler,
-                            stranger: stranger,
+                            pendingHandshake: handshakeID,
                             receive: receive,
-                            greeted: greeted
+                            onHandshake: onHandshake
                         )
                     )
                 }

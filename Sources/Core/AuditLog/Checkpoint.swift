@@ -2,17 +2,18 @@ package import Encryption
 import MatrixModel
 import Primitives
 
-/// What a tree was at one size (<https://c2sp.org/tlog-checkpoint>). It travels as a signed note
-/// (<https://c2sp.org/signed-note>).
+/// A statement of the size and root hash of a Merkle tree (<https://c2sp.org/tlog-checkpoint>),
+/// encoded as a signed note (<https://c2sp.org/signed-note>).
 package struct Checkpoint: Hashable, Sendable {
-    /// Whose tree it is.
+    /// The name of the log.
     package let origin: String
     package let size: UInt64
     package let root: Digest
-    /// As it was signed, with the signatures.
+    /// The exact signed text, including the signatures.
     package let note: String
 
-    /// Nil for what is no checkpoint. Who signed it, a `CheckpointKey` says.
+    /// Returns nil if `note` is not a valid checkpoint. Use `CheckpointKey` to verify the
+    /// signature.
     package init?(note: String) {
         let lines = note.split(separator: "\n", omittingEmptySubsequences: false)
         guard lines.count >= 6, lines[3].isEmpty, lines.last == "",
@@ -32,10 +33,10 @@ package struct Checkpoint: Hashable, Sendable {
 
     fileprivate var body: String { Self.body(origin, size, root) }
 
-    package func isOf(_ tree: MerkleTree) -> Bool { size == tree.size && root == tree.root }
+    package func matches(_ tree: MerkleTree) -> Bool { size == tree.size && root == tree.root }
 }
 
-/// The public half of what signs a cluster's checkpoints.
+/// The public key that verifies a cluster's checkpoints.
 package struct CheckpointKey: Hashable, Sendable, CustomStringConvertible {
     private static let ed25519: UInt8 = 1
 
@@ -47,7 +48,7 @@ package struct CheckpointKey: Hashable, Sendable, CustomStringConvertible {
         self.bytes = bytes
     }
 
-    /// Reads what `description` says.
+    /// Parses the format of `description`.
     package init?(_ text: String) {
         let text = text.filter { !$0.isNewline }
         let parts = text.split(separator: "+", maxSplits: 2)
@@ -78,12 +79,12 @@ package struct CheckpointKey: Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// Signs checkpoints: the same on every node, and after every restore.
+/// A signer of checkpoints. Its key is the same on every node and after every restore.
 package struct CheckpointSigner: Sendable {
     package let key: CheckpointKey
     private let secret: SigningKey
 
-    /// - Parameter seed: the server's own, from which this key is derived.
+    /// - Parameter seed: The server's seed, from which the signing key is derived.
     package init(of server: String, seed: SecretKey) {
         let derived = Cipher.derive(from: seed, for: .auditCheckpoint)
         guard let secret = derived.withExposedBytes({ SigningKey(version: "1", seed: $0) }) else {

@@ -1,10 +1,11 @@
 package import Encryption
 package import Primitives
 
-/// The right edge of a Merkle tree (RFC 6962): enough to add leaves, and to say the root.
+/// The right edge of a Merkle tree (RFC 6962), which is sufficient to append leaves and compute the
+/// root.
 package struct MerkleTree: Hashable, Sendable {
     package private(set) var size: UInt64 = 0
-    /// Roots of whole subtrees, the largest first: one for each bit of `size`.
+    /// The roots of the complete subtrees, largest first. There is one for each set bit of `size`.
     private var edge: [Digest] = []
 
     package init() {}
@@ -22,17 +23,20 @@ package struct MerkleTree: Hashable, Sendable {
         return Digest(of: bytes)
     }
 
-    /// - Parameter whole: hears of each subtree that this leaf completes, itself first.
+    /// Appends a leaf.
+    ///
+    /// - Parameter onSubtreeCompleted: Called for each subtree that the leaf completes, starting
+    ///   with the leaf itself.
     package mutating func append(
         _ leafHash: Digest,
-        whole: (_ height: Int, _ root: Digest) -> Void = { _, _ in }
+        onSubtreeCompleted: (_ height: Int, _ root: Digest) -> Void = { _, _ in }
     ) {
         size += 1
         var root = leafHash
-        whole(0, root)
+        onSubtreeCompleted(0, root)
         for below in 0..<size.trailingZeroBitCount {
             root = Self.hash(edge.removeLast(), root)
-            whole(below + 1, root)
+            onSubtreeCompleted(below + 1, root)
         }
         edge.append(root)
     }
@@ -54,7 +58,7 @@ package struct MerkleTree: Hashable, Sendable {
 }
 
 extension Digest {
-    /// Those that lie one behind the other. What is left over is left out.
+    /// Splits `bytes` into consecutive digests. Trailing bytes are ignored.
     package static func all(in bytes: [UInt8]) -> [Digest] {
         (0..<bytes.count / count).map { Digest(bytes[($0 * count)..<($0 + 1) * count]) }
     }

@@ -2,29 +2,34 @@ package import Encryption
 import MatrixModel
 import Primitives
 
-/// What a line says of somebody, under a month's key and perhaps their own: it is gone with either, and the line's
-/// hash stays what it was. Each part has an *opener*, a key that opens nothing else.
+/// The personal data in an audit entry, encrypted with a monthly key and optionally a user key.
+///
+/// Destroying either key erases the data without changing the entry's hash. Each part has a derived
+/// *per-entry key* that decrypts nothing else.
 package struct SealedPart: Hashable, Sendable {
+    /// The category of the personal data in a part.
     package enum Kind: String, Sendable {
-        /// Who did it, and who approved.
+        /// The user who performed the action, and the approver.
         case actor = "actor"
-        /// From where, and with which device.
+        /// The source address and the device.
         case address = "address"
-        /// Whom or what it was about.
+        /// The user or object that the action affected.
         case subject = "subject"
     }
 
+    /// A secret key and its ID.
     package typealias Key = (id: UInt64, secret: SecretKey)
 
     package static let saltCount = 16
     private static let detailsMax = 8
     private static let headerCount = 8 + saltCount + 8
-    /// Lengths tell little of names.
+    /// The plaintext is padded to a multiple of this size, so that its length reveals little about
+    /// names.
     private static let blockCount = 48
     private static let nonce = [UInt8](repeating: 0, count: Cipher.nonceCount)
 
     package let kind: Kind
-    /// None where a key was gone before the line was written.
+    /// The header and ciphertext. Empty if a key was destroyed before the entry was written.
     let bytes: [UInt8]
 
     package static func erased(_ kind: Kind) -> SealedPart { SealedPart(kind: kind, bytes: []) }
@@ -33,7 +38,7 @@ package struct SealedPart: Hashable, Sendable {
         _ details: [AuditDetail],
         as kind: Kind,
         month: Key,
-        person: Key?,
+        user: Key?,
         salt: [UInt8]
     ) -> SealedPart {
         precondition(salt.count == saltCount, "a part's salt has 16 bytes")
@@ -44,9 +49,9 @@ package struct SealedPart: Hashable, Sendable {
         var header = ByteWriter()
         header.u64(month.id)
         header.raw(salt)
-        header.u64((person?.id ?? 0) ^ mask(month.secret, salt))
+        header.u64((user?.id ?? 0) ^ mask(month.secret, salt))
         let sealed = Cipher.sealGCM(
-            key: opener(month.secret, person?.secret, salt),
+            key: entryKey(month.secret, user?.secret, salt),
             nonce: nonce,
             aad: header.bytes + kind.rawValue.utf8,
             text
@@ -54,37 +59,38 @@ package struct SealedPart: Hashable, Sendable {
         return SealedPart(kind: kind, bytes: header.bytes + sealed)
     }
 
-    /// The ID of somebody's key would tie their lines together for ever.
+    /// Returns the mask for the user key's ID. An unmasked ID would link a user's entries
+    /// permanently.
     private static func mask(_ month: SecretKey, _ salt: [UInt8]) -> UInt64 {
         Cipher.hmacSHA256(key: month, [0] + salt).prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
     }
 
-    private static func opener(
+    private static func entryKey(
         _ month: SecretKey,
-        _ person: SecretKey?,
+        _ user: SecretKey?,
         _ salt: [UInt8]
     ) -> [UInt8] {
-        let own = person.map {
+        let own = user.map {
             Cipher.hmacSHA256(key: $0, KeyDerivationLabel.auditUserKey.bytes + salt)
         }
         return Cipher.hmacSHA256(key: month, [1] + salt + (own ?? []))
     }
 
-    /// Nil where one of its keys is gone.
-    package func opener(by key: (UInt64) -> SecretKey?) -> [UInt8]? {
+    /// Derives the per-entry key. Returns nil if one of the required keys was destroyed.
+    package func entryKey(by key: (UInt64) -> SecretKey?) -> [UInt8]? {
         var reader = ByteReader(bytes)
         guard let id = try? reader.u64(), let salt = try? Array(reader.raw(Self.saltCount)),
             let masked = try? reader.u64(), let month = key(id)
         else { return nil }
-        let person = masked ^ Self.mask(month, salt)
-        guard person != 0 else { return Self.opener(month, nil, salt) }
-        return key(person).map { Self.opener(month, $0, salt) }
+        let user = masked ^ Self.mask(month, salt)
+        guard user != 0 else { return Self.entryKey(month, nil, salt) }
+        return key(user).map { Self.entryKey(month, $0, salt) }
     }
 
-    package func open(with opener: [UInt8]) -> [AuditDetail]? {
-        guard opener.count == Cipher.keyCount, bytes.count > Self.headerCount else { return nil }
+    package func open(with entryKey: [UInt8]) -> [AuditDetail]? {
+        guard entryKey.count == Cipher.keyCount, bytes.count > Self.headerCount else { return nil }
         let text = try? Cipher.openGCM(
-            key: opener,
+            key: entryKey,
             nonce: Self.nonce,
             aad: Array(bytes[..<Self.headerCount]) + kind.rawValue.utf8,
             bytes[Self.headerCount...]
@@ -93,22 +99,26 @@ package struct SealedPart: Hashable, Sendable {
     }
 }
 
-extension AuditLine {
-    /// In the place of what cannot be read any more.
+extension AuditEntry {
+    /// The placeholder for data that can no longer be decrypted.
     package static let erased = "(erased)"
 
-    /// One behind the other, zeros for each part whose keys are gone.
-    package func openers(by key: (UInt64) -> SecretKey?) -> [UInt8] {
-        sealed.flatMap { $0.opener(by: key) ?? Digest.zero.bytes }
+    /// Returns the concatenated per-entry keys of all parts, with zeros for each part whose keys
+    /// were destroyed.
+    package func entryKeys(by key: (UInt64) -> SecretKey?) -> [UInt8] {
+        sealed.flatMap { $0.entryKey(by: key) ?? Digest.zero.bytes }
     }
 
-    /// All that it says beside time, action and outcome.
-    /// - Parameter openers: nil for who has none.
-    package func opened(with openers: [UInt8]?) -> [AuditDetail] {
-        sealed.enumerated().flatMap { place, part -> [AuditDetail] in
-            guard let openers else { return [AuditDetail(part.kind.rawValue, "(encrypted)")] }
-            let opener = openers.dropFirst(place * Cipher.keyCount).prefix(Cipher.keyCount)
-            return part.open(with: Array(opener)) ?? [AuditDetail(part.kind.rawValue, Self.erased)]
+    /// Returns the decrypted details, followed by the unencrypted ones.
+    ///
+    /// - Parameter entryKeys: The per-entry keys, or nil if the caller has none.
+    package func decryptedDetails(with entryKeys: [UInt8]?) -> [AuditDetail] {
+        sealed.enumerated().flatMap { index, part -> [AuditDetail] in
+            guard let entryKeys else { return [AuditDetail(part.kind.rawValue, "(encrypted)")] }
+            let entryKey = entryKeys.dropFirst(index * Cipher.keyCount).prefix(Cipher.keyCount)
+            return part.open(with: Array(entryKey)) ?? [
+                AuditDetail(part.kind.rawValue, Self.erased)
+            ]
         } + details
     }
 }

@@ -1,20 +1,22 @@
 package import Encryption
 import Primitives
 
-/// Cuts a tree into the files of <https://c2sp.org/tlog-tiles> while it grows.
+/// A builder that splits a growing Merkle tree into the tile files of
+/// <https://c2sp.org/tlog-tiles>.
 package struct Tiles: Sendable {
+    /// The path and contents of a tile file.
     package typealias File = (path: String, bytes: [UInt8])
 
     package static let width: UInt64 = 256
     private static let height = 8
 
     package private(set) var tree = MerkleTree()
-    /// Of each level, the hashes of the tile that is not full yet.
+    /// The hashes of the incomplete tile at each level.
     private var open = [[UInt8]](repeating: [], count: UInt64.bitWidth / height)
 
     package init() {}
 
-    /// Returns the tiles that are full by it.
+    /// Appends a leaf and returns the tiles that it completes.
     package mutating func append(_ leafHash: Digest) -> [File] {
         var levels: [(level: Int, root: Digest)] = []
         tree.append(leafHash) { height, root in
@@ -30,15 +32,15 @@ package struct Tiles: Sendable {
         return full
     }
 
-    /// Those at the right edge.
+    /// The incomplete tiles at the right edge of the tree.
     package var partial: [File] { open.indices.filter { !open[$0].isEmpty }.map(tile) }
 
     private func tile(at level: Int) -> File {
         (Self.path(in: "tile/\(level)", upTo: tree.size >> (level * Self.height)), open[level])
     }
 
-    /// Of the file whose last item is the one before `end`.
-    package static func path(in folder: String, upTo end: UInt64) -> String {
+    /// Returns the path of the file whose last item has the index `end - 1`.
+    package static func path(in directory: String, upTo end: UInt64) -> String {
         func digits(_ number: UInt64) -> Substring { String(1_000 + number % 1_000).dropFirst() }
         var number = (end - 1) / width
         var name = String(digits(number))
@@ -46,18 +48,18 @@ package struct Tiles: Sendable {
             number /= 1_000
             name = "x\(digits(number))/\(name)"
         }
-        return "\(folder)/\(name)" + (end.isMultiple(of: width) ? "" : ".p/\(end % width)")
+        return "\(directory)/\(name)" + (end.isMultiple(of: width) ? "" : ".p/\(end % width)")
     }
 
-    /// The leaves that lie in one file with this one, in a tree of that size.
+    /// Returns the range of leaves that share a file with `index`, in a tree with `size` leaves.
     package static func range(around index: UInt64, in size: UInt64) -> Range<UInt64> {
         let first = index - index % width
         return first..<min(first + width, size)
     }
 
-    // MARK: Bundles
+    // MARK: =
 
-    package static let bundleFolder = "tile/entries"
+    package static let bundleDirectory = "tile/entries"
 
     package static func bundle(_ entries: [[UInt8]]) -> [UInt8] {
         var writer = ByteWriter()
@@ -68,7 +70,8 @@ package struct Tiles: Sendable {
         return writer.bytes
     }
 
-    /// What is no whole entry at the end counts as one: nothing in a bundle goes unseen.
+    /// Splits a bundle into entries. Trailing bytes that do not form a complete entry are returned
+    /// as one more entry, so that no data escapes verification.
     package static func entries(of bundle: [UInt8]) -> [ArraySlice<UInt8>] {
         var reader = ByteReader(bundle)
         var entries: [ArraySlice<UInt8>] = []

@@ -1,5 +1,5 @@
-/// Base64 as Matrix writes it: without padding (appendices, "Unpadded Base64"), in the standard
-/// or the URL-safe alphabet (RFC 4648 sections 4 and 5).
+/// Unpadded Base64 (Matrix appendices, "Unpadded Base64") in the standard or URL-safe alphabet (RFC
+/// 4648, sections 4 and 5).
 package enum Base64 {
     private static let letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
     private static let standard = Array("\(letters)+/".utf8)
@@ -8,7 +8,7 @@ package enum Base64 {
     /// Length of the encoding of `count` bytes.
     package static func encodedCount(_ count: Int) -> Int { (count * 4 + 2) / 3 }
 
-    /// As others than Matrix want it.
+    /// Returns the encoding with padding, for protocols other than Matrix.
     package static func padded(_ bytes: some Collection<UInt8>) -> String {
         let text = encode(bytes)
         return text + String(repeating: "=", count: (4 - text.utf8.count % 4) % 4)
@@ -20,7 +20,7 @@ package enum Base64 {
     )
         -> String
     {
-        side(by: bytes) { bytes in
+        withContiguousBytes(by: bytes) { bytes in
             String(unsafeUninitializedCapacity: encodedCount(bytes.count)) {
                 write(bytes, isURLSafe, to: $0)
             }
@@ -32,16 +32,16 @@ package enum Base64 {
         urlSafe isURLSafe: Bool = false,
         into output: inout [UInt8]
     ) {
-        output += side(by: bytes) { bytes in
+        output += withContiguousBytes(by: bytes) { bytes in
             [UInt8](unsafeUninitializedCapacity: encodedCount(bytes.count)) {
                 $1 = write(bytes, isURLSafe, to: $0)
             }
         }
     }
 
-    /// Any bytes as they lie side by side: a stream token is read and written with each sync, and a call for each
-    /// of its bytes took longer than all else that is done to it.
-    private static func side<Result>(
+    /// Calls `body` with the bytes in contiguous memory. Every sync decodes and encodes a token,
+    /// and generic per-byte iteration dominated that cost.
+    private static func withContiguousBytes<Result>(
         by bytes: some Collection<UInt8>,
         _ body: (UnsafeBufferPointer<UInt8>) -> Result
     ) -> Result {
@@ -75,14 +75,13 @@ package enum Base64 {
         }
     }
 
-    /// Nil for a byte outside the alphabet or an impossible length. Padding may be there or not;
-    /// leftover bits of the last character may be anything (the specification's own seed has
-    /// some).
+    /// Decodes Base64, or returns nil for an invalid character or length. Padding is optional.
+    /// Trailing bits are ignored, because the specification's example seed has non-zero ones.
     package static func decode(
         _ text: some Collection<UInt8>,
         urlSafe isURLSafe: Bool = false
     ) -> [UInt8]? {
-        side(by: text) { read($0, isURLSafe) }
+        withContiguousBytes(by: text) { read($0, isURLSafe) }
     }
 
     private static func read(_ text: UnsafeBufferPointer<UInt8>, _ isURLSafe: Bool) -> [UInt8]? {
@@ -125,7 +124,9 @@ package enum Base64 {
 
     /// True for the 43 characters of a 32-byte hash in the URL-safe alphabet.
     package static func isHash(_ text: some Collection<UInt8>) -> Bool {
-        side(by: text) { $0.count == 43 && $0.allSatisfy { sextet($0, true) != nil } }
+        withContiguousBytes(by: text) {
+            $0.count == 43 && $0.allSatisfy { sextet($0, true) != nil }
+        }
     }
 
     @inline(__always)

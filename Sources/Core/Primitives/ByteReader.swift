@@ -1,4 +1,4 @@
-/// What is wrong with bytes that do not decode.
+/// An error in decoding a binary format.
 package enum DecodeError: Error, Equatable, Sendable, CustomStringConvertible {
     case truncated(needed: Int, left: Int)
     case badVarint
@@ -23,7 +23,7 @@ package enum DecodeError: Error, Equatable, Sendable, CustomStringConvertible {
     }
 }
 
-/// Reads back what `ByteWriter` wrote; throws instead of reading past the end.
+/// A bounds-checked decoder for the output of `ByteWriter`.
 package struct ByteReader: Sendable {
     private let bytes: ArraySlice<UInt8>
     private var position: Int
@@ -74,7 +74,7 @@ package struct ByteReader: Sendable {
         }
     }
 
-    /// A varint that counts things still to come: never more than `limit`.
+    /// Reads a varint count, and throws if it exceeds `limit`.
     package mutating func count(limit: Int) throws(DecodeError) -> Int {
         let value = try varint()
         guard value <= UInt64(limit) else {
@@ -83,8 +83,8 @@ package struct ByteReader: Sendable {
         return Int(value)
     }
 
-    /// A varint count, then as many items. Each takes a byte at least, so that a count alone never
-    /// makes anybody reserve memory.
+    /// Reads a varint count and then that many items. Each item takes at least one byte, so a
+    /// forged count cannot cause a large allocation.
     @inlinable
     package mutating func list<Item>(
         limit: Int,
@@ -111,7 +111,7 @@ package struct ByteReader: Sendable {
 
     package mutating func string() throws(DecodeError) -> String {
         let text = try blob().withUnsafeBufferPointer { bytes in
-            // Nearly all are names in ASCII, and validating looks up generic types each time.
+            // Most strings are ASCII, and validation looks up generic metadata on every call.
             bytes.reduce(0, |) < 0x80
                 ? String(decoding: bytes, as: UTF8.self) : String(validating: bytes, as: UTF8.self)
         }

@@ -1,5 +1,5 @@
-/// Appends fixed and variable-length values to a growing byte array.
-/// Fixed-width integers are big-endian unless the name says otherwise; `varint` is LEB128.
+/// An encoder that appends binary values to a byte array. Fixed-width integers are big-endian
+/// unless the name says otherwise, and `varint` is LEB128.
 package struct ByteWriter: Sendable {
     package var bytes: [UInt8]
 
@@ -10,7 +10,7 @@ package struct ByteWriter: Sendable {
 
     @inlinable package var count: Int { bytes.count }
 
-    /// Makes room for so many bytes more.
+    /// Reserves capacity for `additional` more bytes.
     package mutating func reserve(_ additional: Int) {
         bytes.reserveCapacity(bytes.count + additional)
     }

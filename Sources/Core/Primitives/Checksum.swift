@@ -1,6 +1,8 @@
-/// CRC-32C (Castagnoli), as in RFC 3720 appendix B.4: for torn writes, not for attackers.
+/// The CRC-32C (Castagnoli) checksum of RFC 3720, appendix B.4. It detects torn writes but not
+/// tampering.
 package enum CRC32C {
-    /// `tables[256 * k + b]`: what a byte `b` makes of the checksum, `k` bytes later.
+    /// `tables[256 * k + b]` is the contribution of byte `b` to the checksum when `k` bytes follow
+    /// it.
     private static let tables: [UInt32] = {
         var tables: [UInt32] = []
         for index: UInt32 in 0..<256 {
@@ -10,22 +12,22 @@ package enum CRC32C {
             }
             tables.append(value)
         }
-        for place in 256..<2_048 {
-            let before = tables[place - 256]
+        for offset in 256..<2_048 {
+            let before = tables[offset - 256]
             tables.append((before >> 8) ^ tables[Int(before & 0xFF)])
         }
         return tables
     }()
 
-    /// Eight bytes at a time ("slicing by 8", Kounavis and Berry 2005).
+    /// Computes the checksum eight bytes at a time ("slicing by 8", Kounavis and Berry 2005).
     package static func of(_ bytes: ArraySlice<UInt8>) -> UInt32 {
         bytes.withUnsafeBytes { bytes in
             tables.withUnsafeBufferPointer { tables in
                 var value = ~UInt32(0)
-                var place = 0
-                while place + 8 <= bytes.count {
+                var offset = 0
+                while offset + 8 <= bytes.count {
                     let word = UInt64(
-                        littleEndian: bytes.loadUnaligned(fromByteOffset: place, as: UInt64.self)
+                        littleEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
                     )
                     var mixed = word ^ UInt64(value)
                     value = 0
@@ -33,13 +35,13 @@ package enum CRC32C {
                         value ^= tables[later << 8 | Int(mixed & 0xFF)]
                         mixed >>= 8
                     }
-                    place += 8
+                    offset += 8
                 }
-                while place < bytes.count {
+                while offset < bytes.count {
                     value =
                         (value >> 8)
-                        ^ tables[Int(UInt8(truncatingIfNeeded: value) ^ bytes[place])]
-                    place += 1
+                        ^ tables[Int(UInt8(truncatingIfNeeded: value) ^ bytes[offset])]
+                    offset += 1
                 }
                 return ~value
             }

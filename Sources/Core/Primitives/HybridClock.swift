@@ -1,5 +1,5 @@
-/// A hybrid logical clock value: 48 bits of milliseconds since 1970, 16 bits of counter
-/// (architecture 2.7). Compares like its raw value.
+/// A hybrid logical clock timestamp: 48 bits of milliseconds since 1970 and a 16-bit counter.
+/// Timestamps are ordered by their raw value.
 package struct HybridTimestamp: Hashable, Comparable, Sendable {
     package let raw: UInt64
     package init(_ raw: UInt64) { self.raw = raw }
@@ -16,20 +16,22 @@ package struct HybridTimestamp: Hashable, Comparable, Sendable {
     package static func < (a: HybridTimestamp, b: HybridTimestamp) -> Bool { a.raw < b.raw }
 }
 
-/// Hands out ever-growing timestamps. Wall time comes in as a parameter.
+/// A hybrid logical clock that issues strictly increasing timestamps. The caller supplies the wall
+/// time.
 package struct HybridClock: Sendable {
     package private(set) var last: HybridTimestamp
 
     package init(last: HybridTimestamp = .zero) { self.last = last }
 
-    /// A timestamp above everything handed out or observed, and not below `now`.
+    /// Returns a timestamp that is later than all issued or observed ones, and not earlier than
+    /// `now`.
     package mutating func next(now: WallTime) -> HybridTimestamp {
         let wall = HybridTimestamp(now)
         last = wall > last ? wall : HybridTimestamp(last.raw + 1)
         return last
     }
 
-    /// Moves past a timestamp that came from elsewhere.
+    /// Advances the clock to a timestamp from another source, if that is later.
     package mutating func observe(_ other: HybridTimestamp) {
         if other > last { last = other }
     }
@@ -37,12 +39,12 @@ package struct HybridClock: Sendable {
     /// How far ahead of local time another node's clock may be, in milliseconds.
     package static var aheadMax: UInt64 { 500 }
 
-    /// Whether a timestamp of another node may be observed. One that is too far ahead of local time
-    /// would take every clock that hears of it along, and there is no way back: whoever brings it
-    /// is refused, and named.
+    /// Returns whether another node's timestamp is safe to observe.
     ///
-    /// What this clock has reached is no news, nor is its next millisecond: where every node's time
-    /// was set back, their clocks go on by counting until time has caught up.
+    /// A timestamp far in the future would irreversibly advance every clock that observes it, so
+    /// its sender is rejected and reported. Timestamps up to one millisecond past this clock's
+    /// value are always accepted. If the time is set back on all nodes, their clocks can therefore
+    /// continue on the counter until the wall time catches up.
     package func admits(_ other: HybridTimestamp, now: WallTime) -> Bool {
         other.milliseconds <= max(now.milliseconds + Self.aheadMax, last.milliseconds + 1)
     }

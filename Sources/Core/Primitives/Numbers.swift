@@ -1,7 +1,7 @@
-/// Numbers with names: each type below wraps one integer so that an index cannot be passed
-/// where a term is meant. All are big-endian on disk, so that key order is number order.
+/// Each type in this file wraps an integer, so that an index cannot be passed as a term. All are
+/// big-endian on disk, so keys sort numerically.
 
-/// A position in one partition's log. The first record has index 1; 0 means "before the log".
+/// A position in one partition's log. The first entry has index 1, and 0 means "before the log".
 package struct LogIndex: Hashable, Comparable, Sendable, CustomStringConvertible {
     package let raw: UInt64
     @inlinable package init(_ raw: UInt64) { self.raw = raw }
@@ -27,24 +27,24 @@ package struct Term: Hashable, Comparable, Sendable, CustomStringConvertible {
     package var description: String { String(raw) }
 }
 
-/// One node's copy of one partition. Never reused; 0 means "nobody".
+/// The ID of one node's replica of a partition. IDs are never reused, and 0 means no replica.
 ///
-/// The lower half names the node, the upper half counts its replicas of the partition: one that lost
-/// what it had promised comes back as the next.
+/// The lower 32 bits are the node ID and the upper 32 bits are the replica generation. A replica
+/// that has lost acknowledged writes rejoins with the next generation.
 package struct ReplicaID: Hashable, Comparable, Sendable, CustomStringConvertible {
     package let raw: UInt64
     @inlinable package init(_ raw: UInt64) { self.raw = raw }
     package static let none = ReplicaID(0)
-    package init(of node: NodeID, life: UInt32 = 0) {
-        self.init(UInt64(life) << 32 | UInt64(node.raw))
+    package init(of node: NodeID, generation: UInt32 = 0) {
+        self.init(UInt64(generation) << 32 | UInt64(node.raw))
     }
     package var node: NodeID { NodeID(UInt32(truncatingIfNeeded: raw)) }
-    package var life: UInt32 { UInt32(raw >> 32) }
+    package var generation: UInt32 { UInt32(raw >> 32) }
     @inlinable package static func < (a: ReplicaID, b: ReplicaID) -> Bool { a.raw < b.raw }
     package var description: String { String(raw) }
 }
 
-/// One `warblerd` process of the cluster. 0 means "nobody".
+/// The ID of one `warblerd` process in the cluster. Zero means no node.
 package struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
     package let raw: UInt32
     @inlinable package init(_ raw: UInt32) { self.raw = raw }
@@ -52,7 +52,7 @@ package struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
     package var description: String { String(raw) }
 }
 
-/// A unit of ordering and placement: one Raft group.
+/// The ID of a partition: one Raft group, which is the unit of ordering and placement.
 package struct PartitionID: Hashable, Comparable, Sendable, CustomStringConvertible {
     package let raw: UInt16
     @inlinable package init(_ raw: UInt16) { self.raw = raw }
@@ -60,7 +60,7 @@ package struct PartitionID: Hashable, Comparable, Sendable, CustomStringConverti
     package static let control = PartitionID(0)
     /// The partition that holds room, user and server keys.
     package static let keys = PartitionID(0xFFFF)
-    /// The partition that holds the record of logins and privileged acts.
+    /// The partition that stores the audit log.
     package static let audit = PartitionID(0xFFFE)
     @inlinable package static func < (a: PartitionID, b: PartitionID) -> Bool { a.raw < b.raw }
     package var description: String {
@@ -68,7 +68,8 @@ package struct PartitionID: Hashable, Comparable, Sendable, CustomStringConverti
     }
 }
 
-/// 128 bits that name one command: a retry carries the same value and gets the same answer.
+/// The 128-bit idempotency key of a command. A retry carries the same ID and receives the same
+/// result.
 package struct CommandID: Hashable, Sendable, CustomStringConvertible {
     package let high: UInt64
     package let low: UInt64
@@ -79,7 +80,7 @@ package struct CommandID: Hashable, Sendable, CustomStringConvertible {
     package var description: String { hex(high) + hex(low) }
 }
 
-/// 128 random bits that name one cluster, drawn when it is founded.
+/// The random 128-bit ID of a cluster, generated at bootstrap.
 package struct ClusterID: Hashable, Sendable, CustomStringConvertible {
     package let high: UInt64
     package let low: UInt64
@@ -87,7 +88,7 @@ package struct ClusterID: Hashable, Sendable, CustomStringConvertible {
         self.high = high
         self.low = low
     }
-    /// The same from its 16 bytes, big-endian.
+    /// Creates the ID from 16 big-endian bytes.
     package init(bytes: [UInt8]) {
         precondition(bytes.count == 16, "a cluster's ID has 16 bytes")
         high = bytes[..<8].reduce(0) { $0 << 8 | UInt64($1) }

@@ -1,4 +1,4 @@
-/// Text as a part of an address.
+/// Percent-encoding for URL components (RFC 3986).
 package enum PercentEncoding {
     package static func encode(_ text: String) -> String {
         let digits = Array("0123456789ABCDEF".utf8)
@@ -16,17 +16,17 @@ package enum PercentEncoding {
         return String(decoding: bytes, as: UTF8.self)
     }
 
-    /// As forms are sent.
+    /// Encodes fields as `application/x-www-form-urlencoded`.
     package static func form(_ fields: [(name: String, value: String)]) -> String {
         fields.map { "\($0.name)=\(encode($0.value))" }.joined(separator: "&")
     }
 
-    /// The address with an answer in it.
+    /// Returns the URL with `parameters` appended to its query or fragment.
     package static func add(
-        _ answer: [(name: String, value: String)],
+        _ parameters: [(name: String, value: String)],
         to address: String,
         inFragment isFragment: Bool = false
     ) -> String {
-        address + (isFragment ? "#" : address.contains("?") ? "&" : "?") + form(answer)
+        address + (isFragment ? "#" : address.contains("?") ? "&" : "?") + form(parameters)
     }
 }

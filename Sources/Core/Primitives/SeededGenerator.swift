@@ -1,4 +1,5 @@
-/// SplitMix64: the same seed gives the same numbers, on every machine and in every release.
+/// A SplitMix64 random number generator. A seed gives the same sequence on every machine and in
+/// every release.
 package struct SeededGenerator: RandomNumberGenerator, Sendable {
     private var state: UInt64
     package init(seed: UInt64) { state = seed }

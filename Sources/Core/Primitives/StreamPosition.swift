@@ -1,5 +1,5 @@
-/// Where an event stands in its partition: log index × 1,024 + its place in the entry.
-/// One entry holds at most 1,024 events. Grows along every room's timeline.
+/// The position of an event in its partition: the log index × 1,024, plus the event's ordinal in
+/// the entry. Positions increase along each room's timeline.
 package struct StreamPosition: Hashable, Comparable, Sendable, CustomStringConvertible {
     package static let eventsPerEntryMax = 1_024
     package let raw: UInt64

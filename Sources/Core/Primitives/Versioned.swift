@@ -1,4 +1,4 @@
-/// A versioned binary format, such as that of a fact, a row or a command (architecture 2.9).
+/// A versioned binary format, such as that of a fact, a row or a command.
 ///
 /// To change a format, increase `version` and update `encode` and `init(from:)`. If existing data
 /// must remain readable, implement `init(from:version:)` and keep the golden bytes of the old
@@ -19,7 +19,8 @@ extension Versioned {
         throw .unknownVersion(UInt64(version))
     }
 
-    /// Reads what was written as `version`. One that this code is too old for is refused by name.
+    /// Decodes a value of the given version. A version newer than this code throws
+    /// `unknownVersion`.
     @inlinable
     package static func read(
         _ version: UInt8,
@@ -30,9 +31,9 @@ extension Versioned {
         return try Self(from: &reader, version: version)
     }
 
-    // Inlinable, so that they know the type where they are called: a replay does millions.
+    // These are inlinable so that callers specialise them. A replay makes millions of calls.
 
-    /// The version, then the fields.
+    /// Returns the version byte followed by the fields.
     @inlinable
     package func withVersion(reserving bytes: Int = 96) -> [UInt8] {
         var writer = ByteWriter(reserving: bytes)
@@ -41,7 +42,7 @@ extension Versioned {
         return writer.bytes
     }
 
-    /// Reads what `withVersion` gave, to the last byte.
+    /// Decodes the output of `withVersion`, and throws if bytes remain.
     @inlinable
     package init(versioned bytes: ArraySlice<UInt8>) throws(DecodeError) {
         var reader = ByteReader(bytes)

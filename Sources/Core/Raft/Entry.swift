@@ -1,19 +1,21 @@
 package import Primitives
 
-/// What an entry's payload is. Raw values are stored and sent: never renumber.
+/// The type of a log entry's payload. The raw values are stored and sent, so they must never
+/// change.
 package enum EntryKind: UInt8, Sendable {
-    /// A command of the state machine. An empty payload is the first entry of a leader's term.
+    /// A state machine command. An empty payload marks the first entry of a leader's term.
     case normal = 0
-    /// One change of membership, done without a joint configuration (dissertation 4.1).
+    /// A single membership change that needs no joint configuration (Raft thesis, section 4.1).
     case change = 1
-    /// Any number of changes, through a joint configuration where needed (dissertation 4.3).
+    /// Any number of membership changes, using a joint configuration if necessary (Raft thesis,
+    /// section 4.3).
     case changeV2 = 2
-    /// Names all members, whoever they were before: how a group begins, and how it goes on after its
-    /// log was restored. Written into logs, never proposed.
+    /// A complete configuration that replaces the previous one. It bootstraps a group, or restarts
+    /// one after its log was restored. It is written directly into logs and is never proposed.
     case members = 3
 }
 
-/// One position of the replicated log.
+/// An entry of the replicated log.
 package struct Entry: Hashable, Sendable {
     package var term: Term
     package var index: LogIndex
@@ -27,16 +29,17 @@ package struct Entry: Hashable, Sendable {
         self.payload = payload
     }
 
-    /// What an entry costs beside its payload, in bytes, when messages and batches are measured.
+    /// The number of bytes added to each payload when the size of a message or batch is measured.
     package static let overheadBytes = 24
 
-    /// Payload and overhead, in bytes.
+    /// The size of the payload plus the overhead, in bytes.
     package var byteSize: Int { payload.count + Entry.overheadBytes }
 
     package var id: EntryID { EntryID(term: term, index: index) }
 }
 
-/// Names an entry: two logs that hold the same ID hold the same prefix up to it.
+/// The term and index that identify a log entry. Two logs that contain the same ID are identical up
+/// to that entry.
 package struct EntryID: Hashable, Sendable {
     package var term: Term
     package var index: LogIndex
@@ -49,11 +52,12 @@ package struct EntryID: Hashable, Sendable {
     package static let zero = EntryID(term: .zero, index: .zero)
 }
 
-/// What must survive a crash beside the log (figure 2 of the paper, "persistent state").
+/// The state that must survive a crash in addition to the log (Raft paper, figure 2, "persistent
+/// state").
 ///
-/// `commit` may lag after a crash and is learned again, but it must reach as far as it did when the
-/// last entries were stored: a replica may campaign only with the members that the changes up to
-/// there make.
+/// `commit` may lag after a crash and is then learned again. It must be at least as high as it was
+/// when the last entries were stored, because a replica may only campaign with the configuration
+/// that results from the changes up to that index.
 package struct HardState: Hashable, Sendable {
     package var term: Term
     package var vote: ReplicaID
@@ -68,7 +72,7 @@ package struct HardState: Hashable, Sendable {
     package var isEmpty: Bool { self == HardState() }
 }
 
-/// What a replica is at the moment; forgotten by a crash.
+/// The volatile state of a replica: its role and its current leader. It is not persisted.
 package struct SoftState: Hashable, Sendable {
     package var leader: ReplicaID
     package var role: Role
@@ -79,21 +83,24 @@ package struct SoftState: Hashable, Sendable {
     }
 }
 
-/// The four parts a replica can play. Votes and progress live in the tracker, which outlasts a role.
+/// The role of a replica. Votes and progress are stored in `ProgressTracker`, which outlives a
+/// role.
 package enum Role: UInt8, Sendable {
-    /// Hears from a leader or waits for one. Asks for pre-votes after an election timeout.
+    /// Follows a leader or waits for one. Requests pre-votes after an election timeout.
     case follower
-    /// Asks whether an election could be won; spends no term. Becomes a candidate or a follower.
+    /// Checks whether it could win an election, without increasing the term. Becomes a candidate or
+    /// a follower.
     case preCandidate
-    /// Asks for votes. Becomes the leader with a quorum, or a follower on hearing of one.
+    /// Requests votes. Becomes the leader with a quorum, or a follower on receiving a message from
+    /// a leader.
     case candidate
-    /// Appends. Becomes a follower on a newer term, on losing its quorum, or when removed.
+    /// Appends entries. Steps down on a newer term, on losing its quorum, or when it is removed.
     case leader
 }
 
-/// A snapshot as Raft sees it: a position and the membership there. The bytes travel elsewhere.
+/// The log position and configuration of a snapshot. The snapshot's data is transferred separately.
 ///
-/// Boxed, so that a message that carries none costs one pointer.
+/// The fields are boxed, so that a message without a snapshot pays for only one pointer.
 package struct SnapshotMetadata: Hashable, Sendable {
     private final class Box: Sendable {
         let id: EntryID
@@ -119,12 +126,12 @@ package struct SnapshotMetadata: Hashable, Sendable {
         box = Box(id: id, configuration: configuration, context: context)
     }
 
-    /// The last entry the snapshot stands for.
+    /// The last entry that the snapshot covers.
     package var id: EntryID { box.id }
     package var index: LogIndex { box.id.index }
     package var term: Term { box.id.term }
     package var configuration: VoterConfiguration { box.configuration }
-    /// For whoever stores the log: what it needs to go on behind the snapshot.
+    /// Opaque data that the log store needs to continue after the snapshot.
     package var context: [UInt8] { box.context }
 
     package static func == (a: SnapshotMetadata, b: SnapshotMetadata) -> Bool {

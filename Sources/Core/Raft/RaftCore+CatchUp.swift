@@ -1,21 +1,23 @@
 package import Primitives
 
-/// What one append to a follower needs of the log.
+/// The log data for one append message: the entries and the term of the entry before them.
 package struct NextEntries: Sendable {
     let previousTerm: Term
     let entries: [Entry]
 }
 
-/// Entries that a follower lacks and only the disk has: to be read where nobody waits meanwhile, and handed to
-/// `RaftNode.send(_:for:)` whatever came of it. A follower has one at a time.
+/// A request to read entries from disk for a lagging follower.
+///
+/// The caller performs the read where it blocks no other work, and passes the result to
+/// `RaftNode.send(_:for:)` even if the read fails. Each follower has at most one request at a time.
 package struct CatchUp: Sendable {
     package let follower: ReplicaID
-    /// The leader's. While it lasts, no entry of the log is replaced.
+    /// The leader's term. No log entry is replaced during this term.
     let term: Term
     package let range: Range<LogIndex>
     let maxBytes: Int
 
-    /// The beginning of the range. Nil where the log does not have it, or not undamaged.
+    /// Reads a prefix of `range`. Returns nil if the entries are missing or corrupt.
     package func read(from log: some LogReader) -> NextEntries? {
         guard case .term(let term) = log.term(at: range.lowerBound.previous),
             let entries = try? log.entries(range, maxBytes: maxBytes)
@@ -26,18 +28,19 @@ package struct CatchUp: Sendable {
 
 extension RaftCore {
     mutating func allowCatchUp(bytes: Int) {
-        catchUpRoom = bytes
-        guard owesCatchUp, bytes > 0 else { return }
-        owesCatchUp = false
-        owesAppends = true
+        catchUpBudget = bytes
+        guard hasPendingCatchUp, bytes > 0 else { return }
+        hasPendingCatchUp = false
+        hasPendingAppends = true
     }
 
-    /// Whether a member's next entries, which are stored, are not to be read now: then they are asked for.
-    mutating func putsOffReading(for position: Int) -> Bool {
+    /// Returns whether reading a member's next stored entries is deferred. If so, requests a
+    /// `CatchUp` or waits for a larger read budget.
+    mutating func defersReading(for position: Int) -> Bool {
         let next = tracker.members[position].next
         guard let maxBytes = settings.catchUpReadBytes, !log.source.isInMemory(next) else {
-            if catchUpRoom <= 0 { owesCatchUp = true }
-            return catchUpRoom <= 0
+            if catchUpBudget <= 0 { hasPendingCatchUp = true }
+            return catchUpBudget <= 0
         }
         if !tracker.members[position].awaitsRead {
             tracker.members[position].awaitsRead = true
@@ -62,7 +65,7 @@ extension RaftCore {
         if member.next == catchUp.range.lowerBound, log.reaches(member.next), !member.isPaused,
             !member.isThrottled
         {
-            // What is wrong with the log is found out once more, here, where it can be acted on.
+            // If the read failed, repeat it here, where the error can be handled.
             guard let found = found ?? nextEntries(for: position, maxBytes: catchUp.maxBytes) else {
                 _ = sendSnapshot(to: position)
                 return

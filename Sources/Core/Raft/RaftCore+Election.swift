@@ -1,34 +1,35 @@
 import Primitives
 
-/// Why a replica campaigns.
+/// The reason for a campaign.
 enum CampaignReason: Sendable {
-    /// To find out whether it could win.
+    /// A pre-vote, which checks whether the replica could win.
     case preElection
     case election
-    /// Because the leader asked.
+    /// A leadership transfer that the leader requested.
     case transfer
 }
 
 extension RaftCore {
-    /// Campaigns, as after an election timeout. Does nothing on a leader or where it must not.
+    /// Starts a campaign, as an election timeout does. Does nothing on a leader or on a replica
+    /// that may not campaign.
     mutating func campaign() {
         campaign(settings.preVote ? .preElection : .election)
     }
 
     mutating func campaign(_ reason: CampaignReason) {
         guard role != .leader, isPromotable, graceTicks == 0 || reason == .transfer else { return }
-        guard unvouchedTicks == 0 else { return }
-        // Its configuration may be about to change: it could elect itself with the wrong quorum.
+        guard rollbackCheckTicksLeft == 0 else { return }
+        // The configuration may be about to change, so the replica could win with the wrong quorum.
         guard !mayHaveUnappliedChange else { return }
-        // It could not stay leader, and would unseat one who can.
+        // Without support the replica could not remain leader, and it would depose one that can.
         guard reason == .transfer || hasSupportToLead else { return }
         requestVotes(reason)
     }
 
-    /// Whether a membership change may be committed and not applied here.
+    /// Whether a membership change may be committed but not yet applied here.
     ///
-    /// Looks at no more than is applied at once: whoever is further behind, most likely since it folds
-    /// its log anew, is asked again when it has come closer.
+    /// The check reads at most one apply batch. It returns true for a replica that is further
+    /// behind, typically during a replay, and is repeated at the next campaign.
     private var mayHaveUnappliedChange: Bool {
         guard log.applied < log.committed else { return false }
         let behind = log.applied.next..<log.committed.next
@@ -44,7 +45,7 @@ extension RaftCore {
         let askedTerm = isPreElection ? term.next : term
         for voter in tracker.configuration.allVoters {
             if voter == id {
-                // Its own vote counts like any other: when it is durable.
+                // The replica's own vote counts only once it is durable, like any other vote.
                 send(
                     Message(
                         isPreElection ? .preVoteResponse : .voteResponse,
@@ -62,17 +63,19 @@ extension RaftCore {
         }
     }
 
-    /// Whether a campaign in a newer term is ignored because a leader was heard a moment ago
-    /// (dissertation 4.2.3): the candidate was cut off, or removed, and must not disturb.
+    /// Returns whether to ignore a vote request of a newer term because a leader was recently
+    /// active (Raft thesis, section 4.2.3). A candidate that was partitioned or removed must not
+    /// disrupt the group.
     mutating func ignoresCampaign(_ message: Message) -> Bool {
-        if unvouchedTicks > 0 { return true }
+        if rollbackCheckTicksLeft > 0 { return true }
         if message.isForced { return false }
         if graceTicks > 0 { return true }
-        // A leader that campaigns leads no more: it was restarted, and nobody should wait for it.
+        // If the candidate is the known leader, it has restarted and no longer leads, so its
+        // request is not ignored.
         guard settings.checkQuorum, leader != .none, leader != message.from,
             electionElapsed < settings.electionTicks || isElectionParked
         else { return false }
-        // It does not know the leader: a quiet leader must speak up again.
+        // The candidate does not know the leader, so a quiesced leader must resume heartbeats.
         if role == .leader, let position = tracker.position(of: message.from) {
             tracker.members[position].confirmedCommit = .zero
         }
@@ -81,56 +84,62 @@ extension RaftCore {
 
     mutating func handleVoteRequest(_ message: Message) {
         let isPreVote = message.kind == .preVote
-        // A repeated request gets the same answer; a pre-vote spends nothing. Learners vote when
-        // asked: the candidate may know of a promotion that has not reached the learner.
+        // A repeated request gets the same response, and a pre-vote does not use up the vote.
+        // Learners also vote, because the candidate may know of a promotion that the learner has
+        // not yet received.
         let canVote =
             vote == message.from || (vote == .none && leader == .none)
             || (isPreVote && message.term > term)
         let isGranted =
-            canVote && (graceTicks == 0 || message.isForced) && unvouchedTicks == 0
+            canVote && (graceTicks == 0 || message.isForced) && rollbackCheckTicksLeft == 0
             && RaftLog.isUpToDate(
                 EntryID(term: message.logTerm, index: message.index),
-                beside: lastThatCounts
+                comparedTo: lastEntryForVoting
             )
-        // A grant names the term asked for: a pre-candidate would drop an answer in an older one.
-        var answer = Message(
+        // A grant carries the requested term, because a pre-candidate would drop a response with an
+        // older one.
+        var response = Message(
             isPreVote ? .preVoteResponse : .voteResponse,
             to: message.from,
             term: isGranted ? message.term : term
         )
-        answer.rejects = !isGranted
-        send(answer)
+        response.rejects = !isGranted
+        send(response)
         if isGranted, !isPreVote {
             electionElapsed = 0
             vote = message.from
         }
     }
 
-    /// Where this log ends, as far as a candidate must have it. Whoever votes no more may have gone on for a
-    /// while before it knew: what it has left over is on no majority for being here. The others, who do not
-    /// know yet that they can do without its vote, would wait for it for ever.
-    private var lastThatCounts: EntryID {
+    /// The last entry that a candidate's log must cover to get this replica's vote.
+    ///
+    /// A former voter may have accepted more entries before it learned of its removal. Its copies
+    /// of those entries count towards no majority, so they are ignored. Otherwise, replicas that do
+    /// not yet know of the removal would wait for its vote forever.
+    private var lastEntryForVoting: EntryID {
         guard log.committed > .zero, log.committed < log.lastIndex,
             !tracker.configuration.isVoter(id)
         else { return log.last }
-        // A record there may make it a voter: then those behind it count.
+        // An unapplied entry may make this replica a voter, and then the later entries count.
         let unapplied = log.applied.next..<log.lastIndex.next
-        guard let entries = try? log.entries(unapplied, maxBytes: Self.leftOverBytesMax),
+        guard let entries = try? log.entries(unapplied, maxBytes: Self.unappliedScanBytesMax),
             entries.last?.index == log.lastIndex, entries.allSatisfy({ $0.kind == .normal })
         else { return log.last }
         return EntryID(term: log.knownTerm(at: log.committed), index: log.committed)
     }
 
-    private static var leftOverBytesMax: Int { 4 << 20 }
+    private static var unappliedScanBytesMax: Int { 4 << 20 }
 
-    /// Whether its own vote is durable. Without it the others' are not enough: a leader whose disk
-    /// never heard of its term could lead that term again after a crash, with other entries under
-    /// the same indexes; and one whose disk hangs would never apply what it commits.
+    /// Whether this replica's own vote is durable, which is required in addition to a quorum.
+    ///
+    /// A leader that never stored its term could lead the same term again after a crash, with
+    /// different entries at the same indexes. A leader with a stalled disk would never apply what
+    /// it commits.
     private var hasOwnVote: Bool {
         !tracker.configuration.isVoter(id) || tracker.votes[id] == true
     }
 
-    /// Counts a vote and acts as soon as the outcome is certain.
+    /// Counts a vote and changes role as soon as the outcome is certain.
     mutating func count(_ message: Message) {
         tracker.votes.record(message.from, isGranted: !message.rejects)
         switch tracker.voteOutcome() {

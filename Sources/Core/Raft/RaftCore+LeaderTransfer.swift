@@ -1,8 +1,9 @@
 import Primitives
 
 extension RaftCore {
-    /// Hands leadership to a voter (dissertation 3.10). Proposals are refused until it is done or
-    /// has taken an election timeout. A follower passes the wish on to the leader.
+    /// Transfers leadership to a voter (Raft thesis, section 3.10). Proposals are rejected until
+    /// the transfer completes or an election timeout passes. A follower forwards the request to the
+    /// leader.
     mutating func transferLeadership(to target: ReplicaID) {
         guard role == .leader else {
             guard role == .follower, leader != .none else { return }
@@ -30,10 +31,11 @@ extension RaftCore {
         send(Message(.timeoutNow, to: target))
     }
 
-    /// Makes a follower forget its leader, so that it helps to elect another at once: somebody
-    /// knows that the leader is gone. Not with lease reads, which rest on followers' memory.
+    /// Makes a follower forget a leader that the caller knows to be down, so that the follower can
+    /// vote immediately. Not allowed with lease reads, which rely on followers remembering the
+    /// leader.
     ///
-    /// - Returns: whether it was allowed.
+    /// - Returns: Whether the operation was allowed.
     @discardableResult
     mutating func forgetLeader() -> Bool {
         guard settings.readMode != .lease else { return false }

@@ -1,11 +1,11 @@
 import Primitives
 
 extension RaftCore {
-    /// Why a change must not enter the log now, or nil.
+    /// Returns the reason why a membership change cannot be appended now, or nil if it can.
     func refusal(of entry: Entry) -> ChangeRefusal? {
         if entry.kind == .members { return .namesAllMembers }
         let leaves = (try? ConfigurationChange(entry))?.leavesJoint ?? false
-        // One change at a time: the next may only follow when the last is applied here.
+        // Only one change may be pending, so the previous one must be applied here first.
         if pendingChangeIndex > log.applied { return .unappliedChange(upTo: pendingChangeIndex) }
         let isJoint = tracker.configuration.isJoint
         if isJoint, !leaves { return .mustLeaveJointFirst }
@@ -13,10 +13,10 @@ extension RaftCore {
         return nil
     }
 
-    /// Puts a change in force. To be called when its entry is applied, in log order.
+    /// Activates a membership change. Call this in log order, when its entry is applied.
     ///
-    /// - Throws: if the change cannot be applied to the present configuration. The entry then has
-    ///   no effect, on this replica as on every other.
+    /// - Throws: `ChangeError` if the change is invalid for the current configuration. The entry
+    ///   then has no effect on any replica.
     @discardableResult
     mutating func applyConfigurationChange(
         _ change: ConfigurationChange
@@ -24,8 +24,8 @@ extension RaftCore {
         adopt(try tracker.configuration.applying(change))
     }
 
-    /// Puts members in force. To be called when the entry that makes or names them is applied, in log
-    /// order. What is known of those who stay is kept.
+    /// Activates a configuration and keeps the progress of the members that remain. Call this in
+    /// log order, when its entry is applied.
     @discardableResult
     mutating func adopt(_ configuration: VoterConfiguration) -> VoterConfiguration {
         var members = ConfigurationChanger.members(
@@ -33,16 +33,17 @@ extension RaftCore {
             lastIndex: log.lastIndex,
             emptyWindow: tracker.emptyWindow
         )
-        for place in members.indices {
-            guard let known = tracker.position(of: members[place].id) else { continue }
-            let isLearner = members[place].isLearner
-            members[place] = tracker.members[known]
-            members[place].isLearner = isLearner
+        for position in members.indices {
+            guard let known = tracker.position(of: members[position].id) else { continue }
+            let isLearner = members[position].isLearner
+            members[position] = tracker.members[known]
+            members[position].isLearner = isLearner
         }
         return install(configuration, members: members)
     }
 
-    /// Takes over a configuration and does what follows from it.
+    /// Installs a configuration. A leader then steps down, commits or replicates as the new
+    /// configuration requires.
     mutating func install(
         _ configuration: VoterConfiguration,
         members: [Progress]
@@ -51,16 +52,17 @@ extension RaftCore {
         guard role == .leader else { return configuration }
         let own = tracker.position(of: id)
         if own == nil || tracker.members[own!].isLearner {
-            // Removed or demoted. It may lead on until the others know, but not for ever.
+            // The leader was removed or demoted. It may lead until the others know, but not
+            // indefinitely.
             if settings.stepDownOnRemoval { becomeFollower(term: term, leader: .none) }
             return configuration
         }
         if configuration.voters.isEmpty { return configuration }
         if advanceCommit() {
-            // A smaller quorum may have more in common.
+            // A smaller quorum may have committed more entries.
             broadcastAppend()
         } else {
-            // Newcomers need not wait for the next heartbeat.
+            // Probe new members now instead of at the next heartbeat.
             for position in tracker.members.indices where tracker.members[position].id != id {
                 sendAppend(to: position, evenIfEmpty: false)
             }
@@ -69,9 +71,11 @@ extension RaftCore {
         return configuration
     }
 
-    /// Ends a joint configuration that is to end by itself, once the change that began it is
-    /// applied. Tried again with every applied entry and every heartbeat: a transfer or a pause may refuse
-    /// it, and nothing else may ever be proposed.
+    /// Proposes leaving an auto-leave joint configuration once the change that entered it is
+    /// applied.
+    ///
+    /// This is retried after every applied entry and every heartbeat, because a transfer or a pause
+    /// can reject the proposal and no other proposal may ever follow.
     mutating func leaveJointIfDue() {
         guard role == .leader, tracker.configuration.autoLeave,
             log.applied >= pendingChangeIndex

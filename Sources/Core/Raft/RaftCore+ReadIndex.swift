@@ -1,14 +1,16 @@
 import Primitives
 
-/// A read that wants to know how far the log must be applied before it may be served.
+/// A ReadIndex request, which asks how far the log must be applied before a read may be served.
 struct ReadRequest: Sendable {
-    /// The follower that passed it on, or the leader itself.
+    /// The follower that forwarded the request, or the leader itself.
     var from: ReplicaID
     var token: UInt64
 }
 
-/// Reads in the order they came. Each has a position that is never used twice by this replica;
-/// heartbeats carry positions and not the callers' tokens, which may repeat.
+/// A FIFO queue of ReadIndex requests that wait for a quorum.
+///
+/// Each request has a position that this replica never reuses. Heartbeats carry positions, because
+/// callers' tokens may repeat.
 struct ReadQueue: Sendable {
     private var waiting: [(request: ReadRequest, index: LogIndex)] = []
     private var acknowledged: [(member: ReplicaID, position: UInt64)] = []
@@ -16,7 +18,8 @@ struct ReadQueue: Sendable {
 
     var isEmpty: Bool { waiting.isEmpty }
     var count: Int { waiting.count }
-    /// The position up to which an answer to a heartbeat sent now confirms; 0 if none waits.
+    /// The position that a response to a heartbeat sent now would confirm, or 0 if no read is
+    /// waiting.
     var openPosition: UInt64 { waiting.isEmpty ? 0 : lastPosition }
 
     mutating func add(_ request: ReadRequest, at index: LogIndex) {
@@ -38,7 +41,7 @@ struct ReadQueue: Sendable {
         }
     }
 
-    /// Takes the reads that a quorum has confirmed.
+    /// Removes and returns the reads that a quorum has confirmed.
     mutating func takeConfirmed(by quorum: JointQuorum) -> [(request: ReadRequest, index: LogIndex)]
     {
         let confirmed = quorum.committed { member in
@@ -52,7 +55,7 @@ struct ReadQueue: Sendable {
         return taken
     }
 
-    /// Forgets all; positions go on.
+    /// Removes and returns all requests. Positions continue to increase.
     mutating func reset() -> [ReadRequest] {
         let requests = waiting.map(\.request)
         waiting = []
@@ -62,9 +65,9 @@ struct ReadQueue: Sendable {
 }
 
 extension RaftCore {
-    /// Asks for a read index: `Ready.readStates` answers with the same token, or
-    /// `Ready.droppedReads` says that there will be no answer. A follower asks the leader, and
-    /// that question or its answer may get lost: callers need a deadline of their own.
+    /// Requests a read index. The token comes back in `Ready.readStates`, or in
+    /// `Ready.droppedReads` if there will be no result. A follower's request to the leader, or the
+    /// response, can be lost, so callers need their own timeout.
     mutating func readIndex(token: UInt64) {
         switch role {
         case .leader: serve(ReadRequest(from: id, token: token))
@@ -77,29 +80,29 @@ extension RaftCore {
     }
 
     mutating func serve(_ request: ReadRequest) {
-        // Before that it does not know how far its predecessors committed.
         guard reads.count + earlyReads.count < settings.maxPendingReads else {
-            // Only the own reader can be told; others have a deadline.
+            // Only a local caller can be notified. Remote callers rely on their timeout.
             if request.from == id { droppedReads.append(request.token) }
             return
         }
+        // A leader knows how far its predecessors committed only after its own first commit.
         guard hasCommittedInTerm else {
             earlyReads.append(request)
             return
         }
-        let isOwnWord =
+        let isOnlyVoter =
             tracker.isSingleton && tracker.configuration.voters[0] == id
-        if isOwnWord || hasLease {
-            answer(request, with: log.committed)
+        if isOnlyVoter || hasLease {
+            respond(request, with: log.committed)
             return
         }
         reads.add(request, at: log.committed)
-        hasUnaskedReads = true
+        needsReadHeartbeat = true
     }
 
-    /// One round of heartbeats for all reads since the last Ready.
-    mutating func askForReads() {
-        if hasUnaskedReads { broadcastHeartbeat() }
+    /// Sends one round of heartbeats for all reads since the last `Ready`.
+    mutating func sendReadHeartbeats() {
+        if needsReadHeartbeat { broadcastHeartbeat() }
     }
 
     mutating func releaseEarlyReads() {
@@ -113,11 +116,11 @@ extension RaftCore {
         guard message.context != 0 else { return }
         reads.acknowledge(message.context, by: message.from)
         for (request, index) in reads.takeConfirmed(by: tracker.quorum) {
-            answer(request, with: index)
+            respond(request, with: index)
         }
     }
 
-    private mutating func answer(_ request: ReadRequest, with index: LogIndex) {
+    private mutating func respond(_ request: ReadRequest, with index: LogIndex) {
         if request.from == id {
             readStates.append(ReadState(token: request.token, index: index))
             return
@@ -137,13 +140,14 @@ extension RaftCore {
         return droppedReads + readStates.map(\.token)
     }
 
-    /// Leadership is lost: own readers hear of it, others ask again.
+    /// Drops all waiting reads after leadership is lost. Local callers are notified, and remote
+    /// callers retry.
     mutating func dropReads() {
         if reads.isEmpty, earlyReads.isEmpty { return }
         for request in reads.reset() + earlyReads where request.from == id {
             droppedReads.append(request.token)
         }
         earlyReads = []
-        hasUnaskedReads = false
+        needsReadHeartbeat = false
     }
 }

@@ -2,23 +2,23 @@ import Primitives
 
 extension RaftCore {
     /// Whether `takeReady()` would return anything.
-    var hasReady: Bool { mutating get { isAnythingOwed } }
+    var hasReady: Bool { mutating get { hasPendingOutput } }
 
-    private var isAnythingOwed: Bool {
-        if owesAppends || !catchUps.isEmpty { return true }
+    private var hasPendingOutput: Bool {
+        if hasPendingAppends || !catchUps.isEmpty { return true }
         if !messages.isEmpty || !messagesAfterAppend.isEmpty || !ownAfterAppend.isEmpty {
             return true
         }
         if log.unstable.hasNext || log.unstable.hasNextSnapshot { return true }
         if log.hasNextCommitted(allowUnstable: !settings.asyncWrites) { return true }
         if softState != lastSoftState || hardState != lastHardState { return true }
-        return hasUnaskedReads || !readStates.isEmpty || !droppedReads.isEmpty
+        return needsReadHeartbeat || !readStates.isEmpty || !droppedReads.isEmpty
     }
 
-    /// Takes everything owed since the last call. It must be carried out.
+    /// Returns all output that is pending since the last call. The caller must process all of it.
     mutating func takeReady() -> Ready {
-        askForReads()
-        sendOwedAppends()
+        sendReadHeartbeats()
+        sendPendingAppends()
         var soft: SoftState?
         if softState != lastSoftState {
             lastSoftState = softState
@@ -36,7 +36,7 @@ extension RaftCore {
         }
         var append = takeAppendTask(entries, hardState: hard, sync: mustSync)
         let apply = takeApplyTask()
-        if !settings.asyncWrites { settle(&append, apply) }
+        if !settings.asyncWrites { deferUntilAdvance(&append, apply) }
         let ready = Ready(
             softState: soft,
             hardState: hard,
@@ -73,8 +73,9 @@ extension RaftCore {
         var responses: [Message] = []
         swap(&own, &ownAfterAppend)
         swap(&responses, &messagesAfterAppend)
-        // Every task made while entries are unstable carries the mark, not only the one with the
-        // entries: a mark from an earlier term is ignored, and one of this term must follow.
+        // Every task created while entries are unstable carries the log position, not only the task
+        // with those entries. A position from an earlier term is ignored, so one from this term
+        // must follow.
         let acknowledgement = AppendAck(
             ownResponses: own,
             term: term,
@@ -100,8 +101,9 @@ extension RaftCore {
         return ApplyTask(entries: entries, bytes: bytes)
     }
 
-    /// Without asynchronous writes: messages wait for nothing, the rest for `advance()`.
-    private mutating func settle(_ append: inout AppendTask?, _ apply: ApplyTask?) {
+    /// In synchronous mode, moves the responses into `messages` and stores the acknowledgements for
+    /// `advance()`.
+    private mutating func deferUntilAdvance(_ append: inout AppendTask?, _ apply: ApplyTask?) {
         precondition(pendingAdvance == nil, "two Readys without advance()")
         if append == nil, apply == nil { return }
         if let task = append {
@@ -112,7 +114,7 @@ extension RaftCore {
         pendingAdvance = (append?.acknowledgement ?? none, apply)
     }
 
-    /// Without asynchronous writes: the last Ready is carried out in full.
+    /// In synchronous mode, reports that the last `Ready` was fully processed.
     mutating func advance() {
         precondition(!settings.asyncWrites, "asynchronous writes are reported by appended(_:)")
         guard let (acknowledgement, apply) = pendingAdvance else { return }
@@ -123,17 +125,17 @@ extension RaftCore {
         }
     }
 
-    /// An append task, and all before it, is durable.
+    /// Reports that an append task and all earlier tasks are durable.
     mutating func appended(_ acknowledgement: AppendAck) {
         for response in acknowledgement.ownResponses {
-            // Own messages are never at fault; an outdated one is ignored.
+            // The replica's own messages are always valid, and a stale one is ignored.
             try? handle(response)
         }
-        // In a later term other tasks may be about to overwrite what this one wrote.
+        // In a later term, other tasks may be about to overwrite the entries of this task.
         if acknowledgement.term == term, let last = acknowledgement.last {
             log.stable(to: last)
         }
-        // A snapshot holds committed state, whatever the term.
+        // A snapshot contains committed state, so its term does not matter.
         if let snapshot = acknowledgement.snapshot {
             log.stableSnapshot(at: snapshot)
             log.applied(snapshot: snapshot)
@@ -141,11 +143,11 @@ extension RaftCore {
         }
     }
 
-    /// Entries up to `index` are in the state machine; `bytes` as the tasks said. Tasks may be
-    /// reported one by one, several at once, or in part.
+    /// Reports that the entries up to `index` were applied. `bytes` is their payload size, as given
+    /// by the tasks. Tasks may be reported individually, together or in part.
     mutating func applied(upTo index: LogIndex, bytes: Int) {
         uncommittedBytes = max(0, uncommittedBytes - bytes)
-        // A snapshot may have overtaken it.
+        // A snapshot may already have advanced the applied index.
         guard index > log.applied else { return }
         log.applied(to: index, payloadBytes: bytes)
         leaveJointIfDue()

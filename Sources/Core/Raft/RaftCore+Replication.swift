@@ -1,18 +1,18 @@
 import Primitives
 
 extension RaftCore {
-    // MARK: - Proposing
+    // MARK: =
 
     /// Appends commands to the leader's log.
     ///
-    /// - Returns: where they stand. They are not yet durable, let alone committed.
+    /// - Returns: Their term and first index. The entries are not yet durable or committed.
     mutating func propose(_ payloads: [[UInt8]]) throws(ProposeError) -> Assigned {
         precondition(!payloads.isEmpty, "nothing to propose")
         return try propose(payloads.map { Entry(term: .zero, index: .zero, payload: $0) })
     }
 
-    /// Appends a membership change to the leader's log, right behind a command where there is one:
-    /// both, or neither.
+    /// Appends a membership change to the leader's log. If `command` is given, it is appended
+    /// atomically, directly before the change.
     mutating func propose(
         _ change: ConfigurationChange,
         behind command: [UInt8]? = nil
@@ -47,8 +47,8 @@ extension RaftCore {
             }
         }
         let bytes = entries.reduce(0) { $0 + $1.payload.count }
-        // An empty payload always passes: a new leader's first entry and the end of a joint
-        // configuration. So does anything if nothing else is waiting.
+        // Empty payloads are always accepted, because a leader's first entry and leaving a joint
+        // configuration must not fail. Any proposal is accepted if nothing else is uncommitted.
         if uncommittedBytes > 0, bytes > 0,
             uncommittedBytes + bytes > settings.maxUncommittedBytes
         {
@@ -60,7 +60,7 @@ extension RaftCore {
         return Assigned(term: term, first: first)
     }
 
-    /// Sends a proposal on to the leader, without knowing what becomes of it.
+    /// Forwards a proposal to the leader. The outcome is not reported.
     mutating func forward(_ entry: Entry) throws(ProposeError) {
         guard role == .follower, leader != .none, settings.forwardsProposals else {
             throw .notLeader(nil)
@@ -78,21 +78,21 @@ extension RaftCore {
         if settings.batchesAppends, let last = ownAfterAppend.indices.last,
             ownAfterAppend[last].kind == .appendResponse, ownAfterAppend[last].term == term
         {
-            // They become durable together.
+            // The entries become durable together, so one acknowledgement covers them.
             ownAfterAppend[last].index = log.lastIndex
             return
         }
-        // The leader counts its own copy when it is durable, like anybody else's.
+        // The leader counts its own copy only once it is durable, like any other copy.
         var acknowledgement = Message(.appendResponse, to: id)
         acknowledgement.index = log.lastIndex
         send(acknowledgement)
     }
 
-    // MARK: - Sending
+    // MARK: =
 
     mutating func broadcastAppend() {
         if settings.batchesAppends {
-            owesAppends = true
+            hasPendingAppends = true
             return
         }
         for position in tracker.members.indices where tracker.members[position].id != id {
@@ -100,78 +100,82 @@ extension RaftCore {
         }
     }
 
-    /// Sends each follower all that it does not know yet, as far as its window allows.
-    mutating func sendOwedAppends() {
-        guard owesAppends else { return }
-        owesAppends = false
-        owesCommit = false
-        // Who is removed hears of it before the change is applied here, or never.
-        let tellsCommit =
+    /// Sends each follower the entries and the commit index that it lacks, as far as its window
+    /// allows.
+    mutating func sendPendingAppends() {
+        guard hasPendingAppends else { return }
+        hasPendingAppends = false
+        hasPendingCommit = false
+        // A removed member must receive the commit index before the change is applied here, or it
+        // never will.
+        let sendsCommit =
             !settings.delaysCommits || isCommitDue || pendingChangeIndex > log.applied
         isCommitDue = false
         for position in tracker.members.indices where tracker.members[position].id != id {
-            guard hasNews(for: position) else { continue }
-            guard tellsCommit || tracker.members[position].next <= log.lastIndex else {
-                owesCommit = true
+            guard hasUpdates(for: position) else { continue }
+            guard sendsCommit || tracker.members[position].next <= log.lastIndex else {
+                hasPendingCommit = true
                 continue
             }
-            guard sendAppend(to: position, evenIfEmpty: true, needsAnswer: false) else { continue }
+            guard sendAppend(to: position, evenIfEmpty: true, needsResponse: false) else {
+                continue
+            }
             while sendAppend(to: position, evenIfEmpty: false) {}
         }
     }
 
-    mutating func tellCommit() {
-        guard owesCommit else { return }
+    mutating func flushCommit() {
+        guard hasPendingCommit else { return }
         isCommitDue = true
-        owesAppends = true
+        hasPendingAppends = true
     }
 
-    private mutating func hasNews(for position: Int) -> Bool {
+    private mutating func hasUpdates(for position: Int) -> Bool {
         tracker.members[position].next <= log.lastIndex
             || tracker.members[position].canUse(commit: log.committed)
     }
 
-    /// Sends what the member may get next, or a snapshot if the log no longer reaches back.
+    /// Sends a member its next entries, or a snapshot if they were compacted.
     ///
-    /// - Parameters:
-    ///   - evenIfEmpty: also without entries, to convey the commit index or to probe.
-    ///   - needsAnswer: also where nothing but a commit index is conveyed. What may be lost of what went
-    ///     before is found out by heartbeats.
-    /// - Returns: whether something was sent.
+    /// - Parameter evenIfEmpty: Whether to send a message without entries, to convey the commit
+    ///   index or to probe.
+    /// - Parameter needsResponse: Whether a message that conveys only the commit index requires a
+    ///   response. If not, heartbeats detect the loss of earlier messages.
+    /// - Returns: Whether a message was sent.
     @discardableResult
     mutating func sendAppend(
         to position: Int,
         evenIfEmpty: Bool,
-        needsAnswer: Bool = true
+        needsResponse: Bool = true
     ) -> Bool {
         let next = tracker.members[position].next
         if tracker.members[position].isPaused { return false }
-        // With a full window only empty appends go out. If all that filled it was lost, one of
-        // them gets through in the end, and its answer empties the window.
+        // If the window is full, only empty appends are sent. If all messages in the window were
+        // lost, an empty one eventually arrives, and its response clears the window.
         let isThrottled = tracker.members[position].isThrottled
         let isStored = next < log.unstable.offset
-        // Before a term is looked up: far back in the log, that is a read from the disk.
+        // Check this before looking up a term, which needs a disk read for old entries.
         if isThrottled, !evenIfEmpty, log.reaches(next) { return false }
-        if !isThrottled, isStored, log.reaches(next), putsOffReading(for: position) {
-            // Nothing is said in vain: whoever probes waits for an answer after each message.
+        if !isThrottled, isStored, log.reaches(next), defersReading(for: position) {
+            // Send no empty message, because a probing leader waits for a response after each one.
             return false
         }
-        let maxBytes = min(settings.maxMessageBytes, isStored ? catchUpRoom : .max)
+        let maxBytes = min(settings.maxMessageBytes, isStored ? catchUpBudget : .max)
         guard let found = nextEntries(for: position, maxBytes: isThrottled ? nil : maxBytes) else {
             return sendSnapshot(to: position)
         }
         if found.entries.isEmpty, !evenIfEmpty { return false }
-        let needsNoAnswer =
-            !needsAnswer && found.entries.isEmpty && !isThrottled
+        let needsNoResponse =
+            !needsResponse && found.entries.isEmpty && !isThrottled
             && tracker.members[position].state == .replicate
-        let bytes = sendAppend(found, to: position, needsNoAnswer: needsNoAnswer)
-        if isStored { catchUpRoom -= bytes }
+        let bytes = sendAppend(found, to: position, needsNoResponse: needsNoResponse)
+        if isStored { catchUpBudget -= bytes }
         return true
     }
 
-    /// Nil where the log does not reach back to them, or is damaged there.
+    /// Returns a member's next entries, or nil if they are compacted or corrupt.
     ///
-    /// - Parameter maxBytes: nil for none of them: only the term that they follow.
+    /// - Parameter maxBytes: The size limit, or nil to return only the term of the preceding entry.
     mutating func nextEntries(for position: Int, maxBytes: Int?) -> NextEntries? {
         let next = tracker.members[position].next
         let found = log.term(at: next.previous)
@@ -187,19 +191,19 @@ extension RaftCore {
         }
     }
 
-    /// Sends a member its next entries. Returns the bytes of their payloads.
+    /// Sends `next` to a member and returns the total payload size in bytes.
     @discardableResult
     mutating func sendAppend(
         _ next: NextEntries,
         to position: Int,
-        needsNoAnswer: Bool = false
+        needsNoResponse: Bool = false
     ) -> Int {
         let entries = next.entries
         var message = Message(.append, to: tracker.members[position].id)
         message.index = tracker.members[position].next.previous
         message.logTerm = next.previousTerm
         message.commit = log.committed
-        message.needsNoAnswer = needsNoAnswer
+        message.needsNoResponse = needsNoResponse
         var bytes = 0
         for entry in entries { bytes += entry.payload.count }
         let count = entries.count
@@ -213,10 +217,10 @@ extension RaftCore {
     mutating func broadcastHeartbeat() {
         let readPosition = reads.openPosition
         reads.acknowledge(readPosition, by: id)
-        hasUnaskedReads = false
+        needsReadHeartbeat = false
         for position in tracker.members.indices where tracker.members[position].id != id {
             var message = Message(.heartbeat, to: tracker.members[position].id)
-            // Never above what is known to match: the follower's log may hold something else.
+            // Never exceed the match index, because the follower's later entries may differ.
             message.commit = min(tracker.members[position].match, log.committed)
             message.context = readPosition
             tracker.members[position].sent(commit: message.commit)
@@ -224,47 +228,47 @@ extension RaftCore {
         }
     }
 
-    // MARK: - Receiving, as a follower
+    // MARK: =
 
     mutating func handleAppend(_ message: Message) throws(StepError) {
-        var answer = Message(.appendResponse, to: message.from)
+        var response = Message(.appendResponse, to: message.from)
         let previous = EntryID(term: message.logTerm, index: message.index)
         guard Self.areContiguous(message.entries, after: previous) else {
             throw .malformed(.append)
         }
         if previous.index < log.committed {
-            answer.index = log.committed
+            response.index = log.committed
         } else if let known = log.append(message.entries, after: previous) {
             log.commit(to: min(message.commit, known))
-            if message.needsNoAnswer { return }
-            answer.index = known
+            if message.needsNoResponse { return }
+            response.index = known
         } else {
-            // All of the leader's log before `previous` has at most its term, so entries here
-            // with a higher one cannot match: skip them.
+            // The leader's entries before `previous` have at most its term, so local entries with a
+            // higher term cannot match and are skipped.
             let hint = log.possibleMatch(
                 upTo: min(previous.index, log.lastIndex),
                 term: previous.term
             )
-            answer.index = previous.index
-            answer.rejects = true
-            answer.rejectHint = hint.index
-            answer.logTerm = hint.term
+            response.index = previous.index
+            response.rejects = true
+            response.rejectHint = hint.index
+            response.logTerm = hint.term
         }
-        confirm(in: &answer)
-        if settings.batchesAppends, !answer.rejects, let last = messagesAfterAppend.last,
-            last.kind == .appendResponse, !last.rejects, last.to == answer.to, last.term == term,
-            last.index <= answer.index
+        confirm(in: &response)
+        if settings.batchesAppends, !response.rejects, let last = messagesAfterAppend.last,
+            last.kind == .appendResponse, !last.rejects, last.to == response.to, last.term == term,
+            last.index <= response.index
         {
-            // This one says it all.
+            // The new response supersedes the queued one.
             messagesAfterAppend.removeLast()
         }
-        send(answer)
+        send(response)
     }
 
     private static func areContiguous(_ entries: [Entry], after previous: EntryID) -> Bool {
         var last = previous
         for position in entries.indices {
-            // By position: an iterator would retain every payload.
+            // Use indexes, because an iterator would retain every payload.
             let id = entries[position].id
             guard id.index.raw == last.index.raw &+ 1, id.term >= last.term else { return false }
             last = id
@@ -273,18 +277,18 @@ extension RaftCore {
     }
 
     mutating func handleHeartbeat(_ message: Message) throws(StepError) {
-        // The leader never names more than it knows to be durable here.
+        // The leader never sends a commit index beyond what this replica acknowledged as durable.
         guard message.commit <= log.lastIndex else {
             throw .logLost(commit: message.commit, lastIndex: log.lastIndex)
         }
         log.commit(to: message.commit)
-        var answer = Message(.heartbeatResponse, to: message.from)
-        answer.context = message.context
-        confirm(in: &answer)
-        send(answer)
+        var response = Message(.heartbeatResponse, to: message.from)
+        response.context = message.context
+        confirm(in: &response)
+        send(response)
     }
 
-    // MARK: - Receiving, as the leader
+    // MARK: =
 
     mutating func handleAppendResponse(_ message: Message, from position: Int) {
         tracker.members[position].isRecentlyActive = true
@@ -293,10 +297,10 @@ extension RaftCore {
             handleRejection(message, from: position)
             return
         }
-        // An acknowledgement is news if it moves the match, or if it ends a probe.
-        let isNews = tracker.members[position].acknowledge(message.index)
+        // An acknowledgement matters only if it advances the match index or ends a probe.
+        let advancesMatch = tracker.members[position].acknowledge(message.index)
         guard
-            isNews
+            advancesMatch
                 || (tracker.members[position].match == message.index
                     && tracker.members[position].state == .probe)
         else { return }
@@ -304,7 +308,8 @@ extension RaftCore {
         case .probe: tracker.members[position].becomeReplicate()
         case .replicate: tracker.members[position].inflight.free(upTo: message.index)
         case .snapshot where tracker.members[position].match.next >= log.firstIndex:
-            // Whatever snapshot it got, and from whom: the log reaches it again.
+            // The follower is within range of the log again, regardless of which snapshot it
+            // installed or who sent it.
             tracker.members[position].becomeProbe()
             tracker.members[position].becomeReplicate()
         case .snapshot: break
@@ -314,25 +319,26 @@ extension RaftCore {
             releaseEarlyReads()
             broadcastAppend()
         } else if settings.batchesAppends {
-            owesAppends = owesAppends || (!isOwn && hasNews(for: position))
+            hasPendingAppends = hasPendingAppends || (!isOwn && hasUpdates(for: position))
         } else if !isOwn, tracker.members[position].canUse(commit: log.committed) {
-            // It may have missed the latest commit index; the next heartbeat would be later.
+            // The follower may lack the latest commit index. Send it before the next heartbeat.
             sendAppend(to: position, evenIfEmpty: true)
         }
         if isOwn { return }
-        // Room in the window: as many full messages as fit.
+        // The window has space again, so send as many messages as fit.
         if !settings.batchesAppends { while sendAppend(to: position, evenIfEmpty: false) {} }
         if message.from == transferee, tracker.members[position].match == log.lastIndex {
             sendTimeoutNow(to: transferee)
         }
     }
 
-    /// Finds the next index where the logs may agree, at most one probe per term of this log.
+    /// Moves `next` back to where the logs may match. This needs at most one probe for each term in
+    /// the leader's log.
     private mutating func handleRejection(_ message: Message, from position: Int) {
         var hint = message.rejectHint
         if message.logTerm > .zero {
-            // The follower's term at the hint bounds its terms before; entries of this log with
-            // higher ones cannot match.
+            // The follower's term at the hint is an upper bound for its earlier terms, so local
+            // entries with a higher term cannot match.
             hint = log.possibleMatch(upTo: hint, term: message.logTerm).index
         }
         guard tracker.members[position].reject(message.index, hint: hint) else { return }
@@ -350,8 +356,8 @@ extension RaftCore {
         }
         tracker.members[position].isFlowPaused = false
         takeConfirmation(message, from: position)
-        // A full window lets an empty append out, which finds out whether anything was lost.
-        // A probing follower that has everything needs one to leave the probing state.
+        // If the window is full, an empty append detects lost messages. A probing follower that has
+        // all entries also needs one to leave the probe state.
         if tracker.members[position].match < log.lastIndex
             || tracker.members[position].state == .probe
         {
@@ -360,7 +366,8 @@ extension RaftCore {
         confirmReads(message)
     }
 
-    /// Commits what a quorum has, if it is of this term (paper 5.4.2). True if anything.
+    /// Commits the highest index that a quorum has stored, if its entry is from the current term
+    /// (Raft paper, section 5.4.2). Returns whether the commit index advanced.
     mutating func advanceCommit() -> Bool {
         let index = tracker.committed()
         guard index > log.committed, index <= log.lastIndex else { return false }

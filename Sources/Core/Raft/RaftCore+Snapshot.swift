@@ -1,8 +1,8 @@
 import Primitives
 
 extension RaftCore {
-    /// Offers a member a snapshot. False if it was not heard of lately or none is ready that
-    /// counts it as a member: it would refuse one taken before it joined.
+    /// Sends a snapshot to a member. Returns false if the member was not recently active or no
+    /// available snapshot includes it. A member would reject a snapshot taken before it joined.
     mutating func sendSnapshot(to position: Int) -> Bool {
         guard tracker.members[position].isRecentlyActive, let snapshot = log.source.snapshot(),
             snapshot.configuration.contains(tracker.members[position].id)
@@ -16,24 +16,26 @@ extension RaftCore {
     }
 
     mutating func handleSnapshot(_ message: Message) {
-        var answer = Message(.appendResponse, to: message.from)
+        var response = Message(.appendResponse, to: message.from)
         if let snapshot = message.snapshot, restore(snapshot) {
-            answer.index = log.lastIndex
+            response.index = log.lastIndex
         } else {
-            answer.index = log.committed
+            response.index = log.committed
         }
-        confirm(in: &answer)
-        send(answer)
+        confirm(in: &response)
+        send(response)
     }
 
-    /// Takes over a snapshot's position and members. False if it brings nothing new.
+    /// Adopts a snapshot's log position and configuration. Returns false if the snapshot is
+    /// unusable or unnecessary.
     private mutating func restore(_ snapshot: SnapshotMetadata) -> Bool {
         guard snapshot.index > log.committed, role == .follower else { return false }
-        // A snapshot for others: much here relies on this replica being a member.
+        // Reject a snapshot that excludes this replica, because much of the code assumes that it is
+        // a member.
         guard snapshot.configuration.contains(id), snapshot.configuration.inconsistency == nil
         else { return false }
         if log.matches(snapshot.id) {
-            // The log already reaches that far: it only has to learn that it is committed.
+            // The log already contains these entries, so only the commit index must advance.
             log.commit(to: snapshot.index)
             return false
         }
@@ -48,13 +50,13 @@ extension RaftCore {
         return true
     }
 
-    /// News about a peer from outside of the protocol.
+    /// Handles an event about a peer that was observed outside the Raft protocol.
     mutating func report(_ event: PeerEvent) {
         guard role == .leader else { return }
         switch event {
         case .unreachable(let peer):
             guard let position = tracker.position(of: peer) else { return }
-            // What is under way was most likely lost.
+            // The messages in flight were probably lost.
             if tracker.members[position].state == .replicate {
                 tracker.members[position].becomeProbe()
             }
@@ -67,10 +69,10 @@ extension RaftCore {
         guard let position = tracker.position(of: peer),
             tracker.members[position].state == .snapshot
         else { return }
-        // A failed one brought the follower nowhere: probe from the last match.
+        // The follower did not install the snapshot, so probe from the last match index.
         if !succeeded { tracker.members[position].pendingSnapshot = .zero }
         tracker.members[position].becomeProbe()
-        // Wait for its acknowledgement, or for a heartbeat before the next try.
+        // Wait for an acknowledgement or a heartbeat response before the next attempt.
         tracker.members[position].isFlowPaused = true
     }
 }

@@ -1,7 +1,7 @@
 import Primitives
 
 extension RaftCore {
-    /// Takes in a message from another replica.
+    /// Processes a message from another replica.
     mutating func step(_ message: Message) throws(StepError) {
         guard message.to == id else { throw .misdirected(to: message.to) }
         if message.kind.isResponse, !tracker.contains(message.from) {
@@ -10,7 +10,8 @@ extension RaftCore {
         try handle(message)
     }
 
-    /// Terms first: an older one is refused, a newer one makes this replica a follower.
+    /// Checks the message's term and then dispatches it. An older term is rejected, and a newer
+    /// term makes this replica a follower.
     mutating func handle(_ message: Message) throws(StepError) {
         // Proposals and read requests carry no term.
         if message.term > term {
@@ -19,7 +20,7 @@ extension RaftCore {
             }
             adopt(message)
         } else if message.term < term, message.term != .zero {
-            answerOldTerm(message)
+            handleStaleTerm(message)
             return
         }
         switch message.kind {
@@ -33,11 +34,11 @@ extension RaftCore {
         }
     }
 
-    /// Follows the newer term, except where that term is only asked about.
+    /// Becomes a follower in the message's newer term, unless the term belongs only to a pre-vote.
     private mutating func adopt(_ message: Message) {
         switch message.kind {
         case .preVote: break
-        // Granted in the term the pre-candidate would have: it has not begun.
+        // A granted pre-vote carries the pre-candidate's future term, which has not started.
         case .preVoteResponse where !message.rejects: break
         default:
             let leader = message.kind.isFromLeader ? message.from : .none
@@ -45,68 +46,69 @@ extension RaftCore {
         }
     }
 
-    private mutating func answerOldTerm(_ message: Message) {
+    private mutating func handleStaleTerm(_ message: Message) {
         switch message.kind {
         case .append, .heartbeat:
             guard settings.checkQuorum || settings.preVote else { return }
-            // This replica got ahead while cut off and its campaigns are ignored. Its newer term
-            // makes the leader step down, which ends the stalemate.
+            // This replica's term advanced during a network partition, and its campaigns are
+            // ignored. Sending the newer term makes the leader step down, which ends the deadlock.
             send(Message(.appendResponse, to: message.from))
         case .preVote:
-            // Silence could deadlock with a replica that campaigned without pre-votes.
-            var answer = Message(.preVoteResponse, to: message.from, term: term)
-            answer.rejects = true
-            send(answer)
+            // Not responding could deadlock with a replica that campaigned without pre-vote.
+            var response = Message(.preVoteResponse, to: message.from, term: term)
+            response.rejects = true
+            send(response)
         default: break
         }
     }
 
-    // MARK: - Follower
+    // MARK: =
 
     private mutating func stepFollower(_ message: Message) throws(StepError) {
         switch message.kind {
         case .append:
-            hear(from: message.from)
-            // A disk of the past is put aside when others say so, with all that it took in meanwhile.
-            guard unvouchedTicks == 0 else { return }
+            recordLeaderContact(from: message.from)
+            // Accept no entries during the rollback check. If peers report a rollback, the data
+            // directory is set aside with everything stored in the meantime.
+            guard rollbackCheckTicksLeft == 0 else { return }
             try handleAppend(message)
         case .heartbeat:
-            hear(from: message.from)
-            guard unvouchedTicks == 0 else { return }
+            recordLeaderContact(from: message.from)
+            guard rollbackCheckTicksLeft == 0 else { return }
             try handleHeartbeat(message)
         case .snapshot:
-            hear(from: message.from)
+            recordLeaderContact(from: message.from)
             handleSnapshot(message)
         case .propose:
             guard leader != .none, settings.forwardsProposals else { throw .proposalDropped }
-            pass(message, to: leader)
+            relay(message, to: leader)
         case .transferLeader:
-            if leader != .none { pass(message, to: leader) }
+            if leader != .none { relay(message, to: leader) }
         case .timeoutNow:
-            // Not a sign of trouble: the leader wants it, so no pre-vote.
+            // The leader requested this election, so no pre-vote is needed.
             campaign(.transfer)
         case .readIndex:
-            if leader != .none { pass(message, to: leader) }
+            if leader != .none { relay(message, to: leader) }
         case .readIndexResponse:
             readStates.append(ReadState(token: message.context, index: message.index))
         default: break
         }
     }
 
-    private mutating func hear(from sender: ReplicaID) {
+    private mutating func recordLeaderContact(from sender: ReplicaID) {
         electionElapsed = 0
         leader = sender
         if settings.usesStoreLiveness { leaderEpoch = support?.epoch(givenTo: sender) }
     }
 
-    /// Passes a message on. It keeps the name of its sender, to whom the answer goes.
-    private mutating func pass(_ message: Message, to leader: ReplicaID) {
-        var passed = message
-        passed.to = leader
-        send(passed)
+    /// Forwards a message to the leader. It keeps its original sender, which receives the response.
+    private mutating func relay(_ message: Message, to leader: ReplicaID) {
+        var relayed = message
+        relayed.to = leader
+        send(relayed)
     }
 
-    // MARK: - Candidate
+    // MARK: =
 
     private mutating func stepCandidate(_ message: Message) throws(StepError) {
         switch message.kind {
@@ -126,7 +128,7 @@ extension RaftCore {
         }
     }
 
-    // MARK: - Leader
+    // MARK: =
 
     private mutating func stepLeader(_ message: Message) throws(StepError) {
         switch message.kind {

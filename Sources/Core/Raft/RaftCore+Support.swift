@@ -1,11 +1,11 @@
 import Primitives
 
 extension RaftCore {
-    /// Takes over what store liveness knows. Needs `usesStoreLiveness`.
+    /// Updates the replica's view of store liveness. Requires `usesStoreLiveness`.
     ///
-    /// While this node supports the leader's, the election timer stands still. When it withdraws
-    /// support, only the random part of the timeout is left to wait. A leader needs promises from
-    /// a quorum to campaign, to pass the quorum check, and for lease reads.
+    /// The election timer is suspended while this node supports the leader's node. After support is
+    /// withdrawn, only the random part of the timeout remains. A replica needs support from a
+    /// quorum to campaign, to pass the quorum check and to serve lease reads.
     mutating func support(_ view: SupportView) {
         precondition(settings.usesStoreLiveness, "store liveness is switched off")
         let wasParked = isElectionParked
@@ -15,19 +15,22 @@ extension RaftCore {
             absolute.received[position].remainingTicks += now
         }
         support = absolute
-        // The leader was heard before there was a view to note its epoch from.
+        // A message from the leader arrived before the first view, so its epoch is not yet
+        // recorded.
         if isFirst, leader != .none, electionElapsed < settings.electionTicks {
             leaderEpoch = view.epoch(givenTo: leader)
         }
-        // Its own word counts for nothing here, also where it is the only voter.
-        let isVouched = tracker.members.contains { $0.id != id && isSupported(by: $0.id) }
-        if unvouchedTicks > 0, hasSupportToLead, isVouched { unvouchedTicks = 0 }
+        // The replica's own support does not end the rollback check, even if it is the only voter.
+        let isSupportedByPeer = tracker.members.contains { $0.id != id && isSupported(by: $0.id) }
+        if rollbackCheckTicksLeft > 0, hasSupportToLead, isSupportedByPeer {
+            rollbackCheckTicksLeft = 0
+        }
         if wasParked, !isElectionParked {
             electionElapsed = settings.electionTicks
         }
     }
 
-    /// Whether this replica must not campaign because its node supports the leader's.
+    /// Whether the election timer is suspended because this node supports the leader's node.
     var isElectionParked: Bool {
         guard role == .follower, leader != .none, let leaderEpoch else { return false }
         return support?.epoch(givenTo: leader) == leaderEpoch
@@ -39,9 +42,10 @@ extension RaftCore {
         return support.received.contains { $0.by == member && $0.remainingTicks > now }
     }
 
-    /// Whether a member's node supports this one's *and* the member knows whom to follow. A promise
-    /// alone keeps no replica from voting for somebody else: one that has not heard of this leader
-    /// since the promise was made does not know that it is about it.
+    /// Returns whether a member's node supports this node *and* the member follows this leader.
+    ///
+    /// Support alone does not stop a replica from voting for another candidate. The member must
+    /// also have received a message from this leader since the support was granted.
     private func isFollowed(by member: Progress) -> Bool {
         if member.id == id { return true }
         guard let support else { return false }
@@ -50,7 +54,7 @@ extension RaftCore {
         }
     }
 
-    /// Without store liveness nobody is asked.
+    /// Whether a quorum supports this node. Always true without store liveness.
     var hasSupportToLead: Bool {
         guard settings.usesStoreLiveness, support != nil else { return true }
         return tracker.hasQuorum { isSupported(by: $0.id) }
@@ -61,48 +65,53 @@ extension RaftCore {
         return tracker.hasQuorum { $0.isRecentlyActive }
     }
 
-    /// Whether reads may be served on the strength of promises alone.
+    /// Whether reads may be served based on support alone, without a round of heartbeats.
     var hasLease: Bool {
         settings.readMode == .lease && settings.usesStoreLiveness && support != nil
             && !hasForfeitedLease && isStillFollowed
     }
 
-    /// Whether a quorum has promised to follow, until later than now. Without leases, a restart may forget such a
-    /// promise: nothing that must never be wrong rests on it. Without store liveness nobody is asked.
+    /// Whether a quorum follows this leader with unexpired support. Always true without store
+    /// liveness.
+    ///
+    /// Without leases, a restarted node may forget the support that it granted, so safety must not
+    /// depend on this value.
     var isStillFollowed: Bool {
         guard settings.usesStoreLiveness, support != nil else { return true }
         return transferee == .none && tracker.hasQuorum { isFollowed(by: $0) }
     }
 
-    /// Tells the leader what this follower has, and how long it will stay true to it.
-    func confirm(in answer: inout Message) {
+    /// Adds this follower's commit index and support epoch to a response for the leader.
+    func confirm(in response: inout Message) {
         guard settings.usesStoreLiveness else { return }
-        answer.commit = log.committed
-        if isElectionParked { answer.supportEpoch = leaderEpoch ?? 0 }
+        response.commit = log.committed
+        if isElectionParked { response.supportEpoch = leaderEpoch ?? 0 }
     }
 
-    /// Answers may overtake each other; what they confirm only grows.
-    mutating func takeConfirmation(_ answer: Message, from position: Int) {
+    /// Records the commit index and support epoch from a response. Responses can be reordered, so
+    /// the values only increase.
+    mutating func takeConfirmation(_ response: Message, from position: Int) {
         guard settings.usesStoreLiveness else { return }
-        // Field by field: a copy of the member would be made for every answer.
-        if answer.commit > tracker.members[position].confirmedCommit {
-            tracker.members[position].confirmedCommit = answer.commit
+        // Access the fields individually to avoid copying the member for every response.
+        if response.commit > tracker.members[position].confirmedCommit {
+            tracker.members[position].confirmedCommit = response.commit
         }
-        if answer.supportEpoch > tracker.members[position].supportEpoch {
-            tracker.members[position].supportEpoch = answer.supportEpoch
+        if response.supportEpoch > tracker.members[position].supportEpoch {
+            tracker.members[position].supportEpoch = response.supportEpoch
         }
     }
 
-    /// Whether this leader has nothing to say: every member has confirmed that all is committed,
-    /// and its node is known to be alive. It then sends no heartbeats; its ticks still count.
-    var isQuiet: Bool { mutating get { hasNothingToSay } }
+    /// Whether this leader is quiesced: every member has confirmed that all entries are committed,
+    /// and its node is known to be live. A quiesced leader sends no heartbeats but still counts
+    /// ticks.
+    var isQuiesced: Bool { mutating get { canQuiesce } }
 
-    private var hasNothingToSay: Bool {
+    private var canQuiesce: Bool {
         guard role == .leader, settings.usesStoreLiveness, support != nil,
             log.committed == log.lastIndex, reads.isEmpty, transferee == .none
         else { return false }
         #if PLANTED_BUGS
-        if PlantedBug.silentTooEarly.isActive {
+        if PlantedBug.quiescedTooEarly.isActive {
             return tracker.members.allSatisfy { member in
                 member.id == id || (member.match == log.lastIndex && isFollowed(by: member))
             }
@@ -115,15 +124,16 @@ extension RaftCore {
         }
     }
 
-    /// Makes a quiet leader speak again: a digest showed that somebody missed something.
+    /// Makes a quiesced leader resume heartbeats, after a coalesced heartbeat showed that a replica
+    /// is behind.
     mutating func wake() {
         for position in tracker.members.indices {
             tracker.members[position].confirmedCommit = .zero
         }
     }
 
-    /// The leader itself says that it leads no more in this term, so it never will again. Its node may
-    /// well be alive and supported: without this, nobody would campaign.
+    /// Handles the leader's report that it has stepped down, which is final for this term. Its node
+    /// may still be live and supported, so no replica would campaign otherwise.
     mutating func leaderResigned() {
         guard role == .follower, leader != .none else { return }
         leader = .none

@@ -1,39 +1,43 @@
 import Primitives
 
-/// The state machine behind `RaftNode`, which is its face. Not generic: its code is compiled once,
-/// here, with all types known, and reaches the log through one virtual call.
+/// The Raft state machine that implements `RaftNode`.
+///
+/// It is not generic, so it is compiled once in this module with all types known. It accesses the
+/// log through one virtual call.
 struct RaftCore {
     let settings: RaftSettings
     var id: ReplicaID { settings.id }
 
-    // MARK: Persistent once taken by a Ready
+    // MARK: Persistent state, stored through Ready
 
     var term: Term
     var vote: ReplicaID
 
-    // MARK: Volatile
+    // MARK: Volatile state
 
     var role = Role.follower
     var leader = ReplicaID.none
-    /// Who is to lead next, if the leader is handing over.
+    /// The target of the leadership transfer in progress, if any.
     var transferee = ReplicaID.none
-    /// A successor was told to campaign in this term. It may do so at any time from then on, so
-    /// this leader's lease is worth nothing.
+    /// Whether `timeoutNow` was sent in this term. The target may campaign at any time afterwards,
+    /// so this leader's lease is invalid.
     var hasForfeitedLease = false
     var electionElapsed = 0
     var heartbeatElapsed = 0
     var electionTimeout = 0
     var graceTicks: Int
-    /// Others may still know better than this replica what it had promised.
-    var unvouchedTicks: Int
+    /// The remaining ticks during which peers may report that this replica's data was rolled back.
+    /// See `RaftSettings.rollbackCheckTicks`.
+    var rollbackCheckTicksLeft: Int
     var campaignDelayTicks: Int
-    /// Ticks since the start; support expires on this scale.
+    /// The number of ticks since the replica started. Support expiry is measured against it.
     var now: UInt64 = 0
-    /// Off, every proposal is refused; what is in the log goes on.
+    /// If false, every proposal is rejected. Existing entries are still replicated.
     var acceptsProposals = true
     /// No membership change may be proposed before this index is applied.
     var pendingChangeIndex = LogIndex.zero
-    /// Payload bytes proposed here and not yet applied: never more than there are, maybe fewer.
+    /// The payload bytes proposed here and not yet applied. The value may be too low but is never
+    /// too high.
     var uncommittedBytes = 0
     var generator: SeededGenerator
 
@@ -46,26 +50,30 @@ struct RaftCore {
     /// Reads that wait for the first commit of the leader's term.
     var earlyReads: [ReadRequest] = []
     var support: SupportView?
-    /// The epoch in which this node supported the leader's when it was last heard.
+    /// The epoch in which this node supported the leader's node when the leader's last message
+    /// arrived.
     var leaderEpoch: UInt64?
-    /// With `batchesAppends`: followers are to be told of entries or of a commit by the next `Ready`.
-    var owesAppends = false
-    /// Followers that have all entries were not told of the last commit (`delaysCommits`).
-    var owesCommit = false
-    /// They have waited long enough.
+    /// Whether the next `Ready` must send entries or the commit index to followers. Used with
+    /// `batchesAppends`.
+    var hasPendingAppends = false
+    /// Whether up-to-date followers have not yet been sent the latest commit index. Used with
+    /// `delaysCommits`.
+    var hasPendingCommit = false
+    /// Whether the delayed commit index must be sent now.
     var isCommitDue = false
     /// Bytes of stored entries that may still be read for followers.
-    var catchUpRoom = Int.max
-    /// A follower needs stored entries, and there was no room to read them.
-    var owesCatchUp = false
-    /// To be handed out by the next `Ready`.
+    var catchUpBudget = Int.max
+    /// Whether a follower needs stored entries that exceeded `catchUpBudget`.
+    var hasPendingCatchUp = false
+    /// The read requests to return in the next `Ready`.
     var catchUps: [CatchUp] = []
-    /// Reads came in since the last heartbeats that could confirm them.
-    var hasUnaskedReads = false
+    /// Whether reads have arrived since the last round of heartbeats.
+    var needsReadHeartbeat = false
 
     var lastSoftState: SoftState
     var lastHardState: HardState
-    /// Without `asyncWrites`: what the Ready under way allows once it is done.
+    /// The acknowledgements that `advance()` processes for the outstanding `Ready`. Used without
+    /// `asyncWrites`.
     var pendingAdvance: (acknowledgement: AppendAck, apply: ApplyTask?)?
 
     var tracker: ProgressTracker
@@ -83,14 +91,15 @@ struct RaftCore {
         self.settings = settings
         generator = SeededGenerator(seed: settings.seed)
         graceTicks = settings.voteGraceTicks
-        // Who is alone, or new, has promised nothing that anybody else could know of. Learners may know.
-        unvouchedTicks =
-            configuration.members.contains { $0 != settings.id } ? settings.vouchTicks : 0
+        // A new replica or a sole member has no peer that could detect a rollback. Learners count
+        // as peers.
+        rollbackCheckTicksLeft =
+            configuration.members.contains { $0 != settings.id } ? settings.rollbackCheckTicks : 0
         campaignDelayTicks = settings.campaignDelayTicks
         log = RaftLog(source: source, maxApplyingBytes: settings.maxApplyingBytes)
         let floor = log.committed
         let stored = hardState ?? HardState()
-        // A crash may have forgotten the newest commit index, never what was applied by it.
+        // The stored commit index can lag after a crash, but applied entries are always committed.
         let committed = max(stored.commit, applied, floor)
         guard committed <= log.lastIndex else {
             throw .inconsistentState(
@@ -98,7 +107,7 @@ struct RaftCore {
             )
         }
         guard case .term = log.source.term(at: log.lastIndex) else {
-            // Without it no vote could be judged.
+            // Vote requests cannot be evaluated without this term.
             throw .inconsistentState("the term of the last log entry is unknown")
         }
         guard stored.isEmpty || log.lastTerm <= stored.term else {
@@ -127,27 +136,30 @@ struct RaftCore {
         becomeFollower(term: term, leader: .none)
     }
 
-    // MARK: - Reading
+    // MARK: =
 
-    /// The end of the log, whether durable or not. `mutating` here and below means: in place.
+    /// The last entry of the log, durable or not. This and the following getters are `mutating`
+    /// only to avoid copying the core.
     var last: EntryID { mutating get { log.last } }
     var hardState: HardState {
         HardState(term: term, vote: vote, commit: log.committed)
     }
     var softState: SoftState { SoftState(leader: leader, role: role) }
 
-    /// Whether this leader has committed an entry of its own term: it then knows the commit
-    /// index, may serve reads, and its state machine sees all that earlier leaders committed.
+    /// Whether this leader has committed an entry of its own term. It then knows the commit index
+    /// and may serve reads, and its state machine receives everything that earlier leaders
+    /// committed.
     var hasCommittedInTerm: Bool { mutating get { log.knownTerm(at: log.committed) == term } }
 
-    /// Whether this replica may campaign: a voter whose log is not about to be replaced.
+    /// Whether this replica may campaign. It must be a voter with no pending snapshot and no
+    /// corrupt entries.
     var isPromotable: Bool {
         guard let position = tracker.position(of: id) else { return false }
         return !tracker.members[position].isLearner && !log.hasPendingSnapshot
-            && log.faultAt == nil && !log.source.isDamaged
+            && log.faultAt == nil && !log.source.isCorrupt
     }
 
-    // MARK: - Roles
+    // MARK: =
 
     mutating func reset(term newTerm: Term) {
         if term != newTerm {
@@ -160,9 +172,9 @@ struct RaftCore {
         hasForfeitedLease = false
         electionElapsed = 0
         heartbeatElapsed = 0
-        owesAppends = false
-        owesCommit = false
-        owesCatchUp = false
+        hasPendingAppends = false
+        hasPendingCommit = false
+        hasPendingCatchUp = false
         drawElectionTimeout()
         tracker.reset(own: id, last: log.lastIndex)
         pendingChangeIndex = .zero
@@ -179,7 +191,7 @@ struct RaftCore {
 
     mutating func becomePreCandidate() {
         precondition(role != .leader, "a leader does not campaign")
-        // Spends no term and keeps the vote: only a won pre-election does.
+        // Keep the term and the vote. They change only after the pre-vote succeeds.
         tracker.votes.reset()
         role = .preCandidate
         leader = .none
@@ -201,10 +213,11 @@ struct RaftCore {
             tracker.members[own].becomeReplicate()
             tracker.members[own].isRecentlyActive = true
         }
-        // There may be a change among the entries not yet committed: to find out would mean
-        // reading them all, to wait until they are applied is always safe.
+        // The uncommitted entries may include a membership change. Finding out would require
+        // reading them all, whereas waiting until they are applied is always safe.
         pendingChangeIndex = log.lastIndex
-        // An empty entry of the new term: with it, all before it commits (paper 5.4.2).
+        // Committing an empty entry of the new term also commits all earlier entries (Raft paper,
+        // section 5.4.2).
         appendOwn([Entry(term: term, index: log.lastIndex.next)])
     }
 
@@ -213,13 +226,13 @@ struct RaftCore {
         electionTimeout = settings.electionTicks + Int(jitter) + campaignDelayTicks
     }
 
-    // MARK: - Time
+    // MARK: =
 
-    /// One tick has passed.
+    /// Advances the logical clock by one tick.
     mutating func tick() {
         now += 1
         if graceTicks > 0 { graceTicks -= 1 }
-        if unvouchedTicks > 0 { unvouchedTicks -= 1 }
+        if rollbackCheckTicksLeft > 0 { rollbackCheckTicksLeft -= 1 }
         if role == .leader { tickLeader() } else { tickOther() }
     }
 
@@ -241,13 +254,13 @@ struct RaftCore {
         if electionElapsed >= settings.electionTicks {
             electionElapsed = 0
             if settings.checkQuorum { checkQuorum() }
-            // A transfer that took this long has failed: accept proposals again.
+            // Abort a leadership transfer after an election timeout, and accept proposals again.
             transferee = .none
         }
         guard role == .leader, heartbeatElapsed >= settings.heartbeatTicks else { return }
         heartbeatElapsed = 0
         leaveJointIfDue()
-        if !isQuiet { broadcastHeartbeat() }
+        if !isQuiesced { broadcastHeartbeat() }
     }
 
     private mutating func checkQuorum() {
@@ -262,15 +275,16 @@ struct RaftCore {
         campaignDelayTicks = ticks
     }
 
-    // MARK: - Sending
+    // MARK: =
 
-    /// Queues a message. What promises durability waits for the append it rests on.
+    /// Queues a message. A response that implies durability is held until the pending append is
+    /// durable.
     mutating func send(_ message: consuming Message) {
         if message.from == .none { message.from = id }
         if !message.kind.isVoteRelated, message.kind != .propose, message.kind != .readIndex {
             message.term = term
         }
-        if mayLeaveEarly(message) {
+        if canSendBeforeAppend(message) {
             precondition(message.to != id, "nothing is sent to oneself without a wait")
             messages.append(message)
         } else if message.to == id {
@@ -280,14 +294,15 @@ struct RaftCore {
         }
     }
 
-    private func mayLeaveEarly(_ message: borrowing Message) -> Bool {
+    private func canSendBeforeAppend(_ message: borrowing Message) -> Bool {
         #if PLANTED_BUGS
         if PlantedBug.acknowledgedBeforeSync.isActive, message.kind == .appendResponse {
             return message.to != id
         }
         #endif
         return switch message.kind {
-        // Refusals wait too: they may rest on a vote or on entries that are not durable yet.
+        // Rejections also wait, because they may depend on a vote or entries that are not yet
+        // durable.
         case .appendResponse, .voteResponse, .preVoteResponse: false
         default: true
         }

@@ -1,50 +1,52 @@
 package import Primitives
 
-/// Why a replica could not be set up.
+/// An error from initialising a replica.
 package enum RaftError: Error, Equatable, Sendable {
     case invalidSettings(String)
-    /// The stored state contradicts the log: the replica must be rebuilt under a new ID.
+    /// The stored state contradicts the log. The replica must be rebuilt with a new ID.
     case inconsistentState(String)
 }
 
-/// Why a message changed nothing.
+/// An error that caused a message to be ignored.
 package enum StepError: Error, Equatable, Sendable {
-    /// For another replica: most likely the one whose place this one took. What is true of that
-    /// one's log is not true of this one's.
+    /// The message is addressed to another replica, probably the one that this replica replaced.
+    /// Its assumptions about the log do not hold here.
     case misdirected(to: ReplicaID)
-    /// A response from a replica outside the configuration: late news from an earlier membership.
+    /// A response came from a replica outside the configuration, typically a late one from a former
+    /// member.
     case unknownPeer(ReplicaID)
-    /// A passed-on proposal found no leader here.
+    /// A forwarded proposal could not be accepted or passed to a leader.
     case proposalDropped
-    /// The leader knows this replica to have had `commit`, but the log ends earlier: entries that
-    /// were acknowledged are gone. It must stop and be rebuilt under a new ID.
+    /// The leader knows that this replica stored `commit`, but the log ends earlier, so
+    /// acknowledged entries were lost. The replica must stop and be rebuilt with a new ID.
     case logLost(commit: LogIndex, lastIndex: LogIndex)
-    /// Entries that do not follow one another, or what they are said to follow.
+    /// The entries are not contiguous with each other or with the stated previous entry.
     case malformed(MessageKind)
 }
 
-/// Why a proposal was not appended. Nothing has happened: trying again is safe.
+/// An error that prevented a proposal from being appended. Nothing has changed, so retrying is
+/// safe.
 package enum ProposeError: Error, Equatable, Sendable {
-    /// Try this replica instead, if there is one.
+    /// This replica is not the leader. The associated value is the leader, if known.
     case notLeader(ReplicaID?)
-    /// Leadership is being handed over.
+    /// A leadership transfer is in progress.
     case transferring(to: ReplicaID)
-    /// This replica leads a group it is no longer part of.
+    /// This replica still leads the group but has been removed from it.
     case removed
     /// Too many bytes are waiting to be committed and applied.
     case overloaded
-    /// This replica was told to take nothing on: `RaftNode.acceptsProposals`.
+    /// `RaftNode.acceptsProposals` is false.
     case paused
-    /// A membership change does not fit the present configuration.
+    /// The membership change is not allowed in the current configuration.
     case changeRefused(ChangeRefusal)
 }
 
-/// Why a membership change was not proposed.
+/// The reason why a proposed membership change was rejected.
 package enum ChangeRefusal: Error, Equatable, Sendable {
     /// An earlier change, at or before this index, may not be applied yet.
     case unappliedChange(upTo: LogIndex)
     case mustLeaveJointFirst
     case notJoint
-    /// All members are named anew by whoever writes a log, not by a proposal.
+    /// An entry of kind `members` can only be written directly into a log, not proposed.
     case namesAllMembers
 }

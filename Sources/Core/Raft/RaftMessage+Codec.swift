@@ -2,7 +2,8 @@ package import Primitives
 
 extension Message {
     private static let version: UInt8 = 2
-    /// More than any sender puts in one message: a bound for what a receiver allocates.
+    /// The maximum number of entries to decode. It exceeds what any sender produces, and limits the
+    /// receiver's allocations.
     private static let maxEntries = 1 << 20
 
     private struct Flags: OptionSet {
@@ -13,18 +14,18 @@ extension Message {
         static let hasSupportEpoch = Flags(rawValue: 16)
         /// The snapshot has a context.
         static let hasContext = Flags(rawValue: 8)
-        static let needsNoAnswer = Flags(rawValue: 32)
+        static let needsNoResponse = Flags(rawValue: 32)
     }
 
-    /// Version, kind, flags, ten numbers, the epoch of support if there is one, entries, snapshot.
-    /// Numbers are varints.
+    /// Encodes the version, kind, flags, nine numeric fields, the optional support epoch, the
+    /// entries and the optional snapshot. Numbers are varints.
     package func encode(into writer: inout ByteWriter) {
         writer.u8(Self.version)
         writer.u8(kind.rawValue)
         var flags: Flags = []
         if rejects { flags.insert(.rejects) }
         if isForced { flags.insert(.isForced) }
-        if needsNoAnswer { flags.insert(.needsNoAnswer) }
+        if needsNoResponse { flags.insert(.needsNoResponse) }
         if snapshot != nil { flags.insert(.hasSnapshot) }
         if supportEpoch > 0 { flags.insert(.hasSupportEpoch) }
         let extra = snapshot?.context ?? []
@@ -58,7 +59,7 @@ extension Message {
         self.init(kind, from: from, to: ReplicaID(try reader.varint()))
         rejects = flags.contains(.rejects)
         isForced = flags.contains(.isForced)
-        needsNoAnswer = flags.contains(.needsNoAnswer)
+        needsNoResponse = flags.contains(.needsNoResponse)
         term = Term(try reader.varint())
         logTerm = Term(try reader.varint())
         index = LogIndex(try reader.varint())
@@ -90,7 +91,7 @@ extension Message {
 }
 
 extension Entry {
-    /// Term, index, kind, payload.
+    /// Encodes the term, index, kind and payload.
     package func encode(into writer: inout ByteWriter) {
         writer.varint(term.raw)
         writer.varint(index.raw)
@@ -106,14 +107,14 @@ extension Entry {
         self.init(term: term, index: index, kind: kind, payload: Array(try reader.blob()))
     }
 
-    /// Whether it may stand right behind another one in a log.
+    /// Returns whether this entry may directly follow `other` in a log.
     package func follows(_ other: Entry) -> Bool {
         index.raw == other.index.raw &+ 1 && term >= other.term
     }
 }
 
 extension SnapshotMetadata {
-    /// Index, term, configuration. The context goes with the message.
+    /// Encodes the index, term and configuration. The enclosing message encodes the context.
     package func encode(into writer: inout ByteWriter) {
         writer.varint(index.raw)
         writer.varint(term.raw)
@@ -134,7 +135,7 @@ extension SnapshotMetadata {
 extension VoterConfiguration {
     private static let maxMembers = 1 << 12
 
-    /// Four lists, each with its length, and whether a joint configuration ends by itself.
+    /// Encodes the four length-prefixed member lists and the `autoLeave` flag.
     package func encode(into writer: inout ByteWriter) {
         for list in [voters, outgoingVoters, learners, nextLearners] {
             writer.varint(list.count)

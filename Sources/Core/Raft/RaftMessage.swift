@@ -1,6 +1,6 @@
 package import Primitives
 
-/// What a message asks or answers. Raw values are sent: never renumber.
+/// The type of a Raft message. The raw values are sent over the network, so they must never change.
 package enum MessageKind: UInt8, Sendable, CaseIterable {
     case append = 1
     case appendResponse = 2
@@ -11,17 +11,18 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case heartbeat = 7
     case heartbeatResponse = 8
     case snapshot = 9
-    /// The leader asks its successor to campaign at once.
+    /// The leader asks the target of a leadership transfer to campaign immediately.
     case timeoutNow = 10
-    /// A follower passes on a wish for another leader; `context` names it.
+    /// A follower forwards a leadership transfer request. `context` is the target's ID.
     case transferLeader = 11
-    /// A follower passes on proposals (only with `RaftSettings.forwardsProposals`).
+    /// A follower forwards proposals. Requires `RaftSettings.forwardsProposals`.
     case propose = 12
-    /// A follower asks for a read index; `context` is its token.
+    /// A follower requests a read index. `context` is the request's token.
     case readIndex = 13
     case readIndexResponse = 14
 
-    /// Whether it only makes sense from a replica the receiver tracks.
+    /// Whether the message is a response, which is valid only from a member that the receiver
+    /// tracks.
     var isResponse: Bool {
         switch self {
         case .appendResponse, .voteResponse, .preVoteResponse, .heartbeatResponse,
@@ -47,37 +48,39 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     }
 }
 
-/// One flat struct for every message: integers and at most two references, no boxing.
-/// May be lost, repeated and reordered on its way.
+/// A message between replicas. It may be lost, duplicated or reordered in transit.
+///
+/// All kinds share one flat struct of integers and at most two references, which avoids boxing.
 package struct Message: Hashable, Sendable {
     package var kind: MessageKind
-    /// The receiver says no.
+    /// In a response, whether the request was rejected.
     package var rejects: Bool = false
-    /// The sender campaigns because the leader asked it to: the recent-leader rule does not hold.
+    /// Whether the campaign is a leadership transfer, so voters must not ignore it because of a
+    /// recently active leader.
     package var isForced: Bool = false
-    /// append: it only conveys a commit index. Whoever can follow it says nothing: the next heartbeat's
-    /// answer confirms it.
-    package var needsNoAnswer: Bool = false
+    /// Whether an append conveys only the commit index. A follower that accepts it does not
+    /// respond, because the next heartbeat response confirms it.
+    package var needsNoResponse: Bool = false
     package var to: ReplicaID
     package var from: ReplicaID
     package var term: Term = .zero
-    /// append: term of the entry before the first. votes: term of the candidate's last entry.
-    /// A rejected append: term of the entry at `rejectHint`, or zero.
+    /// In an append, the term of the entry before the first. In a vote request, the term of the
+    /// candidate's last entry. In an append rejection, the term at `rejectHint`, or zero.
     package var logTerm: Term = .zero
-    /// append: index of the entry before the first. votes: index of the candidate's last entry.
-    /// appendResponse: the last index that is durable, or the index that did not match.
+    /// In an append, the index of the entry before the first. In a vote request, the candidate's
+    /// last index. In an append response, the last durable index or the index that did not match.
     package var index: LogIndex = .zero
     package var commit: LogIndex = .zero
-    /// Where the logs may agree, by the follower's best guess.
+    /// The follower's estimate of the last index at which the logs may match.
     package var rejectHint: LogIndex = .zero
-    /// heartbeat: position in the queue of reads. readIndex: the reader's token.
+    /// In a heartbeat, a position in the read queue. In a ReadIndex message, the request's token.
     package var context: UInt64 = 0
-    /// A granted vote: the voter's clock floor. Whoever is elected with it records nothing at or
-    /// below it (architecture 2.7). Set and heeded by the owner of the replica; consensus does not
-    /// look at clocks.
+    /// In a granted vote, the voter's clock floor. A leader elected with this vote assigns only
+    /// later timestamps. The replica's owner sets and enforces the value, because consensus itself
+    /// ignores clocks.
     package var clock: HybridTimestamp = .zero
-    /// appendResponse, heartbeatResponse: the epoch in which the sender's node supports that of the
-    /// leader whom the sender follows; 0 for none.
+    /// In an append or heartbeat response, the epoch in which the sender's node supports the node
+    /// of the leader that it follows, or 0 for none.
     package var supportEpoch: UInt64 = 0
     package var entries: [Entry] = []
     package var snapshot: SnapshotMetadata?

@@ -1,30 +1,32 @@
 package import Primitives
 
-/// Holds a core. A replica is one pointer wide on purpose: it is read and stepped inside of arrays
-/// and other values, and copying its two dozen references costs more than most steps.
+/// Copy-on-write storage for a `RaftCore`. It keeps a replica one pointer wide, because replicas
+/// are read and stepped inside arrays and other values, and copying two dozen references costs more
+/// than most steps.
 private final class RaftStorage {
     var core: RaftCore
 
     init(_ core: RaftCore) { self.core = core }
 
-    // Asked after every step: from here they are answered in place, without a copy of the core.
+    // These are read after every step. Evaluating them here avoids copying the core.
     var hasReady: Bool { core.hasReady }
-    var isQuiet: Bool { core.isQuiet }
+    var isQuiesced: Bool { core.isQuiesced }
     var hasCommittedInTerm: Bool { core.hasCommittedInTerm }
     var last: EntryID { core.last }
     var hardState: HardState { core.hardState }
     func status() -> RaftStatus { core.status() }
 }
 
-/// One replica of one Raft group: a value that is stepped and then says what it owes.
+/// One replica of a Raft group, as a deterministic state machine with value semantics.
 ///
-/// It reads its log through `Log` and does nothing else: no clock, no disk, no network, and no
-/// chance but a seeded generator. The caller feeds `tick`, `step`, `propose` and the like, takes
-/// a `Ready` whenever `hasReady`, and reports back with `appended` and `applied`.
+/// It only reads its log, through `Log`. It uses no clock, writes to no disk or network, and takes
+/// randomness from a seeded generator. The caller provides input through `tick`, `step`, `propose`
+/// and similar methods, takes a `Ready` whenever `hasReady` is true, and reports completed work
+/// with `appended` and `applied`.
 ///
-/// All that can be asked of a replica stands in this file; the work is done in `RaftCore`.
+/// This file contains the complete interface of a replica. `RaftCore` implements it.
 package struct RaftNode<Log: LogReader> {
-    /// Copied when a copy of this value shares it and one of them is about to change.
+    /// The core, which is copied on write if another copy of this value shares it.
     private var storage: RaftStorage
 
     private var core: RaftCore {
@@ -35,14 +37,14 @@ package struct RaftNode<Log: LogReader> {
         }
     }
 
-    /// Starts a replica from what is stored.
+    /// Starts a replica from its stored state.
     ///
-    /// - Parameters:
-    ///   - hardState: as last stored, or nil if there never was one.
-    ///   - configuration: the members as of `applied`; nobody for a newcomer that starts empty where
-    ///     the first entry of the log names them. The changes in the log are applied to it, and from
-    ///     a wrong start they lead to a wrong quorum.
-    ///   - applied: what the state machine holds; later entries are handed out again.
+    /// - Parameter hardState: The last stored hard state, or nil if none was ever stored.
+    /// - Parameter configuration: The members as of `applied`. It is empty for a joining replica
+    ///   that starts with an empty log, if the first entry lists the members. Changes in the log
+    ///   are applied to it, so a wrong value leads to a wrong quorum.
+    /// - Parameter applied: The last index in the state machine. Later entries are handed out to be
+    ///   applied again.
     package init(
         settings: RaftSettings,
         hardState: HardState?,
@@ -61,8 +63,8 @@ package struct RaftNode<Log: LogReader> {
         )
     }
 
-    /// A second replica in the same state, over a log of its own: a plain copy would share what
-    /// `Log` refers to.
+    /// Returns a replica in the same state that uses `log`. A plain copy would share whatever `Log`
+    /// refers to.
     package func clone(log: Log) -> RaftNode {
         var copy = self
         copy.core.log.source = LogBox(log)
@@ -73,8 +75,8 @@ package struct RaftNode<Log: LogReader> {
         unsafeDowncast(storage.core.log.source, to: LogBox<Log>.self)
     }
 
-    /// The stored log, for the caller's own use. Changed in place: a log that is a value is
-    /// written to through here.
+    /// The stored log, for the caller's own use. It is modified in place, so a log with value
+    /// semantics is written through this property.
     package var reader: Log {
         get { box.log }
         _modify {
@@ -84,10 +86,10 @@ package struct RaftNode<Log: LogReader> {
     }
 }
 
-// Sound because what copies share is never written to: see `core` and `reader`.
+// This is safe because storage shared between copies is never mutated. See `core` and `reader`.
 extension RaftNode: @unchecked Sendable where Log: Sendable {}
 
-// MARK: - What it is
+// MARK: - State
 
 extension RaftNode {
     package var settings: RaftSettings { core.settings }
@@ -96,61 +98,64 @@ extension RaftNode {
     package var vote: ReplicaID { core.vote }
     package var role: Role { core.role }
     package var isLeader: Bool { core.role == .leader }
-    /// Of a leader: whether others are known to follow it still. One that was cut off learns late that it leads no
-    /// more.
+    /// On a leader, whether a quorum is known to still follow it. A partitioned leader otherwise
+    /// learns late that it was replaced.
     package var isStillFollowed: Bool { core.isStillFollowed }
     package var leader: ReplicaID { core.leader }
-    /// Who is to lead next, if this leader is handing over.
+    /// The target of the leadership transfer in progress, if any.
     package var transferee: ReplicaID { core.transferee }
     package var configuration: VoterConfiguration { core.tracker.configuration }
     package var commitIndex: LogIndex { core.log.committed }
     package var appliedIndex: LogIndex { core.log.applied }
-    /// Others say that its disks are not of the past, or had their time to say so.
-    package var isVouched: Bool { core.unvouchedTicks == 0 }
-    /// An entry that is to be applied and cannot be read: nothing is applied from there on.
+    /// Whether peers have confirmed that this replica's data was not rolled back, or the wait for
+    /// them has ended.
+    package var hasPassedRollbackCheck: Bool { core.rollbackCheckTicksLeft == 0 }
+    /// The index of an unreadable entry that is due to be applied. Applying stops at this index.
     package var faultAt: LogIndex? { core.log.faultAt }
-    /// An entry that a follower needs and that cannot be read here: it waits until this replica has it
-    /// again.
+    /// The index of an unreadable entry that a follower needs. The follower waits until the entry
+    /// is repaired.
     package var missedAt: LogIndex? { core.log.missedAt }
-    /// The end of the log, whether durable or not.
+    /// The last entry of the log, durable or not.
     package var last: EntryID { storage.last }
     package var hardState: HardState { storage.hardState }
-    /// Whether this leader has committed an entry of its own term: it then knows the commit
-    /// index, may serve reads, and its state machine sees all that earlier leaders committed.
+    /// Whether this leader has committed an entry of its own term. It then knows the commit index
+    /// and may serve reads, and its state machine receives everything that earlier leaders
+    /// committed.
     package var hasCommittedInTerm: Bool { storage.hasCommittedInTerm }
-    /// Whether this leader has nothing to say: every member has confirmed that all is committed,
-    /// and its node is known to be alive. It then sends no heartbeats; its ticks still count.
-    package var isQuiet: Bool { storage.isQuiet }
+    /// Whether this leader is quiesced: every member has confirmed that all entries are committed,
+    /// and its node is known to be live. A quiesced leader sends no heartbeats but still counts
+    /// ticks.
+    package var isQuiesced: Bool { storage.isQuiesced }
     package func status() -> RaftStatus { storage.status() }
 }
 
-// MARK: - What it is told
+// MARK: - Input
 
 extension RaftNode {
-    /// One tick has passed.
+    /// Advances the logical clock by one tick.
     package mutating func tick() { core.tick() }
 
-    /// Takes in a message from another replica.
+    /// Processes a message from another replica.
     package mutating func step(_ message: Message) throws(StepError) { try core.step(message) }
 
     /// Appends commands to the leader's log.
     ///
-    /// - Returns: where they stand. They are not yet durable, let alone committed.
+    /// - Returns: Their term and first index. The entries are not yet durable or committed.
     package mutating func propose(_ payloads: [[UInt8]]) throws(ProposeError) -> Assigned {
         try core.propose(payloads)
     }
 
-    /// Whether proposals are taken on. Off, each is refused with `ProposeError.paused`; what is in
-    /// the log already is replicated and committed, and reads are served.
+    /// Whether proposals are accepted. If false, they fail with `ProposeError.paused`, but existing
+    /// entries are still replicated and committed, and reads are served.
     package var acceptsProposals: Bool {
         get { core.acceptsProposals }
         set { core.acceptsProposals = newValue }
     }
 
-    /// Appends a membership change to the leader's log, right behind a command where there is one:
-    /// both, or neither.
+    /// Appends a membership change to the leader's log. If `command` is given, it is appended
+    /// atomically, directly before the change.
     ///
-    /// - Returns: where the first of them stands.
+    /// - Returns: The term and index of the first appended entry.
     @discardableResult
     package mutating func propose(
         _ change: ConfigurationChange,
@@ -159,115 +164,124 @@ extension RaftNode {
         try core.propose(change, behind: command)
     }
 
-    /// Sends a proposal on to the leader, without knowing what becomes of it. Needs
+    /// Forwards a proposal to the leader. The outcome is not reported. Requires
     /// `forwardsProposals`.
     package mutating func forward(_ entry: Entry) throws(ProposeError) { try core.forward(entry) }
 
-    /// Puts a change in force. To be called when its entry is applied, in log order.
+    /// Activates a membership change. Call this in log order, when its entry is applied.
     ///
-    /// - Throws: if the change cannot be applied to the present configuration. The entry then has
-    ///   no effect, on this replica as on every other.
+    /// - Throws: `ChangeError` if the change is invalid for the current configuration. The entry
+    ///   then has no effect on any replica.
     @discardableResult
     package mutating func applyConfigurationChange(
         _ change: ConfigurationChange
     ) throws(ChangeError) -> VoterConfiguration { try core.applyConfigurationChange(change) }
 
-    /// Puts members in force: those that an entry of kind `members` names, or that a change makes of
-    /// the present ones (`VoterConfiguration.applying`). To be called when the entry is applied, in
-    /// log order.
+    /// Activates a configuration from an entry of kind `members` or from
+    /// `VoterConfiguration.applying`. Call this in log order, when the entry is applied.
     package mutating func adopt(_ configuration: VoterConfiguration) { core.adopt(configuration) }
 
-    /// Asks for a read index: `Ready.readStates` answers with the same token, or
-    /// `Ready.droppedReads` says that there will be no answer. A follower asks the leader, and
-    /// that question or its answer may get lost: callers need a deadline of their own.
+    /// Requests a read index. The token comes back in `Ready.readStates`, or in
+    /// `Ready.droppedReads` if there will be no result. A follower's request to the leader, or the
+    /// response, can be lost, so callers need their own timeout.
     package mutating func readIndex(token: UInt64) { core.readIndex(token: token) }
 
-    /// Gives up the reads that wait here, since this replica goes away. Returns their tokens.
+    /// Cancels all pending reads before this replica is discarded, and returns their tokens.
     package mutating func abandonReads() -> [UInt64] { core.abandonReads() }
 
-    /// Campaigns, as after an election timeout. Does nothing on a leader or where it must not.
+    /// Starts a campaign, as an election timeout does. Does nothing on a leader or on a replica
+    /// that may not campaign.
     package mutating func campaign() { core.campaign() }
 
-    /// Hands leadership to a voter (dissertation 3.10). Proposals are refused until it is done or
-    /// has taken an election timeout. A follower passes the wish on to the leader.
+    /// Transfers leadership to a voter (Raft thesis, section 3.10). Proposals are rejected until
+    /// the transfer completes or an election timeout passes. A follower forwards the request to the
+    /// leader.
     package mutating func transferLeadership(to target: ReplicaID) {
         core.transferLeadership(to: target)
     }
 
-    /// Makes a follower forget its leader, so that it helps to elect another at once: somebody
-    /// knows that the leader is gone. Not with lease reads, which rest on followers' memory.
+    /// Makes a follower forget a leader that the caller knows to be down, so that the follower can
+    /// vote immediately. Not allowed with lease reads, which rely on followers remembering the
+    /// leader.
     ///
-    /// - Returns: whether it was allowed.
+    /// - Returns: Whether the operation was allowed.
     @discardableResult
     package mutating func forgetLeader() -> Bool { core.forgetLeader() }
 
-    /// News about a peer from outside of the protocol.
+    /// Handles an event about a peer that was observed outside the Raft protocol.
     package mutating func report(_ event: PeerEvent) { core.report(event) }
 
-    /// Takes over what store liveness knows. Needs `usesStoreLiveness`.
+    /// Updates the replica's view of store liveness. Requires `usesStoreLiveness`.
     ///
-    /// While this node supports the leader's, the election timer stands still. When it withdraws
-    /// support, only the random part of the timeout is left to wait. A leader needs promises from
-    /// a quorum to campaign, to pass the quorum check, and for lease reads.
+    /// The election timer is suspended while this node supports the leader's node. After support is
+    /// withdrawn, only the random part of the timeout remains. A replica needs support from a
+    /// quorum to campaign, to pass the quorum check and to serve lease reads.
     package mutating func support(_ view: SupportView) { core.support(view) }
 
-    /// Makes a quiet leader speak again: a digest showed that somebody missed something.
+    /// Makes a quiesced leader resume heartbeats, after a coalesced heartbeat showed that a replica
+    /// is behind.
     package mutating func wake() { core.wake() }
 
-    /// The leader itself says that it leads no more in this term. Only the random part of the election
-    /// timeout is left to wait.
+    /// Handles the leader's report that it has stepped down in this term. Only the random part of
+    /// the election timeout then remains.
     package mutating func leaderResigned() { core.leaderResigned() }
 
-    /// Makes this replica campaign later (or sooner) than others from the next timeout on.
+    /// Sets the delay that is added to future election timeouts, so that this replica campaigns
+    /// later or sooner than others.
     package mutating func setCampaignDelay(ticks: Int) { core.setCampaignDelay(ticks: ticks) }
 
-    /// Fixes the present election timeout; it holds until the next change of role. For tests.
+    /// Overrides the current election timeout until the next role change. For tests.
     package mutating func setElectionTimeout(ticks: Int) { core.electionTimeout = ticks }
 }
 
-// MARK: - What it owes, and what was done about it
+// MARK: - Output and completion
 
 extension RaftNode {
     /// Whether `takeReady()` would return anything.
     package var hasReady: Bool { storage.hasReady }
 
-    /// Lets so many bytes of stored entries, and whatever the last message has beyond them, be read for
-    /// followers that lag behind: that takes time from all who share a thread with this replica. With
-    /// `batchesAppends`; without this call there is no limit.
+    /// Sets how many bytes of stored entries may be read for lagging followers. The last message
+    /// may exceed the budget.
+    ///
+    /// These reads delay all replicas on the same thread. Use this with `batchesAppends`. Until it
+    /// is called, there is no limit.
     package mutating func allowCatchUp(bytes: Int) { core.allowCatchUp(bytes: bytes) }
 
-    /// Whether a follower waits for `allowCatchUp`.
-    package var owesCatchUp: Bool { core.owesCatchUp }
+    /// Whether a follower is waiting for `allowCatchUp`.
+    package var hasPendingCatchUp: Bool { core.hasPendingCatchUp }
 
-    /// Sends what was read for a follower, unless things have changed meanwhile.
+    /// Sends the entries that were read for a follower, unless the request has become stale.
     package mutating func send(_ found: NextEntries?, for catchUp: CatchUp) {
         core.send(found, for: catchUp)
     }
 
-    /// Whether followers wait for `tellCommit()`, or for the next append (`delaysCommits`).
-    package var owesCommit: Bool { core.owesCommit }
+    /// Whether followers will receive the commit index only after `flushCommit()` or with the next
+    /// append. See `delaysCommits`.
+    package var hasPendingCommit: Bool { core.hasPendingCommit }
 
-    /// The next `Ready` tells followers what is committed, also where there is nothing else to send.
-    package mutating func tellCommit() { core.tellCommit() }
+    /// Makes the next `Ready` send the commit index to followers, even if there are no entries to
+    /// send.
+    package mutating func flushCommit() { core.flushCommit() }
 
-    /// Takes everything owed since the last call. It must be carried out.
+    /// Returns all output that is pending since the last call. The caller must process all of it.
     package mutating func takeReady() -> Ready { core.takeReady() }
 
-    /// An append task, and all before it, is durable.
+    /// Reports that an append task and all earlier tasks are durable.
     package mutating func appended(_ acknowledgement: AppendAck) { core.appended(acknowledgement) }
 
-    /// Entries up to `index` are in the state machine; `bytes` as the tasks said. Tasks may be
-    /// reported one by one, several at once, or in part.
+    /// Reports that the entries up to `index` were applied. `bytes` is their payload size, as given
+    /// by the tasks. Tasks may be reported individually, together or in part.
     package mutating func applied(upTo index: LogIndex, bytes: Int) {
         core.applied(upTo: index, bytes: bytes)
     }
 
-    /// Without asynchronous writes: the last Ready is carried out in full.
+    /// In synchronous mode, reports that the last `Ready` was fully processed.
     package mutating func advance() { core.advance() }
 
-    /// Applies nothing more before `repaired`: an entry that is to be applied is known to be damaged.
+    /// Stops applying entries until `repaired()` is called, because the entry at `index` is
+    /// corrupt.
     package mutating func stopApplying(at index: LogIndex) { core.log.stopApplying(at: index) }
 
-    /// A damaged entry was repaired: applying may go on.
+    /// Resumes applying entries after a corrupt entry was repaired.
     package mutating func repaired() { core.log.clearFault() }
 }

@@ -1,73 +1,80 @@
 package import Primitives
 
-/// How linearizable reads are served.
+/// The method by which a leader serves linearizable reads.
 package enum ReadMode: UInt8, Sendable {
-    /// By a round of heartbeats for each batch of reads. Needs no clock.
+    /// Confirms each batch of reads with a round of heartbeats. Does not depend on clocks.
     case readIndex
-    /// By store liveness, as long as a quorum of nodes supports the leader's; else by `readIndex`.
-    /// Trusts that clocks run at nearly the same rate. Set `voteGraceTicks` with it.
+    /// Uses store liveness while a quorum of nodes supports the leader's node, and `readIndex`
+    /// otherwise. Assumes that clocks run at nearly the same rate. Also set `voteGraceTicks`.
     case lease
 }
 
-/// Everything a replica needs to know about how it should behave. Durations are in ticks,
-/// sizes in bytes.
+/// The settings of one replica. Durations are in ticks and sizes are in bytes.
 package struct RaftSettings: Sendable {
     package var id: ReplicaID
-    /// Seeds the election timeouts, the only randomness there is.
+    /// The seed for election timeouts, which are the only source of randomness.
     package var seed: UInt64
-    /// A follower waits this long, and up to as long again, before it asks for votes.
+    /// The minimum election timeout. The actual timeout is random, up to twice this value.
     package var electionTicks = 10
     package var heartbeatTicks = 1
-    /// Added to each election timeout: a less preferred leader campaigns later.
+    /// A delay added to each election timeout, so that a less preferred leader campaigns later.
     package var campaignDelayTicks = 0
-    /// For so long after a start, no vote is cast. At least the longest support a node can have
-    /// promised before the crash if `readMode` is `lease`, else 0.
+    /// The time after a start during which the replica does not vote. If `readMode` is `lease`, it
+    /// must cover the longest support that the node can have granted before a crash. Otherwise use
+    /// 0.
     package var voteGraceTicks = 0
-    /// For so long after a start, this replica neither votes, campaigns nor takes entries, unless a quorum supports its
-    /// node sooner, or a learner that of the only voter: others may know that its disks are of the past, and that it
-    /// has forgotten what it had promised. Needs `usesStoreLiveness`.
-    package var vouchTicks = 0
-    /// A snapshot is whole with its one message, which may be lost: a follower that is heard and has not
-    /// acknowledged it is offered another. Otherwise somebody reports what became of it.
+    /// The time after a start during which the replica does not vote, campaign or accept entries.
+    /// Peers may know that its data was rolled back and that it has lost acknowledged state.
+    ///
+    /// The wait ends early once a quorum supports the node, or a learner supports the only voter.
+    /// Requires `usesStoreLiveness`.
+    package var rollbackCheckTicks = 0
+    /// Whether a snapshot is sent again to a follower that responds to heartbeats without having
+    /// acknowledged it. Use this if a snapshot consists of one message, which may be lost.
+    /// Otherwise the caller must report the outcome of each snapshot.
     package var repeatsSnapshots = false
 
-    /// Entries in one append message. A larger single entry is sent alone.
+    /// The maximum size of the entries in one append message. A larger single entry is sent alone.
     package var maxMessageBytes = 1 << 20
-    /// Production: what came in since the last `Ready` goes to each follower in one append message, and one
-    /// acknowledgement answers for those that came together. Off, each proposal and each commit sends its own.
+    /// Whether everything since the last `Ready` is sent to each follower in one append message,
+    /// and appends that arrive together get one acknowledgement. Enabled in production. If false,
+    /// each proposal and each commit sends its own message.
     package var batchesAppends = false
-    /// With `batchesAppends`: who has all entries hears of a commit with the next append, or when `tellCommit()`
-    /// says so.
+    /// Whether an up-to-date follower receives a new commit index only with the next append or
+    /// after `flushCommit()`. Requires `batchesAppends`.
     package var delaysCommits = false
-    /// Production: entries that are not in memory are read for followers by somebody else (`Ready.catchUps`), so many
-    /// bytes at once.
+    /// If set, the caller reads entries that are not in memory for followers (`Ready.catchUps`),
+    /// this many bytes at a time. Set in production.
     package var catchUpReadBytes: Int?
-    /// Append messages under way to one follower.
+    /// The maximum number of append messages in flight to one follower.
     package var maxInflightMessages = 256
-    /// Payload bytes under way to one follower; 0 means no limit. The last message may exceed it.
+    /// The maximum payload bytes in flight to one follower, or 0 for no limit. The last message may
+    /// exceed it.
     package var maxInflightBytes = 8 << 20
-    /// Payload bytes proposed here and not yet applied; above it, proposals are refused.
+    /// The maximum payload bytes proposed here and not yet applied. Further proposals are rejected.
     package var maxUncommittedBytes = 64 << 20
-    /// Bytes handed out to be applied and not yet reported as applied.
+    /// The maximum bytes handed out to be applied and not yet reported as applied.
     package var maxApplyingBytes = 16 << 20
 
-    /// Reads that wait for their quorum; more are dropped at once.
+    /// The maximum number of reads that wait for a quorum. Further reads are dropped immediately.
     package var maxPendingReads = 16_384
 
     package var preVote = true
     package var checkQuorum = true
     package var stepDownOnRemoval = true
-    /// Production: appends and applies are tasks, and what they allow leaves when they are done.
-    /// Off, `advance()` stands for both; for tests.
+    /// Whether append and apply tasks complete asynchronously, with dependent messages sent on
+    /// completion. Enabled in production. Tests may disable it and call `advance()` for both.
     package var asyncWrites = true
     package var readMode = ReadMode.readIndex
-    /// Followers answer with their commit index, and `support(_:)` is fed by store liveness.
+    /// Whether followers include their commit index in responses and store liveness updates
+    /// `support(_:)`.
     package var usesStoreLiveness = false
-    /// Followers pass proposals on instead of refusing them.
+    /// Whether followers forward proposals to the leader instead of rejecting them.
     package var forwardsProposals = false
-    /// Off, membership changes enter the log unchecked; for tests.
+    /// Whether membership changes are validated before they are appended. Only tests disable this.
     package var validatesChanges = true
-    /// A refused membership change takes its place in the log as an empty entry; else it throws.
+    /// Whether a rejected membership change is appended as an empty entry instead of throwing an
+    /// error.
     package var appendsRefusedChanges = false
 
     package init(id: ReplicaID, seed: UInt64) {
@@ -92,7 +99,7 @@ package struct RaftSettings: Sendable {
             throw .invalidSettings("size limits must be greater than 0")
         }
         guard maxPendingReads > 0, campaignDelayTicks >= 0, voteGraceTicks >= 0,
-            vouchTicks >= 0
+            rollbackCheckTicks >= 0
         else {
             throw .invalidSettings(
                 "delays must not be negative, and the limit on pending reads must be greater than 0"

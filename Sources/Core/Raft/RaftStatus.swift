@@ -1,6 +1,6 @@
 package import Primitives
 
-/// A picture of one replica, for operators and tests.
+/// A summary of one replica's state, for administrators and tests.
 package struct RaftStatus: Sendable {
     package var id: ReplicaID
     package var term: Term
@@ -13,10 +13,10 @@ package struct RaftStatus: Sendable {
     package var configuration: VoterConfiguration
     package var transferee: ReplicaID
     package var uncommittedBytes: Int
-    package var isQuiet: Bool
+    package var isQuiesced: Bool
     /// The first committed entry that could not be read.
     package var faultAt: LogIndex?
-    /// What a leader knows about the members, itself included; empty on others.
+    /// On a leader, the progress of all members including itself. Otherwise empty.
     package var members: [Progress]
 }
 
@@ -34,7 +34,7 @@ extension RaftCore {
             configuration: tracker.configuration,
             transferee: transferee,
             uncommittedBytes: uncommittedBytes,
-            isQuiet: isQuiet,
+            isQuiesced: isQuiesced,
             faultAt: log.faultAt,
             members: role == .leader ? tracker.members : []
         )

@@ -1,23 +1,24 @@
 package import Primitives
 
-/// Everything a replica owes the world after some steps, in the order the fields are listed:
-/// `messages` may leave at once, `append` goes to the disk, `apply` to the state machine.
+/// The pending output of a replica, which the caller must process. `messages` may be sent
+/// immediately, `append` goes to the log, and `apply` goes to the state machine.
 package struct Ready: Sendable {
-    /// Set when leader or role changed.
+    /// The new soft state, if the leader or role changed.
     package var softState: SoftState?
-    /// Set when it changed. Also part of `append`.
+    /// The new hard state, if it changed. It is also included in `append`.
     package var hardState: HardState?
-    /// Entries, term or vote changed. A commit index alone needs no sync.
+    /// Whether the entries, term or vote changed. A new commit index alone needs no sync.
     package var mustSync = false
     package var readStates: [ReadState] = []
-    /// Tokens of reads that will get no answer here: leadership changed or nobody leads.
+    /// The tokens of reads that will get no result, because leadership changed or there is no
+    /// leader.
     package var droppedReads: [UInt64] = []
     package var append: AppendTask?
     package var apply: ApplyTask?
-    /// Promises nothing that is not durable: may leave before `append` is done.
-    /// With `asyncWrites` off it also holds what must leave after.
+    /// Messages that depend on no pending write, so they may be sent before `append` completes.
+    /// Without `asyncWrites`, this also includes messages that must be sent afterwards.
     package var messages: [Message] = []
-    /// With `catchUpReadBytes`: what is to be read for followers.
+    /// The entries to read for lagging followers. Used with `catchUpReadBytes`.
     package var catchUps: [CatchUp] = []
 
     package var entries: [Entry] { append?.entries ?? [] }
@@ -25,37 +26,39 @@ package struct Ready: Sendable {
     package var committed: [Entry] { apply?.entries ?? [] }
 }
 
-/// Work for the log. Tasks of one replica are done in the order they were taken.
+/// A write to the log. The tasks of one replica must be performed in the order in which they were
+/// taken.
 package struct AppendTask: Sendable {
-    /// Replaces whatever the log holds at and after the first index.
+    /// The entries to store. They replace everything at and after their first index.
     package var entries: [Entry]
     package var hardState: HardState?
-    /// Replaces the whole log. To be installed before `entries`, which then follow it.
+    /// A snapshot that replaces the whole log. Install it before `entries`, which follow it.
     package var snapshot: SnapshotMetadata?
-    /// Whether the sync may be left out because nothing but a commit index changed. Tasks before
-    /// it must be durable all the same before its responses leave.
+    /// Whether the write must be synced. It is false if only the commit index changed, but earlier
+    /// tasks must still be durable before `responses` are sent.
     package var mustSync: Bool
-    /// Leave once this task and all before it are durable.
+    /// The messages to send once this task and all earlier tasks are durable.
     package var responses: [Message]
-    /// Hand back by `appended(_:)` once this task and all before it are durable.
+    /// The value to pass to `appended(_:)` once this task and all earlier tasks are durable.
     package var acknowledgement: AppendAck
 }
 
-/// Proof that an append task is durable. Only `takeReady()` makes one.
+/// A token with which the caller reports that an append task is durable. Only `takeReady()` creates
+/// one.
 package struct AppendAck: Sendable {
-    /// The replica's own vote or acknowledgement, counted only now.
+    /// The replica's own votes and acknowledgements, which count only once the task is durable.
     package internal(set) var ownResponses: [Message]
-    /// The term in which the task was made. Later terms may have other tasks under way that
-    /// overwrite the same indexes, so the mark counts in this term only (the ABA race).
+    /// The term in which the task was created. Tasks of later terms may overwrite the same indexes,
+    /// so `last` is valid only in this term (the ABA problem).
     let term: Term
-    /// The last entry of the log when the task was made, if any was not known to be durable.
+    /// The last log entry when the task was created, or nil if all entries were already durable.
     let last: EntryID?
     let snapshot: LogIndex?
 
-    /// Whether the log's durable end or a snapshot comes back with it.
-    package var carriesMark: Bool { last != nil || snapshot != nil }
-    /// The mark alone, for a harness that delivers `ownResponses` by itself.
-    package var markOnly: AppendAck {
+    /// Whether the acknowledgement includes a durable log position or a snapshot index.
+    package var carriesPosition: Bool { last != nil || snapshot != nil }
+    /// A copy without `ownResponses`, for a test harness that delivers them separately.
+    package var positionOnly: AppendAck {
         var copy = self
         copy.ownResponses = []
         return copy
@@ -65,14 +68,16 @@ package struct AppendAck: Sendable {
     }
 }
 
-/// Work for the state machine: committed entries, in production only locally durable ones.
+/// A batch of committed entries for the state machine. In production, it contains only entries that
+/// are durable locally.
 package struct ApplyTask: Sendable {
     package var entries: [Entry]
-    /// Payload bytes of all entries, to be given back in `applied(upTo:bytes:)`.
+    /// The total payload size, to be passed to `applied(upTo:bytes:)`.
     package var bytes: Int
 }
 
-/// A read may be served once everything up to `index` is applied.
+/// The result of a ReadIndex request. The read may be served once all entries up to `index` are
+/// applied.
 package struct ReadState: Hashable, Sendable {
     package var token: UInt64
     package var index: LogIndex
@@ -83,8 +88,8 @@ package struct ReadState: Hashable, Sendable {
     }
 }
 
-/// Where proposals went: entry `i` of the batch has index `first + i`. It is committed if an
-/// entry of the same term is applied at that index, and lost if one of another term is.
+/// The log position assigned to a batch of proposals, in which entry `i` has the index `first + i`.
+/// A proposal is committed if the entry applied at its index has the same term, and lost otherwise.
 package struct Assigned: Hashable, Sendable {
     package var term: Term
     package var first: LogIndex
@@ -95,11 +100,11 @@ package struct Assigned: Hashable, Sendable {
     }
 }
 
-/// What the transport or the snapshot sender has to say about a peer.
+/// An event about a peer, reported by the transport or the snapshot sender.
 package enum PeerEvent: Hashable, Sendable {
-    /// Messages to it were dropped.
+    /// Messages to the peer were dropped.
     case unreachable(ReplicaID)
-    /// It has installed the snapshot.
+    /// The peer has installed the snapshot.
     case snapshotDone(ReplicaID)
     case snapshotFailed(ReplicaID)
 }

@@ -1,16 +1,16 @@
 package import Primitives
 
-/// What store liveness knows about the members of this group: which nodes this node has promised
-/// to treat as alive, and which have promised the same to it. Replaced whole at each change.
+/// The store liveness state of a group's members: the nodes that this node supports, and the nodes
+/// that support it. Each update replaces the whole view.
 ///
-/// Time is counted by `tick()`: a replica that is not ticked takes promises to last for ever, so
-/// one that serves lease reads must be ticked even while it is quiet.
+/// Time advances only through `tick()`, so support never expires on a replica that is not ticked. A
+/// replica that serves lease reads must therefore be ticked even while it is quiesced.
 package struct SupportView: Hashable, Sendable {
-    /// A promise this node made to another.
+    /// Support that this node granted to another node.
     package struct Given: Hashable, Sendable {
         package var to: ReplicaID
-        /// Grows with every restart of that node and with every withdrawal. A leader heard in one
-        /// epoch is not trusted to lead in the next.
+        /// A number that increases whenever that node restarts or support is withdrawn. A leader
+        /// seen in one epoch is not assumed to lead in the next.
         package var epoch: UInt64
 
         package init(to: ReplicaID, epoch: UInt64) {
@@ -19,13 +19,14 @@ package struct SupportView: Hashable, Sendable {
         }
     }
 
-    /// A promise another node made to this one, in this node's present incarnation.
+    /// Support that another node granted to this node during this node's current boot epoch.
     package struct Received: Hashable, Sendable {
         package var by: ReplicaID
-        /// The epoch in which that node gave it: never 0, and never used again after a withdrawal or a
-        /// restart there.
+        /// The epoch in which that node granted the support. It is never 0, and is never reused
+        /// after a withdrawal or a restart of that node.
         package var epoch: UInt64
-        /// Ticks from now, counted from when this node asked, so that delay shortens it.
+        /// The ticks until the support expires. The period starts when this node sent its request,
+        /// so network delay shortens it.
         package var remainingTicks: UInt64
 
         package init(by: ReplicaID, epoch: UInt64, remainingTicks: UInt64) {

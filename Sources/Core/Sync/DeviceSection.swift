@@ -1,8 +1,10 @@
 package import MatrixModel
 package import Primitives
 
-/// What a sync tells one device, whatever rooms its user is in.
+/// The device-specific part of a sync response: to-device messages, device list changes and key
+/// counts.
 package struct DeviceSection: Sendable {
+    /// A to-device message.
     package struct Message: Hashable, Sendable {
         package var sender: UserID
         package var type: ByteString
@@ -16,20 +18,20 @@ package struct DeviceSection: Sendable {
     }
 
     package var messages: [Message] = []
-    /// Users whose devices are others than before, or whom there is a reason to encrypt for now.
+    /// Users whose devices changed, or for whom the client now needs to encrypt.
     package var changed: [UserID] = []
-    /// Users who share no room with this one any more.
+    /// Users who no longer share a room with this user.
     package var left: [UserID] = []
-    /// One-time keys that are left, by algorithm.
+    /// The number of unclaimed one-time keys for each algorithm.
     package var oneTimeKeys: [ByteString: UInt64] = [:]
     package var unusedFallbacks: [ByteString] = []
 
     package init() {}
 
-    /// Nothing that a client waits for. Counts alone do not end a long poll.
+    /// Whether the section has no updates. Key counts alone do not end a long poll.
     package var isEmpty: Bool { messages.isEmpty && changed.isEmpty && left.isEmpty }
 
-    /// What is told in any case.
+    /// A copy with only the key counts and fallback key types, which every response includes.
     package var counts: DeviceSection {
         var counts = DeviceSection()
         counts.oneTimeKeys = oneTimeKeys
@@ -60,20 +62,21 @@ package struct DeviceSection: Sendable {
         }
     }
 
-    /// Whose keys to look at again, and how many of the device's own are left.
+    /// Writes the device list changes, the one-time key counts and the unused fallback key types.
     func writeKeys(into writer: inout JSONWriter) {
         if !changed.isEmpty || !left.isEmpty {
             writer.key("device_lists")
             writeLists(into: &writer)
         }
-        // Clients upload more by them: left out, some would never, and others always.
+        // Always send the counts, because clients use them to decide when to upload keys. Without
+        // them, some clients would never upload and others always would.
         writer.key("device_one_time_keys_count")
         writeCounts(into: &writer)
         writer.key("device_unused_fallback_key_types")
         writer.array { writer in for type in unusedFallbacks { writer.string(type) } }
     }
 
-    /// `{changed, left}`, sorted.
+    /// Writes `{changed, left}` with sorted user IDs.
     package func writeLists(into writer: inout JSONWriter) {
         writer.object { writer in
             writer.key("changed")
@@ -83,18 +86,19 @@ package struct DeviceSection: Sendable {
         }
     }
 
-    /// By algorithm; the one that clients ask for is always there.
+    /// Writes the one-time key counts by algorithm. `signed_curve25519`, which clients expect, is
+    /// always present.
     package func writeCounts(into writer: inout JSONWriter) {
         writer.object { writer in
             for (algorithm, count) in oneTimeKeys.sorted(by: { $0.key < $1.key })
-            where algorithm != Self.usual {
+            where algorithm != Self.defaultAlgorithm {
                 writer.key(algorithm)
                 writer.int(Int64(clamping: count))
             }
-            writer.key(Self.usual)
-            writer.int(Int64(clamping: oneTimeKeys[Self.usual] ?? 0))
+            writer.key(Self.defaultAlgorithm)
+            writer.int(Int64(clamping: oneTimeKeys[Self.defaultAlgorithm] ?? 0))
         }
     }
 
-    private static let usual: ByteString = "signed_curve25519"
+    private static let defaultAlgorithm: ByteString = "signed_curve25519"
 }

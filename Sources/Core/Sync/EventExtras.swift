@@ -1,20 +1,21 @@
 package import MatrixModel
 package import Primitives
 
-/// What belongs to an event only in one answer: `unsigned`, and `room_id` outside syncs.
+/// An event together with the fields that depend on the response: `unsigned`, and `room_id` outside
+/// sync.
 package struct EventExtras: Sendable {
-    /// The event with everything it is served with.
+    /// The fields that are the same in every response.
     package var event: RenderedEvent
     package var transactionID: ByteString?
     /// The reader's membership when the event was sent.
     package var membership: String?
-    /// For state events: what the key held before.
+    /// For a state event, the previous event with the same type and state key.
     package var replaced: RenderedEvent?
-    /// The redaction event, for redacted ones.
+    /// For a redacted event, the redaction event.
     package var redactedBecause: RenderedEvent?
-    /// What others that relate to it say of it.
+    /// The event's bundled aggregations.
     package var relations: EventRelations?
-    /// Further members of the event's object, without braces: what servers tell each other of it. Mostly empty.
+    /// Additional JSON members for the federation event format, without braces. Usually empty.
     package var envelope: [UInt8] = []
 
     package init(
@@ -34,9 +35,11 @@ package struct EventExtras: Sendable {
     /// The approximate size of the event together with its bundled aggregations.
     package var bytesWithRelations: Int { event.members.count + (relations?.byteCount ?? 0) }
 
-    /// - Parameters:
-    ///   - roomID: nil inside a sync, where the room is known from the place.
-    ///   - now: the current time, for `age`.
+    /// Writes the event as a JSON object.
+    ///
+    /// - Parameter roomID: The room ID, or nil in a sync response, where the enclosing section
+    ///   identifies the room.
+    /// - Parameter now: The current time, used for `age`.
     package func write(into writer: inout JSONWriter, roomID: RoomID?, now: WallTime) {
         writer.beginObject()
         writeMembers(into: &writer, roomID: roomID)
@@ -75,7 +78,8 @@ extension EventExtras {
         if let roomID { writer.member("room_id", roomID) }
     }
 
-    /// The short form for room states: `unsigned` only where it says something of the state.
+    /// Writes the short form used for room state. It includes `unsigned` only if the event replaced
+    /// another, was redacted or was erased.
     package func writeState(into writer: inout JSONWriter, roomID: RoomID?, now: WallTime) {
         guard replaced == nil, redactedBecause == nil, !event.isErased else {
             write(into: &writer, roomID: roomID, now: now)
@@ -88,7 +92,8 @@ extension EventExtras {
 }
 
 extension RenderedEvent {
-    /// Stripped state for invitations and knocks: content, sender, state key, type.
+    /// Writes the event as stripped state for invitations and knocks: content, sender, state key
+    /// and type.
     package func writeStripped(into writer: inout JSONWriter) {
         writer.beginObject()
         writer.key("content")

@@ -1,9 +1,9 @@
 package import MatrixModel
 package import Primitives
 
-/// Which events somebody asked for (Client-Server API, `EventFilter` and `RoomEventFilter`).
+/// A client's filter for events (Client-Server API, `EventFilter` and `RoomEventFilter`).
 package struct EventFilter: Hashable, Sendable {
-    /// Never above `limitMax`; nil when the client named none.
+    /// The maximum number of events, capped at `limitMax`, or nil if the client gave none.
     package var limit: Int?
     package var types: TypeList?
     package var notTypes = TypeList([])
@@ -11,7 +11,7 @@ package struct EventFilter: Hashable, Sendable {
     package var notSenders: Set<UserID> = []
     package var rooms: Set<RoomID>?
     package var notRooms: Set<RoomID> = []
-    /// Only events whose content has (true) or lacks (false) a `url`.
+    /// If set, only events whose content has (true) or lacks (false) a `url` match.
     package var containsURL: Bool?
     package var lazyLoadMembers = false
     package var includeRedundantMembers = false
@@ -22,18 +22,18 @@ package struct EventFilter: Hashable, Sendable {
 
     package init() {}
 
-    /// Nothing can pass: asked for no types, senders or rooms at all.
-    package var isClosed: Bool {
+    /// Whether no event can match, because the list of types, senders or rooms is empty.
+    package var matchesNothing: Bool {
         types?.isEmpty == true || senders?.isEmpty == true || rooms?.isEmpty == true
     }
 
-    /// Every event of every sender passes, rooms aside.
-    package var isOpen: Bool {
+    /// Whether every event matches, apart from any restriction on rooms.
+    package var matchesAllEvents: Bool {
         types == nil && notTypes.isEmpty && senders == nil && notSenders.isEmpty
             && containsURL == nil
     }
 
-    /// What it costs to judge one event, in rows passed over.
+    /// The cost of filtering one event, measured in scanned rows.
     package var rowCost: Int {
         1 + (notTypes.patternCount + (types?.patternCount ?? 0)) / 8
     }
@@ -53,20 +53,22 @@ package struct EventFilter: Hashable, Sendable {
         return senders?.contains(sender) ?? true
     }
 
-    /// `containsURL` aside: it needs the content.
+    /// Returns whether the type and sender match. Ignores `containsURL`, which needs the content.
     package func permits(type: ByteString, sender: UserID) -> Bool {
-        isOpen || permits(type: type) && permits(sender: sender)
+        matchesAllEvents || permits(type: type) && permits(sender: sender)
     }
 }
 
 extension EventFilter {
-    /// Longest list a filter may hold, and longest text in one.
+    /// The maximum number of entries in a filter list. `textBytesMax` limits the size of each
+    /// entry.
     static let entriesMax = 1_000
     static let textBytesMax = 1_024
-    /// Most entries with a `*` in one list of types: each is tried on every event.
+    /// The maximum number of wildcard patterns in one list of types. Each pattern is tested against
+    /// every event.
     package static let patternsMax = 50
 
-    /// - Parameter view: an object; nil means no wishes.
+    /// - Parameter view: A JSON object, or nil for a filter that matches everything.
     package init(parsing view: JSONView?) throws(MatrixError) {
         guard let view else { return }
         guard view.isObject else { throw .badJSON("A filter must be a JSON object") }
@@ -94,7 +96,8 @@ extension EventFilter {
 }
 
 extension EventFilter {
-    /// Refuses what names no user or room. Filters that were stored before this was asked stay good.
+    /// Throws if the filter contains an invalid user ID or room ID. This is separate from parsing,
+    /// so that filters stored before the check existed remain usable.
     package func checkIDs() throws(MatrixError) {
         try MatrixError.checkIDs(senders, notSenders)
         try MatrixError.checkIDs(rooms, notRooms)
@@ -113,8 +116,9 @@ extension MatrixError {
 }
 
 extension JSONView {
-    /// A list of texts in a filter, of bounded length.
-    func wishes(_ name: StaticString) throws(MatrixError) -> [String]? {
+    /// Parses a list of strings in a filter, and enforces the limits on its length and on each
+    /// string.
+    func filterStrings(_ name: StaticString) throws(MatrixError) -> [String]? {
         guard let texts = try texts(name) else { return nil }
         guard texts.count <= EventFilter.entriesMax,
             texts.allSatisfy({ $0.utf8.count <= EventFilter.textBytesMax })
@@ -124,11 +128,11 @@ extension JSONView {
 
     /// Parses a list of identifiers without validating them. A malformed one matches nothing.
     func ids<ID: MatrixIdentifier>(_ name: StaticString) throws(MatrixError) -> Set<ID>? {
-        try wishes(name).map { Set($0.map(ID.init(trusted:))) }
+        try filterStrings(name).map { Set($0.map(ID.init(trusted:))) }
     }
 
     fileprivate func typeList(_ name: StaticString) throws(MatrixError) -> TypeList? {
-        guard let list = try wishes(name).map(TypeList.init) else { return nil }
+        guard let list = try filterStrings(name).map(TypeList.init) else { return nil }
         guard list.patternCount <= EventFilter.patternsMax else {
             throw .badJSON(
                 "\(name) may contain at most \(EventFilter.patternsMax) wildcard patterns"

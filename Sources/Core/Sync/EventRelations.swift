@@ -1,19 +1,21 @@
 package import MatrixModel
 import Primitives
 
-/// What an event is told with of others that relate to it (`m.relations`): reactions are not among it, clients
-/// count those.
+/// The bundled aggregations of an event (`m.relations`). Reactions are not included, because
+/// clients count them.
 package final class EventRelations: Sendable {
+    /// The summary of the thread of which the event is the root.
     package struct ThreadPart: Sendable {
         package var count: Int
         package var latest: EventExtras
-        package var hasOwn: Bool
+        package var currentUserParticipated: Bool
 
-        /// - Parameter hasOwn: Whether the reader began it, or said something in it.
-        package init(count: Int, latest: EventExtras, hasOwn: Bool) {
+        /// - Parameter currentUserParticipated: Whether the reader started the thread or replied in
+        ///   it.
+        package init(count: Int, latest: EventExtras, currentUserParticipated: Bool) {
             self.count = count
             self.latest = latest
-            self.hasOwn = hasOwn
+            self.currentUserParticipated = currentUserParticipated
         }
     }
 
@@ -22,7 +24,7 @@ package final class EventRelations: Sendable {
     private let references: [EventID]
     package let thread: ThreadPart?
 
-    /// Nil where there is nothing to tell.
+    /// Returns nil if there are no aggregations.
     package init?(replacement: EventExtras?, references: [EventID], thread: ThreadPart?) {
         guard replacement != nil || !references.isEmpty || thread != nil else { return nil }
         self.replacement = replacement
@@ -60,7 +62,7 @@ package final class EventRelations: Sendable {
             writer.key("m.thread")
             writer.beginObject()
             writer.member("count", thread.count)
-            writer.member("current_user_participated", thread.hasOwn)
+            writer.member("current_user_participated", thread.currentUserParticipated)
             writer.key("latest_event")
             thread.latest.write(into: &writer, roomID: roomID, now: now)
             writer.endObject()

@@ -1,9 +1,13 @@
 package import Primitives
 
-/// A place between two events of a room, for `from`, `to`, `prev_batch`, `start` and `end`.
-/// Text: `p`, the partition's number, a dot, the position. A stream token does as well.
+/// A pagination token: a position between two events of a room, used for `from`, `to`,
+/// `prev_batch`, `start` and `end`.
+///
+/// The text form is `p`, the partition number, a dot and the position. A stream token is also
+/// accepted.
 package enum PageToken: Hashable, Sendable {
-    /// Right before the event at this position of this partition, if there is one.
+    /// The point directly before `position` in the partition, whether or not an event is stored
+    /// there.
     case before(PartitionID, position: UInt64)
     case stream(StreamToken)
 
@@ -26,8 +30,8 @@ package enum PageToken: Hashable, Sendable {
         }
     }
 
-    /// The position in `partition`: events below it come before the place. Nil when the token
-    /// says nothing of that partition.
+    /// Returns the position in `partition`. Events with a lower position precede the token. Returns
+    /// nil if the token does not cover that partition.
     package func position(in partition: PartitionID) -> UInt64? {
         switch self {
         case .before(let own, let position): own == partition ? position : nil

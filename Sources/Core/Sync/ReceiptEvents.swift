@@ -1,13 +1,13 @@
 package import MatrixModel
 package import Primitives
 
-/// One receipt as a sync tells it.
+/// A read receipt as it appears in a sync response.
 package struct ReceiptText: Hashable, Sendable {
     package var eventID: EventID
     /// `m.read` or `m.read.private`.
     package var type: ByteString
     package var userID: UserID
-    /// Empty for unthreaded.
+    /// The thread ID, or an empty string for an unthreaded receipt.
     package var thread: ByteString
     package var timestamp: WallTime
 
@@ -26,9 +26,10 @@ package struct ReceiptText: Hashable, Sendable {
     }
 }
 
-/// Writes receipts as `m.receipt` events: by event, type and user. One user may have two on the
-/// same event, for different threads; the form has no room for both, so the second goes into a
-/// further event.
+/// Encodes receipts as `m.receipt` events, grouped by event, type and user.
+///
+/// A user can have several receipts on one event for different threads. The format cannot represent
+/// that, so each further receipt goes into an additional event.
 package func receiptEvents(_ receipts: [ReceiptText]) -> [[UInt8]] {
     let sorted = receipts.sorted {
         ($0.eventID, $0.type, $0.userID, $0.thread) < ($1.eventID, $1.type, $1.userID, $1.thread)
@@ -83,7 +84,7 @@ package func receiptEvents(_ receipts: [ReceiptText]) -> [[UInt8]] {
     }
 }
 
-/// `m.typing` with everybody who is typing now.
+/// Encodes an `m.typing` event that lists the users who are currently typing.
 package func typingEvent(_ users: [UserID]) -> [UInt8] {
     var writer = JSONWriter(reserving: 64 + users.count * 32)
     writer.beginObject()

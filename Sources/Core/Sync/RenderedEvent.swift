@@ -1,8 +1,10 @@
 package import MatrixModel
 package import Primitives
 
-/// One event as clients see it, apart from `room_id` and `unsigned`: opened and written once,
-/// spliced into many answers. Immutable; holds opened content, so it lives in bounded caches only.
+/// An immutable event in client format, without `room_id` and `unsigned`. It is decrypted and
+/// serialised once, and then copied into many responses.
+///
+/// It contains decrypted content, so store it only in bounded caches.
 package final class RenderedEvent: Sendable {
     /// `StreamPosition.raw` in the room's partition.
     package let position: UInt64
@@ -13,16 +15,18 @@ package final class RenderedEvent: Sendable {
     package let timestamp: WallTime
     package let redacts: EventID?
     package let redactedBy: EventID?
-    /// Of the thread that it is in, if not by its own word then by that of what it relates to.
+    /// The root of the event's thread, taken from its own relation or from the event to which it
+    /// relates.
     package let threadRoot: EventID?
-    /// It says itself which thread it is in.
+    /// Whether the event itself specifies its thread.
     package let namesThread: Bool
-    /// Who sent it by which transaction: told to that device only.
+    /// The sending device. Only that device receives `transactionID`.
     package let device: DeviceID?
     package let transactionID: ByteString?
-    /// The key it was sealed under is gone, or it is damaged: the content is what redaction would leave.
+    /// Whether the content key was destroyed or the content is corrupt. The content is then what a
+    /// redaction would leave.
     package let isErased: Bool
-    /// The members of the event's object, without braces: `"content":{…},"event_id":…`.
+    /// The members of the event's JSON object, without braces: `"content":{…},"event_id":…`.
     package let members: [UInt8]
     private let contentRange: Range<Int>
 
@@ -79,7 +83,7 @@ package final class RenderedEvent: Sendable {
         members = bytes
     }
 
-    /// As if it had been redacted, for whoever ignores its sender.
+    /// A copy with empty content, as if redacted, for users who ignore the sender.
     package var emptied: RenderedEvent {
         RenderedEvent(
             position: position,
@@ -102,11 +106,12 @@ package final class RenderedEvent: Sendable {
     package var content: ArraySlice<UInt8> { members[contentRange] }
     package var isState: Bool { stateKey != nil }
 
-    /// A user who is ignored is heard no more, but for the state that they set.
+    /// Returns whether the event is hidden because its sender is ignored. State events are never
+    /// hidden.
     package func isUnwanted(ignoring users: Set<UserID>) -> Bool {
         !users.isEmpty && !isState && users.contains(sender)
     }
 
-    /// Roughly what this takes in memory, in bytes.
+    /// The approximate memory usage in bytes.
     package var cost: Int { members.count + 480 }
 }

@@ -1,10 +1,10 @@
 package import MatrixModel
 
-/// `summary` of a joined room: what clients make a room's name from when it has none.
+/// The `summary` of a joined room, from which clients derive a name for a room that has none.
 package struct RoomSummary: Hashable, Sendable {
     package static let heroesMax = 5
 
-    /// Nil when the room has a name of its own.
+    /// The members from which to derive a name, or nil if the room has its own name.
     package var heroes: [UserID]?
     package var joined: Int
     package var invited: Int
@@ -15,8 +15,8 @@ package struct RoomSummary: Hashable, Sendable {
         self.invited = invited
     }
 
-    /// Picks heroes from the room's members in the order they appeared: joined and invited ones
-    /// first, and only when there are none, those who left (Client-Server API, `RoomSummary`).
+    /// Selects heroes from the room's members, in order of appearance. Members who left are used
+    /// only if no other member is joined or invited (Client-Server API, `RoomSummary`).
     package static func heroes(
         among members: some Sequence<(userID: UserID, isPresent: Bool)>,
         without reader: UserID

@@ -1,12 +1,12 @@
-/// Where beside a timeline a client is told the room's state.
+/// The form in which a sync response reports room state relative to the timeline.
 package enum StateForm: Hashable, Sendable {
-    /// As it stood before the timeline, whose own events change it from there.
+    /// The state before the timeline. State events in the timeline then update it.
     case before
-    /// As it stands after the timeline, whose events say nothing of it.
+    /// The state after the timeline. Events in the timeline do not update it.
     case after
-    /// The same for who asked before the specification had it (MSC4222).
+    /// Like `after`, but with the unstable field name of MSC4222.
     case afterByProposal
-    /// The same in a sliding sync, and of it only what was asked for.
+    /// Like `after`, but for sliding sync and limited to the requested state.
     case required
 
     package var isAfter: Bool { self != .before }

@@ -1,31 +1,39 @@
 package import MatrixModel
 package import Primitives
 
-/// Where a user's stream was read up to: `next_batch` of a sync.
+/// A sync token (`next_batch`): the position up to which a client has read a user's stream.
 ///
-/// A vector of log positions, one for the account and one for each partition that holds a room of
-/// the user, with the cluster incarnation they belong to. The account has its own, even where its
-/// partition holds rooms as well: either may have to wait for the other. Any node answers it with
-/// no state of its own. Text: `s` and the URL-safe base64 of
-/// version u8 ‖ incarnation ‖ account ‖ count ‖ count × (partition u16 ‖ index) ‖
-/// count ‖ count × typists u64 ‖ count ‖ count × (partition u16 ‖ account) ‖ to-device ‖ checksum u32, where numbers are
-/// varints unless a width is given; version 6 has the presence mark before the checksum. Tokens of every version begin with its number and end with the CRC-32C of
-/// all before it, so that one which this code cannot read is told from what no server ever handed out.
+/// It is a vector of log indexes, one for the account and one for each partition that stores a room
+/// of the user, together with their cluster timeline (`incarnation`). The account has a separate
+/// index even if its partition also stores rooms, because either may have to wait for the other.
+/// Any node can serve a token without per-client state.
+///
+/// The text form is `s` and the URL-safe base64 of version u8 ‖ incarnation ‖ account ‖ count ‖
+/// count × (partition u16 ‖ index) ‖ count ‖ count × typists u64 ‖ count ‖ count × (partition u16 ‖
+/// account) ‖ to-device ‖ checksum u32. Numbers are varints unless a width is given. Version 6 adds
+/// the presence cursor before the checksum.
+///
+/// Every version starts with the version number and ends with the CRC-32C of the preceding bytes.
+/// This distinguishes a token of an unsupported version from a string that no server issued.
 package struct StreamToken: Hashable, Sendable {
-    /// Of a token without a presence mark; one with it has the next.
+    /// The format version of a token without a presence cursor. A token with one has the next
+    /// version.
     package static let version: UInt8 = 5
     private static let versionWithPresence: UInt8 = 6
-    /// No log gets here, and position arithmetic cannot overflow below it.
+    /// The exclusive upper bound for indexes. No log reaches it, and position arithmetic cannot
+    /// overflow below it.
     static let indexEnd: UInt64 = 1 << 52
     package static let partitionsMax = 4_096
-    /// No token of this server is longer, so nothing longer is decoded.
+    /// The maximum length of a token that this server issues. Longer input is not decoded.
     package static let textBytesMax = 65_536
 
+    /// The client's position in one partition that stores rooms.
     package struct Position: Hashable, Sendable {
         package let partition: PartitionID
         package let index: LogIndex
-        /// Up to where in the account's records the client knows of rooms here, if not as far as of all others:
-        /// while the partition could not be served, rooms that its user came into had to wait.
+        /// The index in the account's log up to which the client knows its rooms in this partition,
+        /// if that is lower than `account`. This happens if the user joined rooms while the
+        /// partition could not be served.
         package let roomsUntil: LogIndex?
         package init(
             _ partition: PartitionID,
@@ -39,27 +47,29 @@ package struct StreamToken: Hashable, Sendable {
     }
 
     package let incarnation: UInt64
-    /// Of the account's partition, for what it records of the account.
+    /// The client's position in the account's partition, for changes to the account.
     package let account: LogIndex
-    /// Ascending by partition, each once.
+    /// One position for each partition, in ascending order of partition.
     package let positions: [Position]
-    package let typing: TypingMark
-    /// The last message to the device that it was given. An answer holds so many, and the rest waits.
+    package let typing: TypingCursor
+    /// The position of the last to-device message sent to the device. A response holds a limited
+    /// number, and the rest remain queued.
     package var toDevice = StreamPosition.zero
-    /// Nil for a client that was told nothing of presence.
-    package var presence: PresenceMark?
+    /// The presence cursor, or nil if the client has received no presence.
+    package var presence: PresenceCursor?
 
-    /// - Parameter positions: in any order; of two for one partition the later one stays.
+    /// - Parameter positions: The positions, in any order. If a partition occurs twice, the higher
+    ///   index is kept.
     package init(
         incarnation: UInt64,
         account: LogIndex,
         positions: [Position],
-        typing: TypingMark = .none
+        typing: TypingCursor = .none
     ) {
         self.incarnation = incarnation
         self.account = account
         self.typing = typing
-        // Tokens are written in this order.
+        // Encoded tokens are already sorted.
         if zip(positions, positions.dropFirst()).allSatisfy({ $0.partition < $1.partition }) {
             self.positions = positions
             return
@@ -76,10 +86,12 @@ package struct StreamToken: Hashable, Sendable {
         self.positions = sorted
     }
 
-    /// Nil for a partition that held no room of the user.
+    /// Returns the client's index in `partition`, or nil if the partition stored no room of the
+    /// user.
     package subscript(_ partition: PartitionID) -> LogIndex? { position(in: partition)?.index }
 
-    /// Whoever came into a room of the partition later, by the account's records, is to be told of it.
+    /// Returns the index in the account's log up to which the client knows its rooms in
+    /// `partition`. Rooms joined later must still be sent.
     package func roomsUntil(_ partition: PartitionID) -> LogIndex {
         position(in: partition)?.roomsUntil ?? account
     }
@@ -96,28 +108,28 @@ package struct StreamToken: Hashable, Sendable {
     }
 }
 
-/// Who was typing where when a device was last told. Typing is never logged: whichever node is asked next tells
-/// what is different there.
-package struct TypingMark: Hashable, Sendable {
-    /// A digest for each of the user's rooms where somebody was typing, ascending.
+/// A summary of the typing state that was last sent to a device. Typing is never written to the
+/// log, so the node that serves the next request sends whatever differs from its own state.
+package struct TypingCursor: Hashable, Sendable {
+    /// One digest for each of the user's rooms in which a user was typing, in ascending order.
     package let typists: [UInt64]
-    /// Nobody reads more of it than that at a time.
+    /// The maximum number of rooms whose typing state is tracked at once.
     package static let roomsMax = 64
 
     package init(_ typists: [UInt64]) {
         precondition(typists.count <= Self.roomsMax, "nobody was told of more")
         self.typists = typists
     }
-    package static let none = TypingMark([])
+    package static let none = TypingCursor([])
 }
 
 extension StreamToken {
-    /// What a text is that came as a token.
-    package enum Reading: Hashable, Sendable {
+    /// The result of parsing a sync token.
+    package enum ParseResult: Hashable, Sendable {
         case token(StreamToken)
-        /// Of a release that writes another version: whoever has it starts anew.
+        /// The token is from a release with another format version. The client must start again.
         case otherVersion(UInt8)
-        case garbage
+        case invalid
     }
 
     package var text: String {
@@ -140,32 +152,32 @@ extension StreamToken {
         }
         writer.varint(toDevice.raw)
         if let presence {
-            writer.u32(presence.book)
-            writer.varint(presence.stamp)
+            writer.u32(presence.tableID)
+            writer.varint(presence.timestamp)
         }
         writer.u32(CRC32C.of(writer.bytes))
         return "s" + Base64.encode(writer.bytes, urlSafe: true)
     }
 
-    package static func read(_ text: String) -> Reading {
+    package static func read(_ text: String) -> ParseResult {
         guard text.utf8.count <= textBytesMax, text.utf8.first == UInt8(ascii: "s"),
             let bytes = Base64.decode(text.utf8.dropFirst(), urlSafe: true),
             let version = bytes.first, bytes.count > checksumBytes
-        else { return .garbage }
+        else { return .invalid }
         var end = ByteReader(bytes[(bytes.count - checksumBytes)...])
         let body = bytes.dropLast(checksumBytes)
-        guard (try? end.u32()) == CRC32C.of(body) else { return .garbage }
+        guard (try? end.u32()) == CRC32C.of(body) else { return .invalid }
         switch version {
         case Self.version, versionWithPresence:
             let token = StreamToken(body.dropFirst(), version: version)
-            return token.map { .token($0) } ?? .garbage
+            return token.map { .token($0) } ?? .invalid
         default: return .otherVersion(version)
         }
     }
 
     private static var checksumBytes: Int { 4 }
 
-    /// Nil for anything that `text` did not give.
+    /// Returns nil unless `text` is a valid token of a supported version.
     package init?(_ text: String) {
         guard case .token(let token) = Self.read(text) else { return nil }
         self = token
@@ -186,32 +198,32 @@ extension StreamToken {
                 positions.append(Position(partition, index))
             }
             var typists: [UInt64] = []
-            for _ in 0..<(try reader.count(limit: TypingMark.roomsMax)) {
+            for _ in 0..<(try reader.count(limit: TypingCursor.roomsMax)) {
                 typists.append(try reader.u64())
             }
             for _ in 0..<(try reader.count(limit: positions.count)) {
                 let partition = PartitionID(try reader.u16())
                 let until = LogIndex(try reader.varint())
-                guard let place = positions.firstIndex(where: { $0.partition == partition }),
+                guard let slot = positions.firstIndex(where: { $0.partition == partition }),
                     until <= account
                 else { return nil }
-                positions[place] = Position(
+                positions[slot] = Position(
                     partition,
-                    positions[place].index,
+                    positions[slot].index,
                     roomsUntil: until
                 )
             }
             let toDevice = StreamPosition(try reader.varint())
             let presence =
                 version == Self.versionWithPresence
-                ? PresenceMark(book: try reader.u32(), stamp: try reader.varint()) : nil
+                ? PresenceCursor(tableID: try reader.u32(), timestamp: try reader.varint()) : nil
             try reader.expectEnd()
             guard account.raw < Self.indexEnd else { return nil }
             self.init(
                 incarnation: incarnation,
                 account: account,
                 positions: positions,
-                typing: TypingMark(typists)
+                typing: TypingCursor(typists)
             )
             self.toDevice = toDevice
             self.presence = presence

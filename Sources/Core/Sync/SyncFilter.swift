@@ -1,11 +1,11 @@
 package import MatrixModel
 
-/// What a client wants to find in its syncs (Client-Server API, "Filtering"). `event_fields` is
-/// checked and otherwise ignored: whole events are always allowed.
+/// A client's filter for `/sync` (Client-Server API, "Filtering"). `event_fields` is validated and
+/// then ignored, because a server may always return complete events.
 package struct SyncFilter: Hashable, Sendable {
     package var accountData = EventFilter.everything
     package var presence = EventFilter.everything
-    /// Rooms the whole answer is limited to.
+    /// The rooms to which the whole response is limited.
     package var rooms: Set<RoomID>?
     package var notRooms: Set<RoomID> = []
     package var includeLeave = false
@@ -13,7 +13,7 @@ package struct SyncFilter: Hashable, Sendable {
     package var state = EventFilter.everything
     package var ephemeral = EventFilter.everything
     package var roomAccountData = EventFilter.everything
-    /// Events come with all that other servers are told of them (`event_format: federation`).
+    /// Whether events are returned in the federation format (`event_format: federation`).
     package var wantsEnvelopes = false
 
     package static let none = SyncFilter()
@@ -26,15 +26,16 @@ package struct SyncFilter: Hashable, Sendable {
     }
 
     package var lazyLoadMembers: Bool { state.lazyLoadMembers }
-    /// Asked for under `timeline` by the specification, under `state` or `room` by some clients.
+    /// Whether per-thread unread counts are requested. The specification puts the flag under
+    /// `timeline`, but some clients put it under `state`.
     package var unreadThreadNotifications: Bool {
         timeline.unreadThreadNotifications || state.unreadThreadNotifications
     }
 
-    /// A filter as stored or given in the query.
+    /// Parses a stored filter or one given in the query string.
     package init(parsing view: JSONView) throws(MatrixError) {
         guard view.isObject else { throw .badJSON("A filter must be a JSON object") }
-        _ = try view.wishes("event_fields")
+        _ = try view.filterStrings("event_fields")
         switch try view.text("event_format") {
         case nil, "client": break
         case "federation": wantsEnvelopes = true
@@ -52,7 +53,7 @@ package struct SyncFilter: Hashable, Sendable {
         roomAccountData = try EventFilter(parsing: room.field("account_data"))
     }
 
-    /// As `EventFilter.checkIDs`, for all of it.
+    /// Applies `EventFilter.checkIDs` to every part of the filter.
     package func checkIDs() throws(MatrixError) {
         try MatrixError.checkIDs(rooms, notRooms)
         for filter in [accountData, presence, timeline, state, ephemeral, roomAccountData] {

@@ -1,49 +1,53 @@
 package import MatrixRules
 package import Primitives
 
-/// Which rooms a sync must look at, from where to where, and the token that follows. Made from
-/// the account's own records, the token and the applied positions, before any room is read.
+/// The rooms and log ranges that one sync must read, and the next token. It is computed from the
+/// account's data, the client's token and the applied indexes, before any room is read.
 ///
-/// Where the token knows more of a room's partition than this node has applied, nothing is told of its
-/// rooms, and the token keeps its position. Of the account this node must hold all that the token knows.
+/// If the token is ahead of this node in a room's partition, that partition's rooms are omitted and
+/// the token keeps its position. For the account, this node must have applied everything that the
+/// token covers.
 package struct SyncPlan: Sendable {
-    /// One room of the answer. Ranges are half-open in log indexes of the room's partition:
-    /// after `since`, up to and including `until`.
+    /// The section of the response in which a room appears. Ranges are log indexes of the room's
+    /// partition, from after `since` up to and including `until`.
     package enum Section: Hashable, Sendable {
-        /// The user is in the room. `since` is nil when the room is new to this client: it gets
-        /// the whole state and the newest events, whatever the token says.
+        /// The user is joined. `since` is nil if the room is new to the client, which then receives
+        /// the full state and the latest events regardless of the token.
         case join(since: LogIndex?, until: LogIndex)
-        /// The user was in the room, up to the event at `last`. `since` as above.
+        /// The user was in the room up to the event at `last`. `since` has the same meaning as for
+        /// `join`.
         case leave(since: LogIndex?, last: UInt64)
         case invite
         case knock
     }
 
+    /// A room to include in the response.
     package struct Room: Sendable {
-        /// Index into the standings the plan was made from.
-        package let standing: Int
+        /// The room's index in the `RoomMemberships` from which the plan was made.
+        package let roomMembership: Int
         package let section: Section
     }
 
     package let rooms: [Room]
-    /// Account data set after `accountSince` (nil: all of it) and up to `accountUntil`; nothing
-    /// to read when `accountIsQuiet`.
+    /// Account data is read from after `accountSince` (from the start if nil) up to `accountUntil`.
+    /// Nothing needs to be read if `accountIsQuiet` is true.
     package let accountSince: LogIndex?
     package let accountUntil: LogIndex
     package let accountIsQuiet: Bool
     package let next: StreamToken
 }
 
-/// The records and positions a plan is made from.
+/// A planner that computes a `SyncPlan` from a sync request's parameters and the user's room
+/// memberships.
 package struct SyncPlanner: Sendable {
     package var since: StreamToken?
     package var incarnation: UInt64
     package var account: PartitionID
     package var fullState: Bool
     package var includeLeave: Bool
-    /// Nothing of the account changed since the token, as far as the node knows.
+    /// Whether the account is known to be unchanged since the token.
     package var accountIsQuiet: Bool
-    package var typing: TypingMark
+    package var typing: TypingCursor
 
     package init(
         since: StreamToken?,
@@ -52,9 +56,10 @@ package struct SyncPlanner: Sendable {
         fullState: Bool,
         includeLeave: Bool,
         accountIsQuiet: Bool,
-        typing: TypingMark
+        typing: TypingCursor
     ) {
-        // A token of another incarnation counts positions of another history: start anew.
+        // A token from another cluster timeline refers to a different history, so perform an
+        // initial sync.
         self.since = since.flatMap { $0.incarnation == incarnation ? $0 : nil }
         self.incarnation = incarnation
         self.account = account
@@ -64,79 +69,97 @@ package struct SyncPlanner: Sendable {
         self.typing = typing
     }
 
-    /// - Parameters:
-    ///   - applied: how far this node has applied each partition.
-    ///   - held: partitions that cannot be served right now; what happens in their rooms waits for
-    ///     a later sync. They keep their positions in the token.
-    ///   - activity: what is known of the standing at an index since the log index given.
+    /// Computes the plan for one sync.
+    ///
+    /// - Parameter applied: Returns this node's applied index for a partition.
+    /// - Parameter held: The partitions that cannot currently be served. Their rooms' updates wait
+    ///   for a later sync, and they keep their positions in the token.
+    /// - Parameter activity: Returns what is known about changes to the room at an index of
+    ///   `memberships` since a log index.
     package func plan(
-        _ standings: RoomStandings,
+        _ memberships: RoomMemberships,
         applied: (PartitionID) -> LogIndex,
         holding held: Set<PartitionID> = [],
         activity: (Int, LogIndex) -> RoomActivity
     ) -> SyncPlan {
         let accountSince = since?.account
-        // Rooms that had to wait are told from where the client knows their neighbours.
+        // Deferred rooms must be sent from the token's position for their partition, so hold that
+        // partition until this node reaches the position.
         let late = since?.positions.filter {
             $0.roomsUntil != nil && $0.index > applied($0.partition)
         }
         let held = late?.isEmpty == false ? held.union(late!.map(\.partition)) : held
-        let until = accountUntil(standings, applied: applied, holding: held)
+        let until = accountUntil(memberships, applied: applied, holding: held)
         var rooms: [SyncPlan.Room] = []
         var positions: [StreamToken.Position] = []
-        positions.reserveCapacity(standings.homes.count)
-        // Both are in the order of partitions.
-        let places = since?.positions ?? []
+        positions.reserveCapacity(memberships.partitions.count)
+        // Both lists are sorted by partition.
+        let tokenPositions = since?.positions ?? []
         var next = 0
-        for home in standings.homes {
-            while next < places.count, places[next].partition < home.partition { next += 1 }
-            let place =
-                next < places.count && places[next].partition == home.partition ? places[next] : nil
-            let applied = applied(home.partition)
-            let known = place?.index
-            let told = place?.roomsUntil ?? accountSince ?? .zero
-            let isHeld = held.contains(home.partition)
-            // Where the client knows what happened there, or most of it.
+        for partitionRooms in memberships.partitions {
+            while next < tokenPositions.count,
+                tokenPositions[next].partition < partitionRooms.partition
+            { next += 1 }
+            let tokenPosition =
+                next < tokenPositions.count
+                    && tokenPositions[next].partition == partitionRooms.partition
+                ? tokenPositions[next] : nil
+            let applied = applied(partitionRooms.partition)
+            let known = tokenPosition?.index
+            let sentUntil = tokenPosition?.roomsUntil ?? accountSince ?? .zero
+            let isHeld = held.contains(partitionRooms.partition)
+            // The client's position in this partition, if an incremental sync can start from it.
             let settled = fullState || isHeld ? nil : known.flatMap { $0 <= applied ? $0 : nil }
             let isQuiet = settled == applied
-            var hasRooms = home.isJoined(until: until) && home.entered <= told
-            // Most partitions, most of the time: all rooms are known, and nothing was said.
-            for number in isQuiet && hasRooms ? 0..<0 : home.rooms {
-                if let settled, standings.all[number].isKnown(entered: told, until: until),
+            var hasRooms =
+                partitionRooms.isJoined(until: until) && partitionRooms.entered <= sentUntil
+            // Skip the loop in the common case that the client knows all rooms and nothing has
+            // changed.
+            for number in isQuiet && hasRooms ? 0..<0 : partitionRooms.rooms {
+                if let settled, memberships.all[number].isKnown(entered: sentUntil, until: until),
                     isQuiet || activity(number, settled) == .quiet
                 {
                     hasRooms = true
                     continue
                 }
-                let standing = standings.all[number]
-                guard let membership = standing.membership(since: since, until: until) else {
+                let roomMembership = memberships.all[number]
+                guard let membership = roomMembership.membership(since: since, until: until) else {
                     continue
                 }
                 if membership == .join { hasRooms = true }
-                // That somebody is invited or out is the account's to say.
+                // Invitations and departures come from the account's data, so they are sent even
+                // for a held partition.
                 guard membership != .join || !isHeld else { continue }
                 let section = section(
-                    of: standing,
+                    of: roomMembership,
                     as: membership,
                     number,
                     accountSince,
                     applied: applied,
                     activity: activity
                 )
-                if let section { rooms.append(SyncPlan.Room(standing: number, section: section)) }
+                if let section {
+                    rooms.append(SyncPlan.Room(roomMembership: number, section: section))
+                }
             }
             guard hasRooms else { continue }
             if !isHeld {
                 #if PLANTED_BUGS
                 let applied = PlantedBug.tokenSkips.isActive ? applied.next : applied
                 #endif
-                positions.append(.init(home.partition, max(applied, known ?? .zero)))
+                positions.append(.init(partitionRooms.partition, max(applied, known ?? .zero)))
             } else if let known {
-                let hasNews = home.entered > told
-                positions.append(.init(home.partition, known, roomsUntil: hasNews ? told : nil))
+                let hasNewJoins = partitionRooms.entered > sentUntil
+                positions.append(
+                    .init(
+                        partitionRooms.partition,
+                        known,
+                        roomsUntil: hasNewJoins ? sentUntil : nil
+                    )
+                )
             }
         }
-        // A token may be ahead of this node: what it says is never taken back.
+        // The client's token may be ahead of this node, and positions must never move backwards.
         return SyncPlan(
             rooms: rooms,
             accountSince: accountSince,
@@ -151,33 +174,35 @@ package struct SyncPlanner: Sendable {
         )
     }
 
-    /// The account is served only as far as its rooms are: a record may arrive before this node
-    /// has applied the member event it rests on, and waits then. So does a room to come into whose
-    /// neighbours the token knows better: there is one position for them all.
+    /// Returns the index up to which the account's log can be served.
+    ///
+    /// A membership change waits until this node has applied the corresponding member event. A join
+    /// also waits while the token is ahead of this node in the room's partition, because all rooms
+    /// of a partition share one position.
     private func accountUntil(
-        _ standings: RoomStandings,
+        _ memberships: RoomMemberships,
         applied: (PartitionID) -> LogIndex,
         holding held: Set<PartitionID>
     ) -> LogIndex {
         var until = applied(account)
-        let told = since?.account ?? .zero
-        guard standings.newest > told else { return until }
+        let sentUntil = since?.account ?? .zero
+        guard memberships.newest > sentUntil else { return until }
         var isWaiting = false
-        for standing in standings.all where standing.index > told {
-            if standing.index > until {
+        for roomMembership in memberships.all where roomMembership.index > sentUntil {
+            if roomMembership.index > until {
                 isWaiting = true
-            } else if !held.contains(standing.partition),
-                needs(standing) > applied(standing.partition)
+            } else if !held.contains(roomMembership.partition),
+                requiredIndex(roomMembership) > applied(roomMembership.partition)
             {
                 isWaiting = true
-                until = standing.index.previous
+                until = roomMembership.index.previous
             }
         }
-        // Of a room only the last record is there. Where the user came in since the token, and the last has
-        // to wait, that they came in waits as well: a token past it says that its client knows the room.
+        // Only the latest membership of a room is stored. If it must wait, a join since the token
+        // must also wait, because a token beyond the join implies that the client knows the room.
         while isWaiting, since != nil,
-            let cut = standings.all.first(where: {
-                $0.entered > told && $0.entered <= until && $0.index > until
+            let cut = memberships.all.first(where: {
+                $0.entered > sentUntil && $0.entered <= until && $0.index > until
             })
         {
             until = cut.entered.previous
@@ -185,28 +210,30 @@ package struct SyncPlanner: Sendable {
         return until
     }
 
-    /// What this node must have applied of a room's partition for a record to be told.
-    private func needs(_ standing: RoomStanding) -> LogIndex {
-        let event = StreamPosition(standing.position).index
-        guard standing.membership == .join, let known = since?[standing.partition] else {
+    /// Returns the index that this node must have applied in the room's partition before it can
+    /// send the membership.
+    private func requiredIndex(_ roomMembership: RoomMembership) -> LogIndex {
+        let event = StreamPosition(roomMembership.position).index
+        guard roomMembership.membership == .join, let known = since?[roomMembership.partition]
+        else {
             return event
         }
         return max(event, known)
     }
 
     private func section(
-        of standing: RoomStanding,
+        of roomMembership: RoomMembership,
         as membership: Membership,
         _ number: Int,
         _ accountSince: LogIndex?,
         applied: LogIndex,
         activity: (Int, LogIndex) -> RoomActivity
     ) -> SyncPlan.Section? {
-        let isNews = accountSince.map { standing.index > $0 } ?? true
-        let enteredBefore = since.map { $0.knows(standing) } ?? false
+        let isChanged = accountSince.map { roomMembership.index > $0 } ?? true
+        let enteredBefore = since.map { $0.knows(roomMembership) } ?? false
         switch membership {
         case .join:
-            guard enteredBefore, let since = since?[standing.partition] else {
+            guard enteredBefore, let since = since?[roomMembership.partition] else {
                 return .join(since: nil, until: applied)
             }
             guard since <= applied else { return nil }
@@ -215,53 +242,59 @@ package struct SyncPlanner: Sendable {
             return .join(since: since, until: applied)
         case .leave, .ban:
             if accountSince == nil {
-                guard includeLeave, standing.entered > .zero else { return nil }
-                return .leave(since: nil, last: standing.position)
+                guard includeLeave, roomMembership.entered > .zero else { return nil }
+                return .leave(since: nil, last: roomMembership.position)
             }
-            guard isNews else { return nil }
-            return .leave(since: leftSince(standing), last: standing.position)
-        case .invite: return isNews || fullState ? .invite : nil
-        case .knock: return isNews || fullState ? .knock : nil
+            guard isChanged else { return nil }
+            return .leave(since: leftSince(roomMembership), last: roomMembership.position)
+        case .invite: return isChanged || fullState ? .invite : nil
+        case .knock: return isChanged || fullState ? .knock : nil
         }
     }
 
-    /// From where a room that the user is out of is told; nil for all of it. Who was out before, with no
-    /// other room in the partition, has no position there: what is new to them is the last event alone.
-    private func leftSince(_ standing: RoomStanding) -> LogIndex? {
-        guard let since, standing.entered <= since.roomsUntil(standing.partition) else {
+    /// Returns the index after which a room that the user has left is sent, or nil to send all of
+    /// it.
+    ///
+    /// A user who had already left and has no other room in the partition has no position there.
+    /// Only the last event is then new.
+    private func leftSince(_ roomMembership: RoomMembership) -> LogIndex? {
+        guard let since, roomMembership.entered <= since.roomsUntil(roomMembership.partition) else {
             return nil
         }
-        if let known = since[standing.partition] { return known }
-        return standing.previous == .join
-            ? nil : StreamPosition(standing.position).index.previous
+        if let known = since[roomMembership.partition] { return known }
+        return roomMembership.previous == .join
+            ? nil : StreamPosition(roomMembership.position).index.previous
     }
 }
 
 extension StreamToken {
-    /// Whether the client was told that its user had come into the room.
-    package func knows(_ room: RoomStanding) -> Bool {
+    /// Returns whether the client has received its user's join to the room.
+    package func knows(_ room: RoomMembership) -> Bool {
         self[room.partition] != nil && room.entered <= roomsUntil(room.partition)
     }
 }
 
-extension RoomStanding {
-    /// The client was last told of the room before the event that this rests on: it has to hear that its user is
-    /// out, though another of their devices has forgotten the room since.
-    private func isUnheard(by token: StreamToken?) -> Bool {
+extension RoomMembership {
+    /// Returns whether the client last received the room before this membership's event. The client
+    /// must then be sent the departure, even if another device has since forgotten the room.
+    private func isUnseen(by token: StreamToken?) -> Bool {
         guard let token, token.knows(self), let known = token[partition] else { return false }
         return index > token.account && StreamPosition(position).index > known
     }
 
-    /// The user is in, and the client knows it.
-    fileprivate func isKnown(entered told: LogIndex, until: LogIndex) -> Bool {
-        index <= until && entered <= told && membership == .join && !isForgotten
+    /// Returns whether the user is joined and the client has already received the join.
+    fileprivate func isKnown(entered sentUntil: LogIndex, until: LogIndex) -> Bool {
+        index <= until && entered <= sentUntil && membership == .join && !isForgotten
     }
 
-    /// What the user is in the room as far as an answer goes that tells the account's records up to `until`; nil
-    /// when the room is no part of it. A record that has to wait leaves somebody who was in before where they
-    /// were: the token has a position for the room then. Whoever forgets a room was out already.
+    /// Returns the user's membership for a response that covers the account's log up to `until`, or
+    /// nil if the room is not part of that response.
+    ///
+    /// If the latest change must wait, a user who was previously joined still counts as joined,
+    /// provided that the token has a position for the room. This excludes forgotten rooms, which
+    /// the user had already left.
     package func membership(since token: StreamToken?, until: LogIndex) -> Membership? {
-        if index <= until { return isForgotten && !isUnheard(by: token) ? nil : membership }
+        if index <= until { return isForgotten && !isUnseen(by: token) ? nil : membership }
         guard let token, previous == .join, !isForgotten, entered <= token.account,
             token[partition] != nil
         else { return nil }

@@ -1,7 +1,7 @@
 package import MatrixModel
 package import Primitives
 
-/// An item of account data: type and content, a JSON object.
+/// An item of account data: a type and its content, which is a JSON object.
 package struct AccountDataItem: Hashable, Sendable {
     package var type: ByteString
     package var content: [UInt8]
@@ -19,24 +19,26 @@ package struct AccountDataItem: Hashable, Sendable {
     }
 }
 
-/// A room of a sync, fetched and ready to be written. Knows nothing of where it came from.
+/// The data of one room in a sync response, ready to be serialised and independent of how it was
+/// fetched.
 package struct RoomSection: Sendable {
     package var roomID: RoomID
     package var timeline: [EventExtras] = []
     package var isLimited = false
     package var previousBatch: String
-    /// The state that belongs to the timeline, or what changed of it.
+    /// The state that accompanies the timeline, in full or as a delta.
     package var state: [EventExtras] = []
     package let form: StateForm
     package var ephemeral: [[UInt8]] = []
     package var accountData: [AccountDataItem] = []
     package var summary: RoomSummary?
-    /// All of the above but the room's ID, written before: many are told the same (`written(now:)`).
-    package var told: [UInt8]?
+    /// The preceding fields except the room ID, already serialised by `serializeSharedFields(now:)`
+    /// so that many responses can share them.
+    package var serialized: [UInt8]?
     package var unread: UnreadCounts?
     package var countsThreads = false
-    /// Nothing but messages came since the reader was last told something.
-    package var isTalk = false
+    /// Whether only messages have arrived since the reader's last sync.
+    package var hasOnlyMessages = false
 
     package init(roomID: RoomID, previousBatch: String, form: StateForm) {
         self.roomID = roomID
@@ -44,33 +46,37 @@ package struct RoomSection: Sendable {
         self.form = form
     }
 
-    /// Nothing that a client waits for. Counts alone do not end a long poll.
+    /// Whether the section has no updates. Unread counts alone do not end a long poll.
     package var isEmpty: Bool {
         timeline.isEmpty && state.isEmpty && ephemeral.isEmpty && accountData.isEmpty
-            && summary == nil && !isLimited && told == nil
+            && summary == nil && !isLimited && serialized == nil
     }
 }
 
 extension RoomSection {
-    /// The section under `rooms.join`.
+    /// Writes the section for `rooms.join`.
     package func writeJoined(into writer: inout JSONWriter, now: WallTime) {
         writer.key(roomID)
         writer.beginObject()
-        if let told { writer.raw(told) } else { writeTold(into: &writer, now: now) }
+        if let serialized {
+            writer.raw(serialized)
+        } else {
+            writeSharedFields(into: &writer, now: now)
+        }
         if let unread { write(unread, into: &writer) }
         writer.endObject()
     }
 
-    /// All but what is unread, as members of the section's object.
-    package func written(now: WallTime) -> [UInt8] {
+    /// Returns all fields except the unread counts, as JSON object members without braces.
+    package func serializeSharedFields(now: WallTime) -> [UInt8] {
         var writer = JSONWriter(reserving: 512)
         writer.beginObject()
-        writeTold(into: &writer, now: now)
+        writeSharedFields(into: &writer, now: now)
         writer.endObject()
         return Array(writer.finish().dropFirst().dropLast())
     }
 
-    private func writeTold(into writer: inout JSONWriter, now: WallTime) {
+    private func writeSharedFields(into writer: inout JSONWriter, now: WallTime) {
         if form == .required { return writeSliding(into: &writer, now: now) }
         writeAccountData(into: &writer)
         writer.key("ephemeral")
@@ -85,7 +91,7 @@ extension RoomSection {
         writeTimeline(into: &writer, now: now)
     }
 
-    /// The section under `rooms.leave`.
+    /// Writes the section for `rooms.leave`.
     package func writeLeft(into writer: inout JSONWriter, now: WallTime) {
         writer.key(roomID)
         writer.beginObject()
@@ -168,7 +174,7 @@ private func writeEvents(_ items: [AccountDataItem], into writer: inout JSONWrit
     writer.endArray()
 }
 
-/// An invitation or a knock: its stripped state.
+/// The stripped state of a room to which the user is invited or on which the user has knocked.
 package struct StrippedRoom: Sendable {
     package var roomID: RoomID
     package var events: [RenderedEvent]
@@ -191,8 +197,8 @@ package struct StrippedRoom: Sendable {
     }
 }
 
-/// The body of a sync's answer, built room by room so that no more than one room's events are
-/// held beside the text. Rooms must come in the order joined, left, invited, knocked.
+/// A builder that serialises a `/sync` response room by room, so that only one room's events are
+/// held in addition to the output. Rooms must be added in the order joined, left, invited, knocked.
 package struct SyncBody: Sendable {
     private enum Part: Int, Comparable {
         case none, join, leave, invite, knock
@@ -204,17 +210,17 @@ package struct SyncBody: Sendable {
     private let now: WallTime
     /// Bytes written so far.
     package var byteCount: Int { writer.bytes.count }
-    /// Nothing in it yet that a client waits for.
+    /// Whether the response has no updates yet that would end a long poll.
     package private(set) var isEmpty = true
 
-    /// - Parameter now: the current time, for the events' `age`.
+    /// - Parameter now: The current time, used for the `age` of events.
     package init(now: WallTime, reserving capacity: Int = 1_024) {
         writer = JSONWriter(reserving: capacity)
         self.now = now
         writer.beginObject()
     }
 
-    /// Global account data: before any room.
+    /// Adds global account data. Call this before adding any room.
     package mutating func add(_ items: [AccountDataItem]) {
         precondition(part == .none, "account data comes before rooms")
         guard !items.isEmpty else { return }
@@ -225,12 +231,13 @@ package struct SyncBody: Sendable {
         writer.endObject()
     }
 
-    /// Others' presence: before any room.
-    /// - Parameter isNews: A client waits for it.
-    package mutating func add(presence events: [[UInt8]], isNews: Bool) {
+    /// Adds presence events. Call this before adding any room.
+    ///
+    /// - Parameter endsLongPoll: Whether the events count as an update that ends a long poll.
+    package mutating func add(presence events: [[UInt8]], endsLongPoll: Bool) {
         precondition(part == .none, "presence comes before rooms")
         guard !events.isEmpty else { return }
-        if isNews { isEmpty = false }
+        if endsLongPoll { isEmpty = false }
         writer.key("presence")
         writer.beginObject()
         writer.key("events")

@@ -1,17 +1,19 @@
 package import Primitives
 
-/// An event type as filters name it: `*` stands for any run of characters, and case counts.
-/// Matching takes time linear in the type, whatever the pattern.
+/// A case-sensitive event type pattern in a filter, in which `*` matches any sequence of
+/// characters. Matching takes linear time in the length of the type for every pattern.
 package struct TypePattern: Hashable, Sendable {
-    /// What a type begins and ends with, and what it holds in between, in this order.
+    /// The required prefix. `inner` and `last` must follow it in that order.
     private let first: [UInt8]
-    /// Each part with `partEnd` behind it, in one piece: there may be hundreds.
+    /// The literal parts between wildcards, each terminated by `partEnd`. They share one buffer
+    /// because there may be hundreds.
     private let inner: [UInt8]
     private let last: [UInt8]
-    /// Nil where the text has a `*`.
+    /// The whole pattern if it has no `*`, and otherwise nil.
     private let exact: [UInt8]?
 
-    /// For each beginning of an inner part, the length of its longest border (Knuth, Morris and Pratt).
+    /// The length of the longest border of each prefix of each inner part (the Knuth-Morris-Pratt
+    /// failure function).
     private let borders: [Int]
 
     /// Terminates an inner part. UTF-8 never contains this byte.
@@ -62,14 +64,15 @@ package struct TypePattern: Hashable, Sendable {
         return type.withUTF8 { matches($0) }
     }
 
-    /// Leftmost placement of each inner part is enough: nothing but `*` is special.
+    /// Matches each inner part at its leftmost occurrence, which is sufficient because `*` is the
+    /// only wildcard.
     private func matches(_ type: UnsafeBufferPointer<UInt8>) -> Bool {
         if let exact { return type.elementsEqual(exact) }
         guard type.count >= first.count + last.count,
             type.prefix(first.count).elementsEqual(first),
             type.suffix(last.count).elementsEqual(last)
         else { return false }
-        // Where the part begins that is looked for, and how much of it was met.
+        // The offset of the current part in `inner`, and the number of its bytes matched so far.
         var start = 0
         var length = 0
         for index in first.count..<(type.count - last.count) {
@@ -86,7 +89,7 @@ package struct TypePattern: Hashable, Sendable {
     }
 }
 
-/// The event types that one list of a filter names.
+/// A list of event types and wildcard patterns in a filter.
 package struct TypeList: Hashable, Sendable {
     private var names: Set<ByteString> = []
     private var patterns: [TypePattern] = []
@@ -103,7 +106,7 @@ package struct TypeList: Hashable, Sendable {
 
     package var isEmpty: Bool { names.isEmpty && patterns.isEmpty }
 
-    /// Those that have to be tried one after another, for every event.
+    /// The number of wildcard patterns, which must be tested one by one for every event.
     package var patternCount: Int { patterns.count }
 
     package func contains(_ type: ByteString) -> Bool {

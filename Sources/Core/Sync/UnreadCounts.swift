@@ -1,8 +1,9 @@
 package import MatrixModel
 package import Primitives
 
-/// How many events notify somebody since they last read a room, in all and by thread.
+/// A user's unread notification counts for a room, for the main timeline and for each thread.
 package struct UnreadCounts: Hashable, Sendable {
+    /// A pair of notification and highlight counts.
     package struct Count: Hashable, Sendable {
         package var notifications = 0
         package var highlights = 0
@@ -22,9 +23,9 @@ package struct UnreadCounts: Hashable, Sendable {
         }
     }
 
-    /// Outside threads.
+    /// The counts for events outside threads.
     package private(set) var main = Count()
-    /// By thread root, threads without unread events left out.
+    /// The counts by thread root. Threads without unread events are omitted.
     package private(set) var threads: [EventID: Count] = [:]
 
     package init() {}
@@ -42,7 +43,8 @@ package struct UnreadCounts: Hashable, Sendable {
         for (root, count) in other.threads { threads[root, default: Count()].add(count) }
     }
 
-    /// Takes back what was counted in threads that are read by now, `main` or their roots.
+    /// Resets the counts of threads that have been read. Each is identified by `main` or by its
+    /// root.
     package mutating func clear(_ read: some Sequence<ByteString>) {
         for thread in read {
             if thread == "main" {
@@ -58,17 +60,19 @@ package struct UnreadCounts: Hashable, Sendable {
     }
 }
 
-/// Up to where somebody read a room: by one receipt for everything, and by one per thread.
+/// The positions up to which a user has read a room: one unthreaded receipt and one receipt for
+/// each thread.
 package struct ReadPositions: Hashable, Sendable {
-    /// `StreamPosition.raw` of the unthreaded receipt, or of what stands in for one.
+    /// The `StreamPosition.raw` of the unthreaded receipt, or of the position that substitutes for
+    /// one.
     package var everything: UInt64
-    /// Of the receipt for the main timeline.
+    /// The position of the receipt for the main timeline.
     package var main: UInt64 = 0
     package var threads: [ByteString: UInt64] = [:]
 
     package init(everything: UInt64) { self.everything = everything }
 
-    /// - Parameter thread: as in receipts: empty for unthreaded, `main`, or a thread's root.
+    /// - Parameter thread: The receipt's thread ID: empty if unthreaded, `main`, or a thread root.
     package mutating func read(to position: UInt64, thread: ByteString) {
         switch thread {
         case "": everything = max(everything, position)
@@ -83,17 +87,18 @@ package struct ReadPositions: Hashable, Sendable {
         return position <= threads[ByteString(thread)] ?? 0
     }
 
-    /// Nothing from a position on is read.
+    /// Returns whether nothing at or after `position` has been read.
     package func isBelow(_ position: UInt64) -> Bool {
         everything < position && main < position && threads.allSatisfy { $0.value < position }
     }
 
-    /// Up to where a thread of its own, `main` or a root, is read.
+    /// Returns the position of the threaded receipt for `main` or for a thread root.
     package subscript(_ thread: ByteString) -> UInt64 {
         thread == "main" ? main : threads[thread] ?? 0
     }
 
-    /// The threads that are read further than before. Nil where the room as a whole is, or anything less far.
+    /// Returns the threads whose read position has advanced since `before`. Returns nil if the
+    /// unthreaded position changed or any position moved backwards.
     package func threadsRead(since before: ReadPositions) -> Set<ByteString>? {
         guard everything == before.everything, main >= before.main,
             before.threads.allSatisfy({ self[$0.key] >= $0.value })
@@ -101,6 +106,6 @@ package struct ReadPositions: Hashable, Sendable {
         return Set(["main"] + threads.keys).filter { self[$0] > before[$0] }
     }
 
-    /// Nothing at or below this position can be unread.
+    /// The position at or below which all events are read.
     package var floor: UInt64 { everything }
 }

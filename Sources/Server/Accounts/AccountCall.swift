@@ -5,7 +5,7 @@ package import Identity
 import Keyspace
 package import MatrixModel
 package import Primitives
-package import Reading
+package import Queries
 
 /// A request together with the account service, for endpoints that verify or change credentials.
 ///
@@ -43,16 +43,16 @@ package struct AccountCall: Sendable {
     package func perform(
         _ action: Command.Action,
         in partition: PartitionID
-    ) async throws(MatrixError) -> CommandAnswer {
+    ) async throws(MatrixError) -> CommandResult {
         try await base.perform(action, in: partition)
     }
 
     @discardableResult
     package func perform(
         _ action: Command.Action,
-        confirmedBy proof: some Proof,
+        confirmedBy proof: some AccountProof,
         as id: CommandID? = nil
-    ) async throws(MatrixError) -> CommandAnswer {
+    ) async throws(MatrixError) -> CommandResult {
         try await base.perform(action, confirmedBy: proof, as: id)
     }
 }

@@ -1,7 +1,7 @@
 package import GatewayCore
 package import Identity
 package import Providers
-import Reading
+import Queries
 import Synchronization
 
 /// The state that account operations share: the password hasher, the identity providers, the keys
@@ -11,12 +11,12 @@ package final class AccountService: Sendable {
     package let passwords: PasswordHasher
     package let providers: OpenIDClients
     /// Nil if no LDAP server is configured.
-    package let directory: LDAPDirectory?
+    package let ldap: LDAPDirectory?
     package let interactive: InteractiveSessions
     package let oauth: OAuthService
     package let deviceGrant: DeviceGrant
-    let networks: NetworkNames
-    let notices: Mutex<NoticeBook<NoticeLetter>>
+    let networks: NetworkHasher
+    let notices: Mutex<NoticeQueue<PendingNotice>>
 
     /// Starts the threads that hash passwords and call providers.
     package init(_ gateway: Gateway) {
@@ -26,9 +26,9 @@ package final class AccountService: Sendable {
         deviceGrant = DeviceGrant(key: node.tokenKey, incarnation: reading.settings.incarnation)
         oauth = OAuthService(key: node.tokenKey, incarnation: reading.settings.incarnation)
         providers = OpenIDClients(settings.openIDProviders, time: node.now)
-        directory = settings.directory.map { LDAPDirectory($0) }
-        networks = NetworkNames(key: node.tokenKey)
-        notices = Mutex(NoticeBook(interval: settings.noticesApartMilliseconds))
+        ldap = settings.ldap.map { LDAPDirectory($0) }
+        networks = NetworkHasher(key: node.tokenKey)
+        notices = Mutex(NoticeQueue(interval: settings.noticeIntervalMilliseconds))
         passwords = PasswordHasher(
             threads: settings.passwordThreads,
             waitingMax: settings.passwordWaitingMax,
@@ -42,6 +42,6 @@ package final class AccountService: Sendable {
     package func stop() {
         passwords.stop()
         providers.stop()
-        directory?.stop()
+        ldap?.stop()
     }
 }

@@ -3,20 +3,22 @@ import Homeserver
 import Keyspace
 package import MatrixModel
 import Primitives
-package import Reading
+package import Queries
 
 extension Gateway {
-    /// Destroys the key of an account that has ended, and with it everything that was sealed under it on
-    /// every replica, in every log and backup.
+    /// Destroys the key of a deactivated account and the keys of its server notice rooms.
+    /// Everything encrypted with them becomes unreadable on every replica and in every log and
+    /// backup.
     package func erase(_ account: AccountView) async throws(MatrixError) {
-        let said: [UInt64]
+        let noticeKeyIDs: [UInt64]
         do {
-            said = try await noticeKeys(of: account.userID)
+            noticeKeyIDs = try await noticeKeys(of: account.userID)
         } catch {
-            throw explanation(of: error, "notice")
+            throw matrixError(of: error, "notice")
         }
-        _ = try await perform(.destroyKeys(DestroyKeys([account.keyID] + said)), in: .keys)
-        // Nothing opens their files any more. What this leaves on the disks, each partition's leader removes later.
+        _ = try await perform(.destroyKeys(DestroyKeys([account.keyID] + noticeKeyIDs)), in: .keys)
+        // The user's files can no longer be decrypted. If this call fails, each partition's leader
+        // removes them later.
         _ = try? await removeMedia(of: account.userID)
     }
 }

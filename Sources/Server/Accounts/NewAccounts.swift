@@ -4,17 +4,19 @@ import Homeserver
 package import MatrixModel
 
 extension Call {
+    /// Compares two secrets in constant time.
     package static func isEqual(_ given: String, _ expected: String) -> Bool {
-        // Hashed first, so that the comparison takes as long for every length.
+        // The strings are hashed first, so that the time of the comparison does not depend on their
+        // lengths.
         Cipher.constantTimeEquals(
             Cipher.sha256(Array(given.utf8)),
             Cipher.sha256(Array(expected.utf8))
         )
     }
 
-    /// The ID of an account to be. Capital letters are made small.
+    /// Returns the user ID for a new account, with the localpart converted to lower case.
     package func newUser(_ localpart: String) throws(MatrixError) -> UserID {
-        try admit(.person)
+        try admit(.user)
         let server = ServerName(trusted: settings.serverName)
         guard let user = UserID(new: localpart.lowercased(), on: server) else {
             throw MatrixError(

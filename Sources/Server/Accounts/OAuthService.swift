@@ -2,32 +2,34 @@ import Encryption
 package import Identity
 import MatrixModel
 
-/// What OAuth's endpoints share. Nothing is kept here: what clients and browsers carry opens at every node.
+/// The keys and codecs that the OAuth endpoints share. The service is stateless: every node can
+/// decrypt the tokens that clients and browsers present.
 package struct OAuthService: Sendable {
     package let clients: OAuthClients
-    package let codes: SealedNotes
-    package let logins: SealedNotes
-    /// Who is logged in on our pages.
-    package let people: SealedNotes
-    package let links: SealedNotes
-    /// What browsers take to providers and back.
-    package let trips: SealedNotes
-    let foreigners: ForeignNames
-    package let written: WrittenSecrets
+    package let codes: EncryptedTokenCodec
+    package let logins: EncryptedTokenCodec
+    /// The codec for browser sessions on the server's web pages.
+    package let browserSessions: EncryptedTokenCodec
+    package let links: EncryptedTokenCodec
+    /// The codec for the state that a browser carries to an OIDC provider and back.
+    package let oidcStates: EncryptedTokenCodec
+    let externalNames: ExternalIdentityHasher
+    package let generatedSecrets: GeneratedSecrets
     package let passkeys: Passkeys
-    package let identities: IdentityTokens
+    package let identities: IDTokenIssuer
 
     init(key: SecretKey, incarnation: UInt64) {
         clients = OAuthClients(key: key)
-        codes = SealedNotes(key: key, for: .authorizationCode)
-        logins = SealedNotes(key: key, for: .loginForm)
-        people = SealedNotes(key: key, for: .browserSession)
-        // A restore ends them all: it may leave out the account by which an invitation was used up.
-        links = SealedNotes(key: key, for: .oneTimeLink, number: incarnation)
-        trips = SealedNotes(key: key, for: .oidcState)
-        foreigners = ForeignNames(key: key)
-        written = WrittenSecrets(key: key)
+        codes = EncryptedTokenCodec(key: key, for: .authorizationCode)
+        logins = EncryptedTokenCodec(key: key, for: .loginForm)
+        browserSessions = EncryptedTokenCodec(key: key, for: .browserSession)
+        // A restore invalidates all links, because the restored data may lack the account that
+        // consumed an invitation.
+        links = EncryptedTokenCodec(key: key, for: .oneTimeLink, number: incarnation)
+        oidcStates = EncryptedTokenCodec(key: key, for: .oidcState)
+        externalNames = ExternalIdentityHasher(key: key)
+        generatedSecrets = GeneratedSecrets(key: key)
         passkeys = Passkeys(key: key)
-        identities = IdentityTokens(key: key)
+        identities = IDTokenIssuer(key: key)
     }
 }

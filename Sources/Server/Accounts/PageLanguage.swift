@@ -1,25 +1,27 @@
 package import GatewayCore
 import HTTPService
 
-/// What the login page speaks.
+/// The languages of the login page and of server notices.
 package enum PageLanguage: String, CaseIterable, Sendable {
     case english = "en"
     case german = "de"
     case chinese = "zh"
 
-    /// As the client wishes, else as the browser does.
-    package init(_ call: Call, wished: String? = nil) {
+    /// Selects the language that the client requested, or otherwise one from the browser's
+    /// `Accept-Language` header.
+    package init(_ call: Call, requested: String? = nil) {
         self =
-            Self.first(in: wished ?? "", separator: " ")
+            Self.first(in: requested ?? "", separator: " ")
             ?? Self.first(in: call.request.header("accept-language") ?? "", separator: ",")
             ?? .english
     }
 
-    package init(_ call: AccountCall, wished: String? = nil) {
-        self.init(call.base, wished: wished)
+    package init(_ call: AccountCall, requested: String? = nil) {
+        self.init(call.base, requested: requested)
     }
 
-    /// The first that is known. Browsers name them in their order.
+    /// Returns the first supported language in a list. Browsers list languages in order of
+    /// preference.
     private static func first(in list: String, separator: Character) -> Self? {
         list.split(separator: separator).lazy.compactMap { word in
             let language = word.drop { $0 == " " }.prefix { $0.isLetter }.lowercased()
@@ -29,7 +31,7 @@ package enum PageLanguage: String, CaseIterable, Sendable {
 }
 
 extension String {
-    /// A sentence with what differs in the place of its `%`.
+    /// Returns the string with its first `%` replaced by `word`.
     package func filled(with word: String) -> String {
         guard let place = firstIndex(of: "%") else { return self }
         return self[..<place] + word + self[index(after: place)...]

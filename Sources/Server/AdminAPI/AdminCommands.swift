@@ -13,7 +13,7 @@ package import NodeRuntime
 import Primitives
 import RocksKeyValue
 
-/// What the operator asks of a running node over its local socket.
+/// The implementations of the admin commands that need a fully started node.
 package struct AdminCommands: Sendable {
     let node: RocksNode
     let accountService: AccountService
@@ -22,14 +22,14 @@ package struct AdminCommands: Sendable {
     let rotation: KeyRotation
     let cluster: ClusterLinks
     let health: Health
-    let picture: NodePicture
-    let rings: ClusterRings
-    let audit: AuditKeeper
+    let nodeStatus: NodeStatusReporter
+    let keyRings: ClusterKeyRingService
+    let audit: AuditService
     let source: SnapshotSource
     let shipper: BackupShipper
     let drills: BackupDrills
-    /// Nil where there is no directory.
-    let directory: DirectoryWatch?
+    /// The LDAP sync, or nil if LDAP is not configured.
+    let ldapSync: LDAPSync?
 
     package init(
         node: RocksNode,
@@ -39,13 +39,13 @@ package struct AdminCommands: Sendable {
         rotation: KeyRotation,
         cluster: ClusterLinks,
         health: Health,
-        picture: NodePicture,
-        rings: ClusterRings,
-        audit: AuditKeeper,
+        nodeStatus: NodeStatusReporter,
+        keyRings: ClusterKeyRingService,
+        audit: AuditService,
         source: SnapshotSource,
         shipper: BackupShipper,
         drills: BackupDrills,
-        directory: DirectoryWatch?
+        ldapSync: LDAPSync?
     ) {
         self.node = node
         self.accountService = accountService
@@ -54,43 +54,47 @@ package struct AdminCommands: Sendable {
         self.rotation = rotation
         self.cluster = cluster
         self.health = health
-        self.picture = picture
-        self.rings = rings
+        self.nodeStatus = nodeStatus
+        self.keyRings = keyRings
         self.audit = audit
         self.source = source
         self.shipper = shipper
         self.drills = drills
-        self.directory = directory
+        self.ldapSync = ldapSync
     }
 
     var gateway: Gateway { accountService.gateway }
 
     // MARK: Helpers
 
+    /// Runs a read of local data and converts its error to an `AdminFailure`.
     func reading<Value>(_ body: () throws -> Value) throws(AdminFailure) -> Value {
         do { return try body() } catch let error as AdminFailure { throw error } catch {
-            guard let trouble = error as? KeyError else {
+            guard let keyError = error as? KeyError else {
                 throw AdminFailure(code: "E-DISK-CORRUPT", message: "\(error)")
             }
             throw AdminFailure(
-                code: trouble.code.rawValue,
-                message: trouble.fullMessage
+                code: keyError.code.rawValue,
+                message: keyError.fullMessage
             )
         }
     }
 
-    /// Each looked at before what it is held against, so that none is ahead of its witness.
+    /// The tools that verify and inspect the log. The watermark, the state store and the log are
+    /// read in that order, so that neither of the first two can be ahead of the log.
     var logTools: LogTools<RocksView, RocksView> {
-        let mark = files.mark.current
+        let watermark = files.watermark.current
         let rows = files.state.view()
-        return LogTools(recovery: LogRecovery(log: files.log.view(), rows: rows, mark: mark))
+        return LogTools(
+            recovery: LogRecovery(log: files.log.view(), rows: rows, watermark: watermark)
+        )
     }
 
     // MARK: Status
 
     /// Returns the status of the node and its backups. A backup error does not fail the command.
     func status() throws(AdminFailure) -> AdminValue {
-        let members = try reading { try picture.value() }.object ?? []
+        let members = try reading { try nodeStatus.value() }.object ?? []
         let backup: AdminValue
         do { backup = try backupStatus() } catch { backup = ["error": .string(error.message)] }
         return .object(members + [.init("backup", backup)])
@@ -101,7 +105,7 @@ package struct AdminCommands: Sendable {
     func keysStatus() throws(AdminFailure) -> AdminValue {
         try reading {
             guard case .object(var members) = try rotation.status() else { return .null }
-            let erasure = try rings.erasure()
+            let erasure = try keyRings.erasure()
             members += [
                 .init("erasure", erasure.isFinal ? "complete" : "in_progress"),
                 .init("erasure_pending_nodes", erasure.nodes),
@@ -114,7 +118,7 @@ package struct AdminCommands: Sendable {
         try reading {
             [
                 "epoch": .integer(Int64(try rotation.rotate())),
-                "wrap_epoch": .integer(Int64(node.keys.ring.wrapper.epoch.number)),
+                "wrap_epoch": .integer(Int64(node.keys.ring.currentWrapKey.epoch.number)),
             ]
         }
     }
@@ -124,7 +128,7 @@ package struct AdminCommands: Sendable {
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
         let room = try request.room()
-        let (_, erasure) = try followingErasure(progress) { () throws(AdminFailure) in
+        let (_, erasure) = try trackingErasure(progress) { () throws(AdminFailure) in
             try waiting { [gateway] in try await RoomAdministration(gateway).shred(room) }
         }
         return .object([.init("room_id", .string(room.raw))] + erasure.members)

@@ -4,8 +4,11 @@ import BackupService
 import NodeRuntime
 
 /// The table that binds each command definition to its handler.
-struct CommandHandlers: Sendable {
-    static let shared = CommandHandlers()
+package struct CommandHandlers: Sendable {
+    package static let shared = CommandHandlers()
+
+    /// The names of the commands that have a handler.
+    package var names: Set<String> { Set(byName.keys) }
 
     private(set) var byName: [String: @Sendable (CommandContext, AdminValue) throws -> AdminValue] =
         [:]
@@ -21,7 +24,7 @@ struct CommandHandlers: Sendable {
 
         add(\.userCreate) { try $0.server.createUser($1) }
         add(\.userInvite) { try $0.server.invite($1, by: $0.caller) }
-        add(\.userRecover) { try $0.server.rescue($1, by: $0.caller) }
+        add(\.userRecover) { try $0.server.recoverAccount($1, by: $0.caller) }
         add(\.userLock) { try $0.server.lock($1, true) }
         add(\.userUnlock) { try $0.server.lock($1, false) }
         add(\.userLink) { try $0.server.link($1, true) }
@@ -30,33 +33,33 @@ struct CommandHandlers: Sendable {
         add(\.userShow) { try $0.server.showUser($1) }
         add(\.userResetPassword) { try $0.server.resetPassword($1) }
         add(\.userDeactivate) { try $0.server.deactivate($1, $0.progress) }
-        add(\.roleAssign) { try $0.server.giveRole($1, by: $0.caller) }
+        add(\.roleAssign) { try $0.server.assignRole($1, by: $0.caller) }
         add(\.roleList) { try $0.server.listRoles() }
         add(\.accessExplain) { try $0.server.explainAccess($1, by: $0.caller) }
         add(\.approvalList) { try $0.server.listApprovals(by: $0.caller) }
         add(\.approvalShow) { try $0.server.showApproval($1, by: $0.caller) }
         add(\.approvalApprove) { try $0.server.approve($1, by: $0.caller, $0.progress) }
         add(\.approvalCancel) { try $0.server.cancelApproval($1, by: $0.caller) }
-        add(\.ldapCheck) { try $0.server.callRoll(isConfirmed: false) }
-        add(\.ldapConfirm) { try $0.server.callRoll(isConfirmed: true) }
+        add(\.ldapCheck) { try $0.server.syncLDAP(isConfirmed: false) }
+        add(\.ldapConfirm) { try $0.server.syncLDAP(isConfirmed: true) }
         add(\.reportList) { try $0.server.listReports() }
         add(\.reportClose) { try $0.server.closeReport($1) }
-        add(\.accessList) { try $0.server.showLists(by: $0.caller) }
-        add(\.accessChange) { try $0.server.changeList($1, by: $0.caller) }
-        add(\.accessConfirm) { try $0.server.confirmList(by: $0.caller) }
+        add(\.accessList) { try $0.server.listIPRules(by: $0.caller) }
+        add(\.accessChange) { try $0.server.changeIPRules($1, by: $0.caller) }
+        add(\.accessConfirm) { try $0.server.confirmIPRules(by: $0.caller) }
         add(\.mediaList) { try $0.server.listMedia($1) }
         add(\.mediaQuarantine) { try $0.server.quarantineMedia($1) }
         add(\.mediaPurge) { try $0.server.purgeMedia($1) }
-        add(\.auditList) { try $0.server.listLines($1) }
-        add(\.auditShow) { try $0.server.showLine($1) }
-        add(\.auditExport) { try $0.server.exportLines($1) }
-        add(\.auditWitness) { try $0.server.witnessLines($1) }
+        add(\.auditList) { try $0.server.listAuditEntries($1) }
+        add(\.auditShow) { try $0.server.showAuditEntry($1) }
+        add(\.auditExport) { try $0.server.exportAuditEntries($1) }
+        add(\.auditWitness) { try $0.server.auditEntryHashes($1) }
         add(\.auditStatus) { try $0.server.reading($0.server.audit.status) }
         add(\.keysStatus) { try $0.server.keysStatus() }
         add(\.keysRotate) { try $0.server.rotate() }
         add(\.keysShredRoom) { try $0.server.shredRoom($1, $0.progress) }
         add(\.logVerify) { try $0.server.logTools.verify($1, $0.progress) }
-        add(\.logDigest) { try $0.server.digestRows() }
+        add(\.logDigest) { try $0.server.digestState() }
         add(\.logInspect) { try $0.server.logTools.inspect($1) }
         add(\.rebuild) { try $0.server.rebuild($0.progress) }
         add(\.backupSigner) { try $0.server.showSigner() }
@@ -64,14 +67,14 @@ struct CommandHandlers: Sendable {
         add(\.backupStatus) { try $0.server.backupStatus() }
         add(\.backupStop) { try $0.server.stopBackup($1) }
         add(\.backupDrill) { try $0.server.drill($1, $0.progress) }
-        add(\.backupNoteDrill) { try $0.server.noteDrill($1) }
+        add(\.backupNoteDrill) { try $0.server.recordDrill($1) }
         add(\.backupReport) { try $0.server.drillReport($1) }
         add(\.messagesSample) { try $0.server.sampleMessages() }
         add(\.snapshotExport) { try $0.server.exportSnapshot($1, $0.progress) }
         add(\.clusterAdd) { try $0.server.addNode($1) }
         add(\.clusterDrain) { try $0.server.drainNode($1, $0.progress) }
         add(\.clusterUndrain) { try $0.server.undrainNode($1) }
-        add(\.clusterTransferLeadership) { try $0.server.transferLeads($1, $0.progress) }
+        add(\.clusterTransferLeadership) { try $0.server.transferLeadership($1, $0.progress) }
         add(\.clusterRemove) { try $0.server.removeNode($1) }
         add(\.clusterTokenList) { try $0.server.listJoinTokens() }
         add(\.clusterTokenRevoke) { try $0.server.revokeJoinToken($1) }
@@ -115,31 +118,33 @@ struct CommandHandlers: Sendable {
 
 /// The caller of a command and the services that its handler can use.
 ///
-/// Access to a service that has not started yet throws `AdminDoor.notReady`.
+/// Access to a service that has not started yet throws `AdminDispatcher.notReady`.
 struct CommandContext {
-    let door: AdminDoor
+    let dispatcher: AdminDispatcher
     let ready: AdminCommands?
     let caller: AdminCaller
     let progress: (AdminValue) -> Void
 
     var server: AdminCommands { get throws { try started(ready) } }
-    var view: ClusterView { get throws { try started(door.view.withLock { $0 }) } }
-    var recovery: ClusterRecovery { get throws { try started(door.recovery.withLock { $0 }) } }
+    var view: ClusterView { get throws { try started(dispatcher.view.withLock { $0 }) } }
+    var recovery: ClusterRecovery {
+        get throws { try started(dispatcher.recovery.withLock { $0 }) }
+    }
 
     private func started<Service>(_ service: Service?) throws -> Service {
-        guard let service else { throw door.notReady }
+        guard let service else { throw dispatcher.notReady }
         return service
     }
 
     func status() throws -> AdminValue {
-        let status = try ready?.status() ?? door.health.report
-        guard let cluster = try? door.view.withLock({ $0 })?.summary() else { return status }
+        let status = try ready?.status() ?? dispatcher.health.report
+        guard let cluster = try? dispatcher.view.withLock({ $0 })?.summary() else { return status }
         return .object((status.object ?? []) + [.init("cluster", cluster)])
     }
 
     func clusterStatus() throws -> AdminValue {
         let status = try view.status()
-        guard let members = status.object, let directory = ready?.directory else { return status }
-        return .object(directory.line + members)
+        guard let members = status.object, let ldapSync = ready?.ldapSync else { return status }
+        return .object(ldapSync.statusFields + members)
     }
 }

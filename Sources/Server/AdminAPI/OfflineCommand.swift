@@ -9,7 +9,8 @@ package import Providers
 import RocksKeyValue
 import Platform
 
-/// A command on the data of a stopped node. Prints the same lines as the socket.
+/// A runner for an admin command on the data of a stopped node. It prints the same lines as the
+/// admin socket would send.
 package struct OfflineCommand {
     private let name: String
     private let arguments: AdminValue
@@ -24,8 +25,8 @@ package struct OfflineCommand {
     /// - Throws: `StartFailure` if the data directory cannot be opened.
     package func run(_ configuration: Configuration, _ mode: StoreMode) throws -> Bool {
         let directory = configuration.data.directory
-        // To open them is to make them.
-        guard NodeFiles.hasLog(directory) || RecoveredFolder.isPending(in: directory) else {
+        // Check first, because opening the stores would create them.
+        guard NodeFiles.hasLog(directory) || RecoveredDirectory.isPending(in: directory) else {
             throw StartFailure(
                 "E-DISK-CORRUPT",
                 "The data directory \(directory) contains no log. Check `data.directory` and that the "
@@ -40,7 +41,7 @@ package struct OfflineCommand {
             files = try NodeFiles(
                 configuration,
                 mode,
-                for: .looking,
+                for: .readOnly,
                 infoLog: { _, _ in },
                 backgroundError: { _ in }
             )
@@ -93,11 +94,13 @@ package struct OfflineCommand {
         _ files: NodeFiles,
         _ log: RocksKeyValueStore
     ) -> LogTools<RocksKeyValueStore, RocksKeyValueStore> {
-        LogTools(recovery: LogRecovery(log: log, rows: files.state, mark: files.mark.found))
+        LogTools(
+            recovery: LogRecovery(log: log, rows: files.state, watermark: files.watermark.found)
+        )
     }
 
-    /// RocksDB shows nothing of what lies behind a damaged byte: where something is missing, it is
-    /// named from a copy around the damage.
+    /// Verifies the log. RocksDB returns nothing after a corrupt byte, so if entries are missing,
+    /// the function identifies them in a salvaged copy that skips the corruption.
     private func verify(
         _ files: NodeFiles,
         _ request: LogVerifyRequest,
@@ -108,9 +111,9 @@ package struct OfflineCommand {
         {
             return found
         }
-        let copy = try files.undamagedLog()
-        // Its files go with it, and only the store is asked for below.
+        let copy = try files.salvagedLog()
+        // Releasing the copy deletes its files, and the code below holds only its store.
         defer { withExtendedLifetime(copy) {} }
-        return try tools(files, copy.store).verify(request, progress, damage: copy.damage)
+        return try tools(files, copy.store).verify(request, progress, corruption: copy.damage)
     }
 }

@@ -5,38 +5,40 @@ import Glibc
 import KeyFiles
 import Primitives
 
-/// Keeps a server's newest checkpoint and the hashes of its lines on another machine, and takes the next checkpoint only
-/// where that grows from them. Nothing in it is personal.
+/// A store on another machine for a server's newest checkpoint and audit entry hashes. It accepts a
+/// new checkpoint only if that checkpoint extends the stored tree. It contains no personal data.
 package struct Witness: Sendable {
-    package let folder: String
-    package init(in folder: String) { self.folder = folder }
+    package let directory: String
+    package init(in directory: String) { self.directory = directory }
 
-    private var checkpointFile: String { folder + "/checkpoint" }
-    /// May have more than the checkpoint covers, which counts for nothing.
-    private var hashesFile: String { folder + "/hashes" }
-    /// Saves reading all hashes.
-    private var edgeFile: String { folder + "/edge" }
+    private var checkpointFile: String { directory + "/checkpoint" }
+    /// The file of entry hashes. Hashes beyond the checkpoint's size are ignored.
+    private var hashesFile: String { directory + "/hashes" }
+    /// A cache of the Merkle tree's right edge, which avoids reading all hashes.
+    private var edgeFile: String { directory + "/edge" }
 
-    /// Nil before it has seen one.
+    /// Returns the stored checkpoint, or nil if none has been stored yet.
     package func checkpoint() throws -> Checkpoint? {
         guard access(checkpointFile, F_OK) == 0 else { return nil }
-        guard let found = try Checkpoint(file: checkpointFile) else { throw damaged }
+        guard let found = try Checkpoint(file: checkpointFile) else { throw corruptionError }
         return found
     }
 
-    private var damaged: AdminFailure {
+    private var corruptionError: AdminFailure {
         .badArgument(
             """
-            The witness data in \(folder) is corrupt. Rename that directory to start a new \
+            The witness data in \(directory) is corrupt. Rename that directory to start a new \
             witness.
             """
         )
     }
 
-    /// Goes on to the server's newest checkpoint. One that does not follow from the last is thrown, and kept beside
-    /// it as `conflicting-checkpoint`: the two signatures are the proof.
-    package func follow(_ fetch: RecordPage.Fetch) throws {
-        try makeFolder(folder)
+    /// Advances to the server's newest checkpoint.
+    ///
+    /// If it is inconsistent with the stored checkpoint, this method saves it as
+    /// `conflicting-checkpoint` and throws. The two signed checkpoints prove the inconsistency.
+    package func follow(_ fetch: AuditPage.Fetch) throws {
+        try ensureDirectory(directory)
         let file = open(hashesFile, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
         try check(file >= 0)
         defer { close(file) }
@@ -55,9 +57,9 @@ package struct Witness: Sendable {
             try check(write(file, bytes, bytes.count) == bytes.count)
             if tree.size < next.size { page = try fetch(tree.size, false) }
         }
-        guard next.isOf(tree), known.map(key.hasSigned) ?? true else {
-            try replaceFile(Array(next.note.utf8), at: folder + "/conflicting-checkpoint")
-            throw AdminFailure.bent(
+        guard next.matches(tree), known.map(key.hasSigned) ?? true else {
+            try replaceFile(Array(next.note.utf8), at: directory + "/conflicting-checkpoint")
+            throw AdminFailure.inconsistentAuditLog(
                 """
                 The server's audit log (\(next.size) entries) is inconsistent with the \(before) \
                 entries that this machine saw earlier.
@@ -78,41 +80,43 @@ package struct Witness: Sendable {
     }
 
     private func tree(of checkpoint: Checkpoint) throws -> MerkleTree {
-        guard fileSize(hashesFile) / Digest.count >= checkpoint.size else { throw damaged }
+        guard fileSize(hashesFile) / Digest.count >= checkpoint.size else { throw corruptionError }
         var edge = ByteReader(try readSmallFile(edgeFile) ?? [])
-        if let tree = try? MerkleTree(from: &edge), checkpoint.isOf(tree) { return tree }
+        if let tree = try? MerkleTree(from: &edge), checkpoint.matches(tree) { return tree }
         var tree = MerkleTree()
         let kept = try hashes(upTo: checkpoint.size)
         while let hash = try kept.next() { tree.append(hash) }
-        guard checkpoint.isOf(tree) else { throw damaged }
+        guard checkpoint.matches(tree) else { throw corruptionError }
         return tree
     }
 
-    func hashes(upTo size: UInt64) throws -> KeptHashes {
-        try KeptHashes(in: hashesFile, count: size, orElse: damaged)
+    func hashes(upTo size: UInt64) throws -> WitnessHashReader {
+        try WitnessHashReader(in: hashesFile, count: size, orElse: corruptionError)
     }
 }
 
-/// Reads a witness's hashes, one after the other.
-final class KeptHashes {
+/// A sequential reader of a witness's hashes.
+final class WitnessHashReader {
     private var file: FileStream
-    private var left: UInt64
-    /// The next one last.
-    private var ahead: [Digest] = []
-    private let damaged: AdminFailure
+    private var remaining: UInt64
+    /// The hashes that were read ahead, in reverse order.
+    private var buffered: [Digest] = []
+    private let corruptionError: AdminFailure
 
-    fileprivate init(in path: String, count: UInt64, orElse damaged: AdminFailure) throws {
+    fileprivate init(in path: String, count: UInt64, orElse corruptionError: AdminFailure) throws {
         file = try FileStream(path)
-        left = count
-        self.damaged = damaged
+        remaining = count
+        self.corruptionError = corruptionError
     }
 
-    /// Nil behind the last.
+    /// Returns the next hash, or nil after the last one.
     func next() throws -> Digest? {
-        guard left > 0 else { return nil }
-        left -= 1
-        if ahead.isEmpty { ahead = Digest.all(in: try file.read(Digest.count << 12)).reversed() }
-        guard let hash = ahead.popLast() else { throw damaged }
+        guard remaining > 0 else { return nil }
+        remaining -= 1
+        if buffered.isEmpty {
+            buffered = Digest.all(in: try file.read(Digest.count << 12)).reversed()
+        }
+        guard let hash = buffered.popLast() else { throw corruptionError }
         return hash
     }
 }

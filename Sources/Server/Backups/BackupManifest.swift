@@ -1,20 +1,22 @@
 package import Encryption
 package import Primitives
 
-/// What a target holds, and how far it goes: signed, and open to the servers (`Specs/Reference/Formats/Backup.md`). An object that
-/// no manifest names does not count.
+/// The signed index of the objects in a backup target and of how far the backup extends.
+///
+/// The nodes can read the manifest. Objects that no manifest lists are ignored. See
+/// `Specs/Reference/Formats/Backup.md`.
 package struct BackupManifest: Hashable, Sendable {
-    /// Objects of one kind that are to be read one after the other. Each digest is over the one before and the
-    /// object's own.
+    /// A sequence of objects of one kind, protected by a hash chain. Each digest covers the
+    /// previous digest and the object's own digest.
     package struct Chain: Hashable, Sendable {
-        /// Objects that one leader wrote, from this number on.
+        /// Consecutive objects that one leader wrote, starting at `first`.
         package struct Run: Hashable, Sendable {
             package var first: UInt64
             package var term: UInt64
         }
 
         package private(set) var first: UInt64
-        /// Below the first where there is none.
+        /// The number of the last object, or `first - 1` if the chain is empty.
         package private(set) var last: UInt64
         package private(set) var digest = Digest.zero
         package private(set) var runs: [Run] = []
@@ -32,7 +34,7 @@ package struct BackupManifest: Hashable, Sendable {
             if runs.last?.term != term { runs.append(Run(first: last, term: term)) }
         }
 
-        /// Of the leader that wrote an object.
+        /// Returns the term of the leader that wrote an object.
         func term(of number: UInt64) -> UInt64 { runs.last { $0.first <= number }?.term ?? 0 }
 
         fileprivate func encode(into writer: inout ByteWriter) {
@@ -59,27 +61,30 @@ package struct BackupManifest: Hashable, Sendable {
         }
     }
 
-    /// As of a snapshot that ended here: its clock is how far everything is there.
+    /// The manifest that a snapshot taken at this point would have. Its clock is the time up to
+    /// which the backup is complete.
     package var state: SnapshotManifest
-    /// How often the cluster was restored by then, the earliest first.
-    package var lineage: [Restored]
-    /// Of the control plane's leader, who ships. Who leads no more may not know yet: its manifests count for less.
+    /// The restores that the cluster has undergone, oldest first.
+    package var lineage: [RestorePoint]
+    /// The term of the control partition's leader, which writes the backup. A deposed leader may
+    /// still be writing, so manifests with a lower term have lower precedence.
     package var term: UInt64
     package var number: UInt64
-    /// Large objects with records, and behind them small ones.
+    /// The large objects of log entries. The small objects in `log` follow them.
     package var merged = Chain()
     package var log = Chain()
-    /// The last record of each partition that is in a large object, and in any.
+    /// The index of each partition's last entry in the large objects. `ends` is the same for all
+    /// objects.
     package var mergedEnds: [PartitionID: LogIndex] = [:]
     package var ends: [PartitionID: LogIndex] = [:]
-    /// First all keys, and then those that came since.
+    /// The key objects: a full copy of all keys, followed by the keys that were added since.
     package var keys = Chain()
-    /// Chains in `keys` and in `log` that others took the place of.
+    /// The superseded chains of `keys`. `replacedLog` is the same for `log`.
     package var replacedKeys: [Replaced] = []
     package var replacedLog: [Replaced] = []
-    /// Where the cluster went on from a restore, the earliest first.
+    /// The points at which the cluster continued from a restore, oldest first.
     package var branches: [Branch] = []
-    package var proof = Proof()
+    package var writerSummary = WriterSummary()
     package var files = Files()
     /// The newest audit checkpoint in the backup, as a signed note. Empty if there is none yet.
     package var checkpoint = ""
@@ -87,7 +92,7 @@ package struct BackupManifest: Hashable, Sendable {
     /// Uploaded files that the log entries refer to but that are not yet in the target.
     package struct Files: Hashable, Sendable {
         package var waiting: UInt64 = 0
-        /// Since when the oldest of them is.
+        /// The time since which the oldest of these files has been waiting.
         package var since = WallTime.zero
 
         package init() {}
@@ -99,13 +104,14 @@ package struct BackupManifest: Hashable, Sendable {
     }
 
     /// A summary of the writer's data. A node must have this data to continue the backup.
-    package struct Proof: Hashable, Sendable {
-        /// So many are in `keys`, with those that are destroyed.
+    package struct WriterSummary: Hashable, Sendable {
+        /// The number of keys in the key chain, including destroyed keys.
         package var keys: UInt64 = 0
-        /// When the last record of each partition was recorded, by the ends.
+        /// The timestamp of each partition's last entry, as listed in `ends`.
         package var clocks: [PartitionID: HybridTimestamp] = [:]
     }
 
+    /// A superseded chain of objects and the time from which its retention is measured.
     package struct Replaced: Hashable, Sendable {
         package var chain: Chain
         package var at: WallTime
@@ -115,11 +121,11 @@ package struct BackupManifest: Hashable, Sendable {
         }
     }
 
-    /// A restore: the number that was drawn for it, and what was taken over.
-    package struct Restored: Hashable, Sendable {
+    /// A restore, with its random history ID and the point up to which data was restored.
+    package struct RestorePoint: Hashable, Sendable {
         package var history: UInt64
         package var moment: WallTime
-        /// The last records.
+        /// The index of each partition's last restored entry.
         package var ends: [PartitionID: LogIndex]
         package init(history: UInt64, moment: WallTime, ends: [PartitionID: LogIndex]) {
             self.history = history
@@ -128,24 +134,29 @@ package struct BackupManifest: Hashable, Sendable {
         }
     }
 
+    /// A point at which the backup continued with a new history after a restore.
     package struct Branch: Hashable, Sendable {
-        /// Manifests from this term on are of what began with it. When it did.
+        /// The first term of the branch. Manifests from this term onwards belong to the new
+        /// history, which started at the time `at`.
         package var term: UInt64
         package var at: WallTime
-        /// Up to when both have the same.
+        /// The time up to which the old and new histories are identical.
         package var moment: WallTime
-        /// The last object in `merged` that the cluster before had written.
+        /// The last object in `merged` that the cluster wrote before the restore.
         var object: UInt64
-        /// What lies behind these records in the objects up to there is no part of this history.
+        /// The last shared entry of each partition. Later entries in the objects up to `object`
+        /// belong to the old history.
         var ends: [PartitionID: LogIndex]
     }
 
-    /// Whoever finds out that an earlier history was the better one has a week for it.
-    private static let branchKept: UInt64 = 5 * 24 * 3_600_000
+    /// The additional retention of the old history's small objects, in milliseconds. It gives an
+    /// administrator a week in total to return to that history.
+    private static let branchRetention: UInt64 = 5 * 24 * 3_600_000
 
-    /// Goes on from what an earlier incarnation shipped: records behind these ends are others now.
+    /// Continues a backup that was written before a restore. Entries after `cut` are superseded by
+    /// the new history.
     package mutating func branch(
-        at cut: Common,
+        at cut: CommonHistory,
         restoredAt: WallTime
     ) {
         branches.append(
@@ -157,9 +168,11 @@ package struct BackupManifest: Hashable, Sendable {
                 ends: cut.ends
             )
         )
-        // Small objects are few: what is in them is written again.
+        // There are few small objects, so their entries are simply written again.
         if log.count > 0 {
-            replacedLog.append(Replaced(log, at: writtenAt.adding(milliseconds: Self.branchKept)))
+            replacedLog.append(
+                Replaced(log, at: writtenAt.adding(milliseconds: Self.branchRetention))
+            )
         }
         log = Chain(from: log.last + 1)
         mergedEnds = mergedEnds.reduce(into: [:]) { ends, one in
@@ -169,23 +182,25 @@ package struct BackupManifest: Hashable, Sendable {
         checkpoint = ""
     }
 
-    /// Which of those that shipped here one after the other this is: between them lies a restore.
+    /// The sequence number of the timeline that wrote this manifest. Consecutive eras are separated
+    /// by a restore.
     package var era: UInt64 { term >> 32 }
     package static func firstTerm(of era: UInt64) -> UInt64 { era << 32 }
 
-    /// What two clusters have in common which were restored since they were one.
-    package struct Common: Hashable, Sendable {
+    /// The history that two clusters share after restores caused them to diverge.
+    package struct CommonHistory: Hashable, Sendable {
         package var moment = WallTime.distantFuture
-        /// The last records; all of a partition that is missing.
+        /// The last shared entry of each partition. A partition that is not listed is shared
+        /// completely.
         package var ends: [PartitionID: LogIndex] = [:]
         package init() {}
     }
 
-    /// Nil where the first is what the second began as.
-    package static func common(_ own: [Restored], _ other: [Restored]) -> Common? {
+    /// Returns the history that two lineages share, or nil if `own` is a strict prefix of `other`.
+    package static func common(_ own: [RestorePoint], _ other: [RestorePoint]) -> CommonHistory? {
         let shared = zip(own, other).prefix { $0.history == $1.history }.count
         guard shared < own.count || own.count == other.count else { return nil }
-        var common = Common()
+        var common = CommonHistory()
         for restored in own[shared...] + other[shared...] {
             common.moment = min(common.moment, restored.moment)
             for (partition, last) in restored.ends {
@@ -195,7 +210,7 @@ package struct BackupManifest: Hashable, Sendable {
         return common
     }
 
-    /// The objects with records that were written since a branch.
+    /// Returns the names of the log entry objects that were written after `branch`.
     func objects(behind branch: Branch) -> [String] {
         [(BackupTarget.Kind.merged, merged, branch.object + 1), (.log, log, log.first)].flatMap {
             kind,
@@ -207,19 +222,19 @@ package struct BackupManifest: Hashable, Sendable {
         }
     }
 
-    /// How much of what an object holds of a partition belongs to this history.
+    /// Returns the highest index of `partition` in `object` that belongs to this history.
     func end(of partition: PartitionID, in object: UInt64) -> LogIndex {
         branches.reduce(LogIndex(.max)) { end, branch in
             branch.object >= object ? min(end, branch.ends[partition] ?? .zero) : end
         }
     }
-    /// Names the recovery key.
+    /// The fingerprint of the recovery key.
     package var recipient: KeyFingerprint
     package var writtenAt: WallTime
 
     package init(
         _ state: SnapshotManifest,
-        lineage: [Restored],
+        lineage: [RestorePoint],
         term: UInt64,
         number: UInt64,
         recipient: KeyFingerprint,
@@ -233,7 +248,7 @@ package struct BackupManifest: Hashable, Sendable {
         self.writtenAt = writtenAt
     }
 
-    // MARK: Bytes
+    // MARK: Encoding
 
     private static let magic = Array("WBLBACK1".utf8)
     private static let version: UInt16 = 5
@@ -279,9 +294,9 @@ package struct BackupManifest: Hashable, Sendable {
         }
         writer.raw(recipient.bytes)
         writer.varint(writtenAt)
-        writer.varint(proof.keys)
-        writer.varint(proof.clocks.count)
-        for (partition, clock) in proof.clocks.sorted(by: { $0.key < $1.key }) {
+        writer.varint(writerSummary.keys)
+        writer.varint(writerSummary.clocks.count)
+        for (partition, clock) in writerSummary.clocks.sorted(by: { $0.key < $1.key }) {
             writer.u16(partition.raw)
             writer.u64(clock.raw)
         }
@@ -291,21 +306,23 @@ package struct BackupManifest: Hashable, Sendable {
         return writer.bytes + (try signer.signature(of: writer.bytes))
     }
 
-    /// - Parameter signer: Nil where nobody says who it must be.
+    /// Verifies and decodes a manifest.
+    ///
+    /// - Parameter signer: The expected signer, or nil to skip signature verification.
     package init(_ bytes: [UInt8], signedBy signer: BackupSigner.PublicKey?) throws {
         let body = Array(bytes.dropLast(BackupSigner.signatureCount))
         let signature = Array(bytes.suffix(BackupSigner.signatureCount))
         guard body.starts(with: Self.magic) else {
-            throw ArchiveError.foreign("the file is not a backup manifest")
+            throw ArchiveError.unrecognized("the file is not a backup manifest")
         }
         if let signer, !signer.isSignature(signature, of: body) {
-            throw ArchiveError.foreign(
+            throw ArchiveError.unrecognized(
                 "the signature of the manifest is invalid: the manifest is corrupt or "
                     + "belongs to another cluster"
             )
         }
         do throws(DecodeError) { try self.init(body) } catch {
-            throw ArchiveError.damaged("cannot decode the manifest: \(error)")
+            throw ArchiveError.corrupt("cannot decode the manifest: \(error)")
         }
     }
 
@@ -318,7 +335,7 @@ package struct BackupManifest: Hashable, Sendable {
         lineage = []
         for _ in 0..<(try reader.count(limit: reader.remaining)) {
             lineage.append(
-                Restored(
+                RestorePoint(
                     history: try reader.u64(),
                     moment: try reader.wallTime(),
                     ends: try Self.ends(from: &reader)
@@ -347,9 +364,9 @@ package struct BackupManifest: Hashable, Sendable {
         }
         recipient = KeyFingerprint(try reader.raw(KeyFingerprint.count))
         writtenAt = try reader.wallTime()
-        proof.keys = try reader.varint()
+        writerSummary.keys = try reader.varint()
         for _ in 0..<(try reader.count(limit: reader.remaining)) {
-            proof.clocks[PartitionID(try reader.u16())] = HybridTimestamp(try reader.u64())
+            writerSummary.clocks[PartitionID(try reader.u16())] = HybridTimestamp(try reader.u64())
         }
         files.waiting = try reader.varint()
         files.since = try reader.wallTime()

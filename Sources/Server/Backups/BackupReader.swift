@@ -7,66 +7,70 @@ package import Primitives
 import Synchronization
 import Platform
 
-/// Reads what was shipped to a target, up to its newest manifest.
+/// A restore source that reads a backup target up to its newest manifest.
 package struct BackupReader: RestoreSource {
     package var manifest: SnapshotManifest { newest.state }
     package let newest: BackupManifest
     private let target: BackupTarget
-    private let opener: ArchiveOpener
-    private var order: ItemOrder
-    private var record: ShippedRecord
-    /// Of the object that was opened last, the next one at the end: they are large, and go one by one.
+    private let credentials: ArchiveCredentials
+    private var order: ItemOrderValidator
+    private var auditVerifier: BackupAuditVerifier
+    /// The unread frames of the current object, in reverse order. Frames are large, so each is
+    /// released once it has been read.
     private var frames: [[UInt8]] = []
-    /// The one behind it, opened meanwhile.
-    private var ahead: Later<OpenedObject>?
+    /// The next object, which is decrypted in the background.
+    private var prefetched: BackgroundResult<DecryptedObject>?
     private var name = ""
-    /// What is still to be read, in order.
-    private var left: [(kind: BackupTarget.Kind, chain: BackupManifest.Chain)]
-    /// How far the first of them is.
+    /// The chains that remain to be read, in order.
+    private var remaining: [(kind: BackupTarget.Kind, chain: BackupManifest.Chain)]
+    /// The part of the first remaining chain that has been read.
     private var read: BackupManifest.Chain
     private var objects: UInt64 = 0
-    /// What is wanted, if not everything.
+    /// The point in time to restore, or nil to restore everything.
     private let moment: HybridTimestamp?
-    /// The cluster was restored since: nothing came behind its end.
-    package let isOver: Bool
-    /// What followed the restore: only who lost access since is read from it.
+    /// Whether this history was ended by a restore, so that nothing follows its last entry.
+    package let isSuperseded: Bool
+    /// The objects that were written after that restore. They are read only to find users who have
+    /// since lost access.
     private var later: [String] = []
-    package private(set) var isLater = false
-    /// Up to when everything was read.
-    private var wholeUntil = HybridTimestamp.zero
-    /// What could not be read, behind the moment that was wanted.
-    package private(set) var trouble: String?
-    /// Keys that are destroyed by now, where that has to be known.
+    package private(set) var isReadingLaterHistory = false
+    /// The time up to which all data has been read.
+    private var completeUntil = HybridTimestamp.zero
+    /// The error that prevented reading data after the requested point in time.
+    package private(set) var readError: String?
+    /// The IDs of the keys that have been destroyed by now. They are loaded only when needed.
     private var destroyed: Set<UInt64> = []
-    /// Those of them that are wanted back.
+    /// The destroyed keys that are to be restored.
     private var revived: [UInt64: SnapshotKey] = [:]
     package private(set) var revivedIDs: Set<UInt64> = []
 
-    /// - Parameters:
-    ///   - moment: What people saw then is wanted. If the cluster was restored since, that is what
-    ///     it was before.
-    ///   - keysMoment: Brings back keys that were destroyed after it, as far as they are still there.
+    /// Opens the backup in `target`.
+    ///
+    /// - Parameter moment: The point in time whose state to restore. If the cluster was restored
+    ///   after that time, the history from before that restore is read.
+    /// - Parameter keysTime: Restores the keys that were destroyed after this time, if the backup
+    ///   still contains them.
     package init(
         _ target: BackupTarget,
-        with opener: ArchiveOpener,
+        with credentials: ArchiveCredentials,
         at moment: WallTime? = nil,
-        keysOf keysMoment: WallTime? = nil
+        keysOf keysTime: WallTime? = nil
     ) throws {
-        let found = try target.newestManifest(signedBy: opener.signer, isStrict: moment == nil)
+        let found = try target.newestManifest(signedBy: credentials.signer, isStrict: moment == nil)
         guard let last = found else {
-            throw ArchiveError.foreign("the target contains no backup")
+            throw ArchiveError.unrecognized("the target contains no backup")
         }
         var newest = last
         if let branch = last.branches.first(where: {
             $0.moment < moment ?? .zero && moment ?? .zero < $0.at
         }) {
             let earlier = try target.newestManifest(
-                signedBy: opener.signer,
+                signedBy: credentials.signer,
                 before: branch.term,
                 isStrict: true
             )
             guard let earlier else {
-                throw ArchiveError.foreign(
+                throw ArchiveError.unrecognized(
                     "the backup no longer contains the history from before the earlier "
                         + "restore"
                 )
@@ -75,29 +79,29 @@ package struct BackupReader: RestoreSource {
             later = last.objects(behind: branch)
         }
         guard newest.state.clock > .zero else {
-            throw ArchiveError.damaged("the first backup to this target did not complete")
+            throw ArchiveError.corrupt("the first backup to this target did not complete")
         }
-        if case .recovery(let key) = opener.key,
+        if case .recovery(let key) = credentials.key,
             try key.recipient.fingerprint != newest.recipient
         {
-            throw ArchiveError.otherKey(wanted: newest.recipient.description)
+            throw ArchiveError.wrongKey(wanted: newest.recipient.description)
         }
         self.newest = newest
-        isOver = newest.term != last.term
+        isSuperseded = newest.term != last.term
         self.moment = moment.map { HybridTimestamp($0, counter: .max) }
         self.target = target
-        self.opener = opener
-        order = ItemOrder(partitions: newest.state.partitions)
-        record = ShippedRecord(checkpoint: newest.checkpoint)
-        left = [(.keys, newest.keys), (.merged, newest.merged), (.log, newest.log)]
+        self.credentials = credentials
+        order = ItemOrderValidator(partitions: newest.state.partitions)
+        auditVerifier = BackupAuditVerifier(checkpoint: newest.checkpoint)
+        remaining = [(.keys, newest.keys), (.merged, newest.merged), (.log, newest.log)]
         read = .init(from: newest.keys.first)
-        // What was erased stays so, also in what the cluster was before.
-        if newest.term != last.term || keysMoment != nil {
+        // Erased data stays erased, even when an earlier history is restored.
+        if newest.term != last.term || keysTime != nil {
             var found: Set<UInt64> = []
             try readKeys(last.keys) { if $0.live == nil { found.insert($0.id) } }
             destroyed = found
         }
-        if let keysMoment { try readOldKeys(of: keysMoment, last) }
+        if let keysTime { try readOldKeys(of: keysTime, last) }
     }
 
     private func readKeys(
@@ -117,15 +121,16 @@ package struct BackupReader: RestoreSource {
             found.add(digest, term: term)
         }
         guard found == chain else {
-            throw ArchiveError.damaged("the objects in keys/ do not match the backup manifest")
+            throw ArchiveError.corrupt("the objects in keys/ do not match the backup manifest")
         }
     }
 
-    /// Of all that were replaced since then: a key may have come and gone between two of them.
+    /// Reads all key chains that were replaced after `moment`, because a key may have been created
+    /// and destroyed between two replacements.
     private mutating func readOldKeys(of moment: WallTime, _ last: BackupManifest) throws {
         let old = last.replacedKeys.filter { $0.at > moment && $0.chain.count > 0 }
         guard !old.isEmpty else {
-            throw ArchiveError.foreign(
+            throw ArchiveError.unrecognized(
                 "the backup contains no keys that were destroyed after the time given "
                     + "to --restore-keys-as-of; destroyed keys are retained for 7 days"
             )
@@ -141,17 +146,18 @@ package struct BackupReader: RestoreSource {
         self.destroyed = destroyed
     }
 
-    package var recordTrouble: String? {
-        trouble.map { "the newest entries of the audit log may be missing: \($0)" }
-            ?? record.trouble
+    package var auditError: String? {
+        readError.map { "the newest entries of the audit log may be missing: \($0)" }
+            ?? auditVerifier.mismatch
     }
 
     package func laterHistory() throws -> BackupReader? {
-        // No restore lies before that moment, and all that can be read behind it is.
-        isOver ? try BackupReader(target, with: opener, at: .zero) : nil
+        // Time zero precedes every restore, so this selects the newest history and reads as much of
+        // it as is intact.
+        isSuperseded ? try BackupReader(target, with: credentials, at: .zero) : nil
     }
 
-    package var part: Double {
+    package var progress: Double {
         let all = newest.keys.count + newest.merged.count + newest.log.count
         return Double(objects) / Double(max(all, 1))
     }
@@ -159,17 +165,17 @@ package struct BackupReader: RestoreSource {
     package mutating func next() throws -> SnapshotItem? {
         while true {
             if let item = try nextItem() { return item }
-            guard let (kind, chain) = left.first else {
-                guard isLater || order.ends == newest.ends else {
-                    throw ArchiveError.damaged(
+            guard let (kind, chain) = remaining.first else {
+                guard isReadingLaterHistory || order.ends == newest.ends else {
+                    throw ArchiveError.corrupt(
                         "the backup does not contain all log entries that its manifest "
                             + "lists"
                     )
                 }
-                isLater = true
+                isReadingLaterHistory = true
                 guard !later.isEmpty else { return nil }
                 name = later.removeFirst()
-                frames = try openLater(name, nil).value().frames.reversed()
+                frames = try openInBackground(name, nil).value().frames.reversed()
                 continue
             }
             guard read.last == chain.last else {
@@ -177,32 +183,36 @@ package struct BackupReader: RestoreSource {
                 continue
             }
             guard read == chain else {
-                throw ArchiveError.damaged(
+                throw ArchiveError.corrupt(
                     "the objects in \(kind)/ do not match the backup manifest"
                 )
             }
-            left.removeFirst()
-            read = .init(from: left.first?.chain.first ?? 1)
+            remaining.removeFirst()
+            read = .init(from: remaining.first?.chain.first ?? 1)
         }
     }
 
-    package func copyMedia(to folder: BlobFolder, _ told: (_ percent: Int) -> Void) throws -> Int {
+    package func copyMedia(
+        to directory: BlobDirectory,
+        _ progress: (_ percent: Int) -> Void
+    ) throws -> Int {
         let files = try target.media()
-        let whole = files.values.reduce(1, +)
-        var (done, damaged) = (0, 0)
+        let totalBytes = files.values.reduce(1, +)
+        var (done, corruptCount) = (0, 0)
         for (blob, bytes) in files {
-            // What fails to come through is tried again with the whole restore; a damaged picture must not keep
-            // everything else from coming back.
-            do { try target.copy(blob, to: folder) } catch let error as BlobError
-                where error.cause == .damaged
-            { damaged += 1 }
+            // A failed transfer fails the whole restore, which is then retried. A corrupt file must
+            // not prevent everything else from being restored.
+            do { try target.copy(blob, to: directory) } catch let error as BlobError
+                where error.cause == .corrupt
+            { corruptCount += 1 }
             done += bytes
-            told(done * 100 / whole)
+            progress(done * 100 / totalBytes)
         }
-        return damaged
+        return corruptCount
     }
 
-    /// Returns false where something is damaged, and all that is wanted was read.
+    /// Loads the frames of an object. Returns false if the object is corrupt but all requested data
+    /// has already been read.
     private mutating func openObject(
         _ kind: BackupTarget.Kind,
         _ number: UInt64,
@@ -211,92 +221,100 @@ package struct BackupReader: RestoreSource {
         let term = chain.term(of: number)
         name = BackupTarget.object(kind, number, term: term)
         do {
-            let object = try (ahead ?? openLater(name, nameBehind(kind, number)?.name)).value()
-            ahead = nameBehind(kind, number).map { next in
-                openLater(next.name, nameBehind(next.kind, next.number)?.name)
+            let object = try (prefetched ?? openInBackground(name, objectAfter(kind, number)?.name))
+                .value()
+            prefetched = objectAfter(kind, number).map { next in
+                openInBackground(next.name, objectAfter(next.kind, next.number)?.name)
             }
             frames = object.frames.reversed()
             read.add(object.digest, term: term)
             objects += 1
             return true
-        } catch ArchiveError.damaged(let why) where wholeUntil > .zero {
-            let known = utc(wholeUntil.wallTime)
-            guard let moment, moment <= wholeUntil else {
-                throw ArchiveError.damaged(
-                    "\(why). The backup is intact up to \(known). To restore the "
+        } catch ArchiveError.corrupt(let reason) where completeUntil > .zero {
+            let known = utc(completeUntil.wallTime)
+            guard let moment, moment <= completeUntil else {
+                throw ArchiveError.corrupt(
+                    "\(reason). The backup is intact up to \(known). To restore the "
                         + "intact part, specify an earlier time with --to."
                 )
             }
-            (trouble, left, ahead) = (why, [], nil)
+            (readError, remaining, prefetched) = (reason, [], nil)
             return false
         }
     }
 
-    /// - Parameter behind: What is read after it.
-    private func openLater(_ name: String, _ behind: String?) -> Later<OpenedObject> {
-        Later { [self] in
+    /// Starts reading and decrypting an object in the background.
+    ///
+    /// - Parameter nextName: The object to prefetch after this one.
+    private func openInBackground(
+        _ name: String,
+        _ nextName: String?
+    ) -> BackgroundResult<DecryptedObject> {
+        BackgroundResult { [self] in
             var frames: [[UInt8]] = []
             let digest = try get(name) { archive in
-                if let behind { target.storage.expect(behind) }
-                while let frame = try archive.next() { if archive.isOpen { frames.append(frame) } }
+                if let nextName { target.storage.prefetch(nextName) }
+                while let frame = try archive.next() {
+                    if archive.canDecrypt { frames.append(frame) }
+                }
             }
-            return OpenedObject(frames: frames, digest: digest)
+            return DecryptedObject(frames: frames, digest: digest)
         }
     }
 
-    /// Reads an object to its end. Returns what its signature is over.
+    /// Reads an object to its end and returns its signed digest.
     private func get(
         _ name: String,
         _ body: (inout ArchiveReader) throws -> Void
     ) throws -> Digest {
         do {
             return try target.storage.get(name) { path in
-                var archive = try ArchiveReader(path, as: name, with: opener)
+                var archive = try ArchiveReader(path, as: name, with: credentials)
                 try body(&archive)
                 return archive.digest
             }
         } catch let error as RcloneError where !error.message.contains("not found") {
             throw ArchiveError.unreachable("\(name): \(error)")
-        } catch { throw ArchiveError.damaged("\(name): \(error)") }
+        } catch { throw ArchiveError.corrupt("\(name): \(error)") }
     }
 
-    /// The next item of the object that is open.
+    /// Returns the next item of the current object.
     private mutating func nextItem() throws -> SnapshotItem? {
         while var frame = frames.popLast() {
             defer { Cipher.wipe(&frame) }
             let written: SnapshotItem
             do { written = try SnapshotItem(frame) } catch {
-                throw ArchiveError.damaged("\(name): \(error)")
+                throw ArchiveError.corrupt("\(name): \(error)")
             }
             if case .keys(let keys) = written, !revived.isEmpty {
                 for key in keys where key.live == nil && revived[key.id] != nil {
                     revivedIDs.insert(key.id)
                 }
             }
-            if case .end(_, let clock) = written { wholeUntil = max(wholeUntil, clock) }
-            if isLater {
+            if case .end(_, let clock) = written { completeUntil = max(completeUntil, clock) }
+            if isReadingLaterHistory {
                 guard case .records = written else { continue }
                 return written
             }
             guard let item = take(written) else { continue }
             guard order.take(item) else {
-                throw ArchiveError.damaged(
+                throw ArchiveError.corrupt(
                     "\(name): the object contains keys or log entries that are out of "
                         + "sequence"
                 )
             }
-            if case .records(.audit, let entries) = item { try record.take(entries) }
+            if case .records(.audit, let entries) = item { try auditVerifier.take(entries) }
             return item
         }
         return nil
     }
 
-    /// The object that is read after this one.
-    private func nameBehind(
+    /// Returns the object that is read after the given one.
+    private func objectAfter(
         _ kind: BackupTarget.Kind,
         _ number: UInt64
     ) -> (name: String, kind: BackupTarget.Kind, number: UInt64)? {
-        let chains = left.drop { $0.kind != kind }
+        let chains = remaining.drop { $0.kind != kind }
         guard let chain = chains.first?.chain else { return nil }
         if number < chain.last {
             let name = BackupTarget.object(kind, number + 1, term: chain.term(of: number + 1))
@@ -308,7 +326,7 @@ package struct BackupReader: RestoreSource {
         }
     }
 
-    /// What of an item belongs to this history, and with the keys that are wanted back.
+    /// Returns the part of an item that belongs to this history, with revived keys substituted.
     private func take(_ item: SnapshotItem) -> SnapshotItem? {
         switch item {
         case .end, .manifest, .blob: return nil
@@ -321,7 +339,7 @@ package struct BackupReader: RestoreSource {
                 }
             )
         case .records(let partition, let entries):
-            guard left.first?.kind == .merged, !newest.branches.isEmpty else { return item }
+            guard remaining.first?.kind == .merged, !newest.branches.isEmpty else { return item }
             let end = newest.end(of: partition, in: read.last)
             let kept = entries.prefix { $0.index <= end }
             return kept.isEmpty ? nil : .records(partition, Array(kept))
@@ -329,14 +347,14 @@ package struct BackupReader: RestoreSource {
     }
 }
 
-/// An object that is what was written, with its frames in the clear.
-private struct OpenedObject: Sendable {
+/// The plaintext frames and the digest of a verified object.
+private struct DecryptedObject: Sendable {
     var frames: [[UInt8]]
     var digest: Digest
 }
 
-/// Something that is worked out beside other work.
-private final class Later<Value: Sendable>: Sendable {
+/// A value that is computed on a background queue.
+private final class BackgroundResult<Value: Sendable>: Sendable {
     private let result = Mutex<Result<Value, any Error>?>(nil)
     private let group = DispatchGroup()
 
@@ -347,7 +365,7 @@ private final class Later<Value: Sendable>: Sendable {
         }
     }
 
-    /// Waits for it, once: nothing of it is kept.
+    /// Waits for the result and returns it without keeping a copy. Call this only once.
     func value() throws -> Value {
         group.wait()
         guard let found = result.withLock({ $0.take() }) else {

@@ -1,17 +1,18 @@
 import Crypto
 package import Encryption
 
-/// Signs what a cluster backs up: anybody could close a file for a recovery key, and only the servers can sign it.
+/// An Ed25519 signer for a cluster's backups. Anyone can encrypt a file to a recovery key, so only
+/// the signature proves that the cluster wrote it.
 package struct BackupSigner: Sendable {
     package static let signatureCount = 64
     private let secret: SecretKey
 
-    /// What a person keeps beside the recovery key.
+    /// The verification key, which an administrator keeps with the recovery key.
     package struct PublicKey: Hashable, Sendable {
         package static let count = 32
         package let bytes: [UInt8]
 
-        /// Nil for anything but 32 bytes.
+        /// Returns nil unless `bytes` is 32 bytes long.
         package init?(_ bytes: [UInt8]) {
             guard bytes.count == Self.count else { return nil }
             self.bytes = bytes
@@ -23,7 +24,9 @@ package struct BackupSigner: Sendable {
         }
     }
 
-    /// - Parameter secret: A secret of the servers; the same for as long as the cluster exists.
+    /// Derives the signing key.
+    ///
+    /// - Parameter secret: A server secret that does not change during the cluster's lifetime.
     package init(_ secret: SecretKey) {
         self.secret = Cipher.derive(from: secret, for: .backupSignature)
     }

@@ -3,17 +3,19 @@ package import Encryption
 import KeyFiles
 import Primitives
 
-/// Uploaded files in a target, as they are on the nodes: encrypted, under the names of their contents. What opens them is
-/// in the records, under keys that are in `keys`.
+/// Operations on the uploaded files in a target.
+///
+/// The files are stored as on the nodes: encrypted and named by their content hash. Their keys are
+/// in the log entries, encrypted with the keys in `keys`.
 extension BackupTarget {
-    private static let pieceBytes = 1 << 20
+    private static let chunkBytes = 1 << 20
 
     private static func name(of blob: Digest) -> String { "\(Kind.media)/\(blob)" }
 
     /// Creates the target's `media` directory if it is missing.
     package func prepareMedia() throws { try storage.prepare([Kind.media.rawValue]) }
 
-    /// The files that are there, with their sizes.
+    /// Returns the uploaded files in the target, with their sizes in bytes.
     package func media() throws -> [Digest: Int] {
         var found: [Digest: Int] = [:]
         for (name, bytes) in try storage.files(in: Kind.media.rawValue) {
@@ -25,14 +27,15 @@ extension BackupTarget {
         return found
     }
 
-    /// Throws a `BlobError` where the copy in the folder is not what was written: nothing of it is kept here.
-    package func put(_ blob: Digest, from folder: BlobFolder) throws {
-        let file = try folder.file(blob)
+    /// Copies a file to the target. Throws a `BlobError` and stores nothing if the local copy is
+    /// corrupt.
+    package func put(_ blob: Digest, from directory: BlobDirectory) throws {
+        let file = try directory.file(blob)
         try storage.put(Self.name(of: blob)) { path in
             var draft = try FileDraft(path)
             guard try file.digest({ try draft.append($0) }) == blob else {
                 throw BlobError(
-                    .damaged,
+                    .corrupt,
                     "the uploaded file \(blob) is corrupt (checksum mismatch)"
                 )
             }
@@ -40,8 +43,8 @@ extension BackupTarget {
         }
     }
 
-    /// Reads a file, and says whether it is what was written.
-    package func isWhole(_ blob: Digest) throws -> Bool {
+    /// Reads a file from the target and returns whether it matches its digest.
+    package func isIntact(_ blob: Digest) throws -> Bool {
         try storage.get(Self.name(of: blob)) { try BlobFile($0).digest() == blob }
     }
 
@@ -51,13 +54,13 @@ extension BackupTarget {
         { return }
     }
 
-    /// Throws where it is not what was written.
-    package func copy(_ blob: Digest, to folder: BlobFolder) throws {
+    /// Copies a file from the target. Throws if the file is corrupt.
+    package func copy(_ blob: Digest, to directory: BlobDirectory) throws {
         try storage.get(Self.name(of: blob)) { path in
             var stream = try FileStream(path)
-            var copy = try folder.copy(blob)
+            var copy = try directory.copy(blob)
             while stream.position < stream.count {
-                try copy.append(try stream.read(Self.pieceBytes))
+                try copy.append(try stream.read(Self.chunkBytes))
             }
             try copy.finish()
         }

@@ -1,18 +1,20 @@
 package import Primitives
 
-/// When a backup is restored for practice: at once when it is new, and then every week, at night where that is possible.
+/// The schedule for restore drills: shortly after a backup is started and then weekly, at night if
+/// possible.
 package enum DrillSchedule {
     private static let day: UInt64 = 24 * 3_600_000
-    /// What was just begun is not whole yet.
+    /// The delay before the first drill, in milliseconds, because a new backup is not yet complete.
     private static let first: UInt64 = 10_000
     private static let nightHours = 1...4
-    /// An alarm, where none went well for so long.
+    /// The time without a successful drill after which an alert is raised, in milliseconds.
     package static let lateAfter = 15 * day
 
-    /// - Parameters:
-    ///   - last: When the last one began; nil for none.
-    ///   - isDone: Whether it went well and had room for everything.
-    ///   - hour: Of the day, where the machine is.
+    /// Returns whether a drill should start now.
+    ///
+    /// - Parameter last: The start time of the last drill, or nil if there was none.
+    /// - Parameter isDone: Whether the last drill succeeded and had enough space for all data.
+    /// - Parameter hour: The local hour of the day.
     package static func isDue(
         startedAt: WallTime,
         last: WallTime?,
@@ -21,11 +23,11 @@ package enum DrillSchedule {
         hour: Int
     ) -> Bool {
         guard let last else { return now >= startedAt.adding(milliseconds: first) }
-        // The clock was wrong then.
+        // The last drill is dated in the future, so the clock was wrong.
         guard last <= now.adding(milliseconds: day) else { return true }
         let age = now.milliseconds(since: last)
         let wanted = isDone ? 7 * day : day
-        // A night begins at about the same time again.
+        // Allow the drill to start slightly early, so that it runs at about the same time of night.
         return age >= wanted + day || age >= wanted - day / 4 && nightHours.contains(hour)
     }
 }

@@ -1,19 +1,21 @@
 import Encryption
 import Primitives
 
-/// The file that people keep: the recovery key, and by whom a backup must be signed.
+/// The file that an administrator keeps for restores. It contains the recovery key and the public
+/// key that verifies backups.
 package struct RecoveryFile: Sendable {
     package var key: RecoveryKey
-    /// Nil where the key was typed from paper.
+    /// The key that verifies backups, or nil if only the recovery key was entered from a printed
+    /// copy.
     package var signer: BackupSigner.PublicKey?
-    /// Where backups are.
+    /// The locations of the backups.
     package private(set) var targets: [String] = []
-    /// Sections of rclone's configuration, by the remote's name.
+    /// The sections of rclone's configuration, by remote name.
     private var remotes: [ByteString: String] = [:]
 
-    private static let signerWord = "signer "
-    private static let targetWord = "target "
-    private static let remoteWord = "remote "
+    private static let signerPrefix = "signer "
+    private static let targetPrefix = "target "
+    private static let remotePrefix = "remote "
 
     package init(_ key: RecoveryKey, signer: BackupSigner.PublicKey?) {
         self.key = key
@@ -32,36 +34,39 @@ package struct RecoveryFile: Sendable {
             \(key.words)
 
             """
-        if let signer { text += "\(Self.signerWord)\(hexadecimal(signer.bytes))\n" }
+        if let signer { text += "\(Self.signerPrefix)\(hexadecimal(signer.bytes))\n" }
         return text
     }
 
-    /// The file's text, with a target in it and with how its remote is reached now.
+    /// Returns the file's text with `target` added and the settings of its remote replaced by
+    /// `section`.
     package static func text(_ text: String, naming target: String, section: String?) -> String {
         var lines = text.split(whereSeparator: \.isNewline).map(String.init)
-        if !lines.contains(targetWord + target) { lines.append(targetWord + target) }
+        if !lines.contains(targetPrefix + target) { lines.append(targetPrefix + target) }
         if let section, let name = remote(of: target)?.name {
-            lines.removeAll { $0.hasPrefix("\(remoteWord)\(name) ") }
+            lines.removeAll { $0.hasPrefix("\(remotePrefix)\(name) ") }
             lines += section.split(whereSeparator: \.isNewline).filter { $0.contains("=") }
-                .map { "\(remoteWord)\(name) \($0)" }
+                .map { "\(remotePrefix)\(name) \($0)" }
         }
         return lines.joined(separator: "\n") + "\n"
     }
 
-    /// `NAME:PATH`, as rclone has it; nil for a folder.
+    /// Splits an rclone target of the form `NAME:PATH`. Returns nil for a local directory.
     package static func remote(of target: String) -> (name: String, path: String)? {
         guard !target.hasPrefix("/"), let colon = target.firstIndex(of: ":") else { return nil }
         return (String(target[..<colon]), String(target[target.index(after: colon)...]))
     }
 
-    package var opener: ArchiveOpener { ArchiveOpener(.recovery(key), signer: signer) }
+    package var credentials: ArchiveCredentials {
+        ArchiveCredentials(.recovery(key), signer: signer)
+    }
 
     package func open(_ target: String) throws -> BackupTarget {
         guard let (name, path) = Self.remote(of: target) else {
-            return BackupTarget(FolderStorage(target))
+            return BackupTarget(DirectoryStorage(target))
         }
         guard let section = remotes[ByteString(name)] ?? Rclone.section(of: name) else {
-            throw ArchiveError.foreign(
+            throw ArchiveError.unrecognized(
                 "the rclone remote \(name) is not configured; create it with `rclone "
                     + "config`"
             )
@@ -71,16 +76,17 @@ package struct RecoveryFile: Sendable {
         )
     }
 
-    /// Nil where no recovery key is in it. Lines that begin with `#` are for people.
+    /// Parses a recovery file, ignoring lines that start with `#`. Returns nil if it is malformed
+    /// or contains no recovery key.
     package init?(_ text: String) {
         var words = ""
         for line in text.split(whereSeparator: \.isNewline) where !line.hasPrefix("#") {
-            if line.hasPrefix(Self.targetWord) {
-                targets.append(String(line.dropFirst(Self.targetWord.count)))
+            if line.hasPrefix(Self.targetPrefix) {
+                targets.append(String(line.dropFirst(Self.targetPrefix.count)))
                 continue
             }
-            if line.hasPrefix(Self.remoteWord) {
-                let words = line.dropFirst(Self.remoteWord.count).split(
+            if line.hasPrefix(Self.remotePrefix) {
+                let words = line.dropFirst(Self.remotePrefix.count).split(
                     separator: " ",
                     maxSplits: 1
                 )
@@ -88,11 +94,11 @@ package struct RecoveryFile: Sendable {
                 remotes[ByteString(String(words[0])), default: ""] += words[1] + "\n"
                 continue
             }
-            guard line.hasPrefix(Self.signerWord) else {
+            guard line.hasPrefix(Self.signerPrefix) else {
                 words += line
                 continue
             }
-            let digits = line.dropFirst(Self.signerWord.count)
+            let digits = line.dropFirst(Self.signerPrefix.count)
             guard let bytes = hexadecimalBytes(digits), let signer = BackupSigner.PublicKey(bytes)
             else { return nil }
             self.signer = signer

@@ -3,50 +3,63 @@ import Encryption
 import MessageLog
 package import Primitives
 
-/// Where a cluster's records and keys are read from, in an order that they can be written in.
+/// A source of a cluster's log entries and keys, which it returns in an order in which they can be
+/// written.
 package protocol RestoreSource: ~Copyable {
-    /// The clock is the last moment that all of it is there for.
+    /// The manifest, whose clock is the latest time up to which the source is complete.
     var manifest: SnapshotManifest { get }
-    /// How much was read, from 0 to 1.
-    var part: Double { get }
-    /// What everybody agreed on, where there is more.
+    /// The fraction that has been read, from 0 to 1.
+    var progress: Double { get }
+    /// The end of the data on which all nodes agreed, if the source contains more than that.
     var agreed: AgreedEnd? { get }
-    /// Whether there never was anything behind its end: a later moment is the same.
-    var isOver: Bool { get }
-    /// What comes now followed a restore: it counts only for who lost access.
-    var isLater: Bool { get }
-    /// What could not be read, behind the moment that was wanted.
-    var trouble: String? { get }
-    /// Keys that had been destroyed and are wanted back, as far as they were read.
+    /// Whether nothing ever followed the end of this history, so that any later point in time gives
+    /// the same result.
+    var isSuperseded: Bool { get }
+    /// Whether the items now being returned were written after a restore. They are used only to
+    /// find users who lost access.
+    var isReadingLaterHistory: Bool { get }
+    /// The error that prevented reading data after the requested point in time.
+    var readError: String? { get }
+    /// The IDs of the destroyed keys that have been restored so far.
     var revivedIDs: Set<UInt64> { get }
-    /// Once all was read: why the record in it is not the one that was signed.
-    var recordTrouble: String? { get }
-    /// Where the cluster was restored since: reads the history that it had last.
+    /// A description of any mismatch between the audit log and its signed checkpoint. It is valid
+    /// only after all items have been read.
+    var auditError: String? { get }
+    /// Returns a reader for the newest history if the cluster was restored after this one;
+    /// otherwise nil.
     func laterHistory() throws -> BackupReader?
-    /// Lines that are on their way, as far as its records do not show them.
-    func owedLines() throws -> OwedLines
-    /// The next keys or records; nil once all of them were there. Throws where something is missing, damaged or out
-    /// of place.
+    /// Returns the pending audit entries that cannot be derived from the source's log entries.
+    func pendingAuditEntries() throws -> PendingAuditEntries
+    /// Returns the next keys or log entries, or nil at the end. Throws if data is missing, corrupt
+    /// or out of sequence.
     mutating func next() throws -> SnapshotItem?
-    /// Copies uploaded files that lie apart from the records. Returns how many were not what was written.
-    func copyMedia(to folder: BlobFolder, _ told: (_ percent: Int) -> Void) throws -> Int
+    /// Copies the uploaded files that are stored separately from the log entries. Returns the
+    /// number of corrupt files.
+    func copyMedia(
+        to directory: BlobDirectory,
+        _ reportProgress: (_ percent: Int) -> Void
+    ) throws -> Int
 }
 
 extension RestoreSource where Self: ~Copyable {
     package var revivedIDs: Set<UInt64> { [] }
     package var agreed: AgreedEnd? { nil }
-    package var isOver: Bool { false }
-    package var isLater: Bool { false }
-    package var trouble: String? { nil }
-    package var recordTrouble: String? { nil }
+    package var isSuperseded: Bool { false }
+    package var isReadingLaterHistory: Bool { false }
+    package var readError: String? { nil }
+    package var auditError: String? { nil }
     package func laterHistory() throws -> BackupReader? { nil }
-    package func owedLines() throws -> OwedLines { OwedLines() }
-    package func copyMedia(to folder: BlobFolder, _ told: (_ percent: Int) -> Void) throws -> Int {
+    package func pendingAuditEntries() throws -> PendingAuditEntries { PendingAuditEntries() }
+    package func copyMedia(
+        to directory: BlobDirectory,
+        _ reportProgress: (_ percent: Int) -> Void
+    ) throws -> Int {
         0
     }
 }
 
-/// Up to when everything is there, and the last record of each partition that nobody has another one for.
+/// The time up to which a source is complete, and the last entry of each partition for which no
+/// node has a conflicting entry.
 package struct AgreedEnd: Sendable {
     package var moment: HybridTimestamp
     package var ends: [PartitionID: LogIndex]
@@ -56,8 +69,9 @@ package struct AgreedEnd: Sendable {
     }
 }
 
-/// Whether items follow each other as they must: no record and no key is missing or comes twice.
-struct ItemOrder {
+/// A validator that checks that items arrive in sequence, with no log entry or key missing or
+/// duplicated.
+struct ItemOrderValidator {
     let partitions: UInt16
     private(set) var records: UInt64 = 0
     private(set) var ends: [PartitionID: LogIndex] = [:]
@@ -65,7 +79,7 @@ struct ItemOrder {
 
     init(partitions: UInt16) { self.partitions = partitions }
 
-    /// False where it does not fit.
+    /// Accepts the next item, or returns false if it is out of sequence.
     mutating func take(_ item: SnapshotItem) -> Bool {
         switch item {
         case .keys(let keys):

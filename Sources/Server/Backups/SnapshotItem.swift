@@ -2,25 +2,26 @@ package import Encryption
 package import MessageLog
 package import Primitives
 
-/// What a snapshot is of: the first thing in it.
+/// The metadata of a snapshot, which is stored as its first item.
 package struct SnapshotManifest: Hashable, Sendable {
     package var serverName: String
     package var partitions: UInt16
-    /// Of the data folder: encrypted as usual, or that of a benchmark.
+    /// The mode of the data directory: normally encrypted, or a benchmark mode.
     package var mode: String
     package var cluster: ClusterID
     package var incarnation: UInt64
-    /// Logs of another history may have other records under the same numbers.
+    /// The ID of the history. Logs of another history may have different entries at the same
+    /// indexes.
     package var history: UInt64
-    /// Of each partition, it holds everything up to this clock and nothing behind it.
+    /// The snapshot contains every partition's entries up to this timestamp, and none after it.
     package var clock: HybridTimestamp
-    /// The highest number that a node ever had.
+    /// The highest node ID that was ever assigned.
     package var lastNode: NodeID
-    /// Where the key partition's log ended, which is not in here.
+    /// The last index of the key partition's log, which the snapshot does not contain.
     package var keyLogEnd: LogIndex
-    /// The first key ID that no key has.
+    /// The first unused key ID.
     package var nextKeyID: UInt64
-    /// The newest epoch that keys were wrapped under.
+    /// The newest epoch under which keys were wrapped.
     package var wrapEpoch: UInt32
 
     package init(
@@ -81,12 +82,13 @@ package struct SnapshotManifest: Hashable, Sendable {
     }
 }
 
-/// A key of the key partition, as it is when nothing wraps it.
+/// An unwrapped key from the key partition.
 package struct SnapshotKey: Sendable {
     package var id: UInt64
-    /// Nil where it was destroyed.
+    /// The key material, or nil if the key was destroyed.
     package var live: Live?
 
+    /// The material of a key that has not been destroyed.
     package struct Live: Sendable {
         package var kind: WrappedKind
         package var epoch: UInt32
@@ -105,16 +107,18 @@ package struct SnapshotKey: Sendable {
     }
 }
 
-/// What stands in one frame of a snapshot (`Specs/Reference/Formats/Snapshot.md`).
+/// The content of one frame of a snapshot. See `Specs/Reference/Formats/Snapshot.md`.
 package enum SnapshotItem: Sendable {
     case manifest(SnapshotManifest)
-    /// In order of their IDs, over all items.
+    /// Keys, in ascending order of ID across all items.
     case keys([SnapshotKey])
-    /// Records of one partition, in order, over all items.
+    /// Log entries of one partition, in index order across all items.
     case records(PartitionID, [LogEntry])
-    /// There are so many records. With them, everything up to this clock is there; zero where nobody can say so.
+    /// The end marker, with the number of log entries and the time up to which the data is
+    /// complete. The clock is zero if that time is unknown.
     case end(records: UInt64, clock: HybridTimestamp)
-    /// The next bytes of an uploaded file, as it is on the nodes: all of one, then all of another.
+    /// The next chunk of an uploaded file, as stored on the nodes. Chunks of different files are
+    /// not interleaved.
     case blob(Digest, isLast: Bool, [UInt8])
 
     private static let version: UInt8 = 1
@@ -127,9 +131,9 @@ package enum SnapshotItem: Sendable {
         case blob = 5
     }
 
-    /// Wipe it where keys are in it.
+    /// The encoded item. The caller must wipe it if it contains keys.
     package var encoded: [UInt8] {
-        // A writer that grows leaves what it had behind, unwiped.
+        // Reserve the full size, because a growing buffer would leave unwiped copies in memory.
         var writer = ByteWriter(reserving: sizeMax)
         writer.u8(Self.version)
         switch self {

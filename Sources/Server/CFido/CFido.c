@@ -6,33 +6,33 @@
 #include <fido/rs256.h>
 #include <openssl/evp.h>
 
-// Calls `use` with the key as libfido2 has it, or returns 0.
-typedef int (*user)(int kind, const void *key, void *context);
+// Converts the key to libfido2's representation and calls `use` with it. Returns 0 if that fails.
+typedef int (*key_callback)(int kind, const void *key, void *context);
 
-static int with_key(int kind, const uint8_t *key, size_t count, user use, void *context) {
-    // Sets what this thread knows of the library; it costs nothing.
+static int with_key(int kind, const uint8_t *key, size_t count, key_callback use, void *context) {
+    // Initializes libfido2's thread-local state. The call is cheap.
     fido_init(0);
     int result = 0;
     switch (kind) {
     case WFIDO_es256: {
-        es256_pk_t *made = es256_pk_new();
-        if (made && count == 64 && es256_pk_from_ptr(made, key, count) == FIDO_OK)
-            result = use(kind, made, context);
-        es256_pk_free(&made);
+        es256_pk_t *parsed = es256_pk_new();
+        if (parsed && count == 64 && es256_pk_from_ptr(parsed, key, count) == FIDO_OK)
+            result = use(kind, parsed, context);
+        es256_pk_free(&parsed);
         break;
     }
     case WFIDO_eddsa: {
-        eddsa_pk_t *made = eddsa_pk_new();
-        if (made && count == 32 && eddsa_pk_from_ptr(made, key, count) == FIDO_OK)
-            result = use(kind, made, context);
-        eddsa_pk_free(&made);
+        eddsa_pk_t *parsed = eddsa_pk_new();
+        if (parsed && count == 32 && eddsa_pk_from_ptr(parsed, key, count) == FIDO_OK)
+            result = use(kind, parsed, context);
+        eddsa_pk_free(&parsed);
         break;
     }
     case WFIDO_rs256: {
-        rs256_pk_t *made = rs256_pk_new();
-        if (made && count == 256 + 3 && rs256_pk_from_ptr(made, key, count) == FIDO_OK)
-            result = use(kind, made, context);
-        rs256_pk_free(&made);
+        rs256_pk_t *parsed = rs256_pk_new();
+        if (parsed && count == 256 + 3 && rs256_pk_from_ptr(parsed, key, count) == FIDO_OK)
+            result = use(kind, parsed, context);
+        rs256_pk_free(&parsed);
         break;
     }
     }
@@ -41,11 +41,11 @@ static int with_key(int kind, const uint8_t *key, size_t count, user use, void *
 
 static int is_key(int kind, const void *key, void *context) {
     (void)context;
-    EVP_PKEY *made = kind == WFIDO_es256   ? es256_pk_to_EVP_PKEY(key)
+    EVP_PKEY *parsed = kind == WFIDO_es256   ? es256_pk_to_EVP_PKEY(key)
                      : kind == WFIDO_eddsa ? eddsa_pk_to_EVP_PKEY(key)
                                            : rs256_pk_to_EVP_PKEY(key);
-    EVP_PKEY_free(made);
-    return made != NULL;
+    EVP_PKEY_free(parsed);
+    return parsed != NULL;
 }
 
 int WFIDO_is_key(int kind, const uint8_t *key, size_t key_count) {

@@ -60,8 +60,9 @@ static int create_ruleset(char *const *paths) {
 
 // MARK: seccomp
 
-/// System calls that are safe with any arguments. Landlock ABI 2 does not restrict sockets, signals,
-/// truncation or changes of metadata, so the filter is an allow-list that omits all of them.
+/// System calls that are safe with any arguments. Landlock ABI 2 does not restrict sockets,
+/// signals, truncation or changes of metadata, so the filter is an allow-list that omits all of
+/// them.
 static const int unrestricted_calls[] = {
     // Descriptors and files
     SCMP_SYS(read), SCMP_SYS(pread64), SCMP_SYS(write), SCMP_SYS(writev), SCMP_SYS(lseek),

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <zlib.h>
 
-/// The largest window, and 16 for what gzip writes around it.
+/// The maximum window size in bits, plus 16 to select the gzip header and trailer.
 static const int window = 15 + 16;
 
 size_t WGZ_pack(const void *bytes, size_t count, void *packed, size_t capacity, int level) {

@@ -4,7 +4,7 @@ package import GatewayCore
 package import HTTPService
 package import Media
 import Platform
-import Reading
+import Queries
 
 /// An endpoint of the Matrix Client-Server API.
 typealias Endpoint = ServiceEndpoint<ClientServices>
@@ -18,10 +18,12 @@ package final class ClientServices: Sendable {
     let syncs: SyncWaiter
     let files: FileTransfers
 
+    /// Creates the services.
+    ///
     /// - Parameter media: The store of uploaded files. `stop` stops it.
     package init(_ accounts: AccountService, media: MediaLibrary) {
         let gateway = accounts.gateway
-        let (reading, pool, alarms) = (gateway.reading, gateway.pool, gateway.alarms)
+        let (reading, pool, timers) = (gateway.reading, gateway.pool, gateway.timers)
         self.accounts = accounts
         files = FileTransfers(media, gateway)
         syncs = SyncWaiter(
@@ -29,9 +31,9 @@ package final class ClientServices: Sendable {
             limits: gateway.settings.longPolls,
             execute: { pool.submit($0) },
             executeAll: { pool.submit(all: $0) },
-            schedule: { alarms.schedule(afterMilliseconds: $0, $1) },
-            worked: threadNanoseconds,
-            spent: gateway.chargeThreadTime
+            schedule: { timers.schedule(afterMilliseconds: $0, $1) },
+            cpuTime: threadNanoseconds,
+            onWorkDone: gateway.chargeThreadTime
         )
         // Observers run in the order of registration, so the gateway has already evicted the session
         // from its cache. `confirmSession` depends on that order.
@@ -55,8 +57,8 @@ package final class ClientServices: Sendable {
 }
 
 extension EndpointWork where Services == ClientServices {
-    /// Like `answer`, for an endpoint that verifies or changes credentials.
+    /// Creates the work of an endpoint that verifies or changes credentials.
     static func account(_ answer: @escaping @Sendable (AccountCall) async throws -> Reply) -> Self {
-        .answer { call, services in try await answer(AccountCall(call, services.accounts)) }
+        .json { call, services in try await answer(AccountCall(call, services.accounts)) }
     }
 }

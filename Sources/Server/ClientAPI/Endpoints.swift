@@ -5,7 +5,7 @@ extension Endpoint {
     /// Every endpoint, grouped by the permission that it requires.
     /// `Specs/Reference/MatrixCoverage.md` is generated from the endpoints' declarations.
     static let byAction: [(action: AccessAction, endpoints: [Endpoint])] = [
-        (.discover, discovery), (.login, entrances),
+        (.discover, discovery), (.login, authentication),
         (.chat, services), (.chat, sessions), (.chat, accounts), (.chat, profiles), (.chat, rooms),
         (.chat, timelines), (.chat, directory), (.chat, reading), (.chat, userData),
         (.chat, pushRules), (.chat, deviceKeys), (.chat, keyBackups), (.chat, media),
@@ -15,14 +15,14 @@ extension Endpoint {
         versions, wellKnown, getAlias, getListing, publicRooms, getProfile, getProfileField,
     ]
 
-    private static let entrances: [Endpoint] = [
+    private static let authentication: [Endpoint] = [
         loginFlows, login, refresh, getOpenIDUser, register, registerAvailable,
         registrationTokenValidity,
     ]
 
     private static let services: [Endpoint] = [
         capabilities, turnServer, thirdPartyIDs, thirdPartyProtocols,
-        thirdPartyRooms, thirdPartyPeople,
+        thirdPartyRooms, thirdPartyUsers,
     ]
 
     private static let sessions: [Endpoint] = [
@@ -53,7 +53,7 @@ extension Endpoint {
 
     private static let directory: [Endpoint] = [
         setAlias, deleteAlias, roomAliases, setListing,
-        searchPublicRooms, searchPeople,
+        searchPublicRooms, searchUsers,
     ]
 
     private static let reading: [Endpoint] = [typing, setReceipt, readMarkers]

@@ -7,15 +7,15 @@ package import Primitives
 import Synchronization
 import Platform
 
-/// Why nothing came of a call.
+/// An error of an outbound request.
 package enum EgressFailure: Error, Hashable, Sendable {
-    /// The name stands for no address, or for none that may be called.
+    /// The host resolves to no permitted address.
     case notAllowed
     case unknownHost
     case unreachable(String)
-    /// No whole answer in time.
+    /// The response was not complete within the timeout.
     case timedOut
-    /// The answer is longer than any that makes sense.
+    /// The response exceeds the size limit.
     case tooLarge
     case stopped
 }
@@ -33,28 +33,32 @@ extension EgressFailure: CustomStringConvertible {
     }
 }
 
-package struct EgressAnswer: Hashable, Sendable {
+/// The status and body of a response to an outbound request.
+package struct EgressResponse: Hashable, Sendable {
     package let status: Int
     package let body: [UInt8]
 }
 
-/// What is asked of a web server.
+/// An outbound HTTP request.
 package struct EgressRequest: Sendable {
+    /// The request method and, for POST, its body.
     package enum Method: Sendable {
         case get
-        /// With a body of this type.
+        /// A POST request with a body and its content type.
         case post([UInt8], type: String)
     }
 
     package let url: EgressURL
     package let method: Method
     package var headers: [(name: String, value: String)] = []
-    /// Whoever runs this server named the host: it may be inside, also without TLS.
-    package var mayBeInside = false
-    /// Takes the body of an answer with 200 as it comes, which is then not kept. Such a call lasts as long as the other
-    /// side says something within each time-out.
-    package var hear: (@Sendable ([UInt8]) -> Void)?
-    /// Called once the request has left: what fails before that has done nothing there.
+    /// Whether private addresses and plain HTTP are allowed. Set this only for a host that the
+    /// administrator configured.
+    package var allowsPrivateAddress = false
+    /// Receives the body of a 200 response in chunks, instead of buffering it. The request then
+    /// continues as long as data arrives within each timeout interval.
+    package var onBodyChunk: (@Sendable ([UInt8]) -> Void)?
+    /// Called once the request has been sent. A failure before that has had no effect on the remote
+    /// server.
     package var whenSent: (@Sendable () -> Void)?
 
     package init(_ method: Method, _ url: EgressURL) {
@@ -63,44 +67,44 @@ package struct EgressRequest: Sendable {
     }
 }
 
-/// Calls web servers that users name, and cannot be led inside by them: the name is resolved here, each address is
-/// judged, and the one that passed is called, whatever the name stands for by then. Redirects are answers like
-/// others: nobody follows them.
+/// An HTTP client with SSRF protection. It resolves the host once, rejects private addresses,
+/// connects to the checked address and never follows redirects.
 package final class EgressClient: Sendable {
+    /// The address policy, limits and trust roots of the client.
     package struct Settings: Sendable {
-        /// Whether an address that is not on the Internet may be called all the same, also without TLS.
-        package var isAllowedInside: @Sendable (IPAddress) -> Bool = { _ in false }
-        /// For the whole call.
+        /// Returns whether a private address is allowed, including over plain HTTP.
+        package var isAllowedPrivateAddress: @Sendable (IPAddress) -> Bool = { _ in false }
+        /// The timeout for the entire request.
         package var timeoutMilliseconds = 8_000
-        package var answerBytesMax = 64 << 10
-        /// Certificates as PEM that are trusted in the place of the system's.
+        package var responseBytesMax = 64 << 10
+        /// PEM certificates that replace the system's trust roots.
         package var authorities: [UInt8]?
-        /// All addresses of a name. Blocks.
+        /// A blocking function that returns all addresses of a host name.
         package var resolve: @Sendable (String) -> [IPAddress] = { EgressClient.lookUp($0) }
         package init() {}
     }
 
-    package typealias Done = @Sendable (Result<EgressAnswer, EgressFailure>) -> Void
+    package typealias Done = @Sendable (Result<EgressResponse, EgressFailure>) -> Void
 
     private let settings: Settings
     private let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-    /// Names are looked up by functions that block.
-    private let names = WorkerPool(threads: 4, waitingMax: 1_024)
-    /// Those that took long before: they hold up each other only.
-    private let slowNames = WorkerPool(threads: 1, waitingMax: 1_024)
-    private let known = Mutex<[ByteString: Known]>([:])
+    /// The threads for DNS lookups, which block.
+    private let resolverPool = WorkerPool(threads: 4, waitingMax: 1_024)
+    /// A separate thread for names that were slow to resolve, so that they delay only each other.
+    private let slowResolverPool = WorkerPool(threads: 1, waitingMax: 1_024)
+    private let dnsCache = Mutex<[ByteString: DNSCacheEntry]>([:])
 
-    private struct Known {
+    private struct DNSCacheEntry {
         var addresses: [IPAddress]
         var until: MonotonicTime
         var wasSlow: Bool
     }
-    private static let knownMilliseconds: UInt64 = 60_000
+    private static let dnsCacheMilliseconds: UInt64 = 60_000
     private static let slowMilliseconds: UInt64 = 1_000
-    private static let knownMax = 4_096
-    /// Of the addresses of a name.
-    private static let triedMax = 4
-    /// Made for the first call: it holds all that the system trusts.
+    private static let dnsCacheEntriesMax = 4_096
+    /// The maximum number of addresses to try for one host.
+    private static let connectAttemptsMax = 4
+    /// The TLS context. It is created on first use because it loads all system trust roots.
     private let tls = Mutex<NIOSSLContext?>(nil)
 
     package init(_ settings: Settings) { self.settings = settings }
@@ -118,37 +122,39 @@ package final class EgressClient: Sendable {
         }
     }
 
-    /// Ends its threads; calls under way fail.
+    /// Stops the client's threads. Requests in flight fail.
     package func stop() {
-        names.stop()
-        slowNames.stop()
+        resolverPool.stop()
+        slowResolverPool.stop()
         group.shutdownGracefully { _ in }
     }
 
-    /// Calls back once, from a thread that must not be held up.
+    /// Posts a JSON body. `done` is called once and must not block.
     package func post(_ body: [UInt8], to url: EgressURL, _ done: @escaping Done) {
         call(EgressRequest(.post(body, type: "application/json"), url), done)
     }
 
-    package func call(_ request: EgressRequest) async throws(EgressFailure) -> EgressAnswer {
+    package func call(_ request: EgressRequest) async throws(EgressFailure) -> EgressResponse {
         try await withCheckedContinuation { continuation in
             call(request) { continuation.resume(returning: $0) }
         }.get()
     }
 
-    /// Calls back once, from a thread that must not be held up.
+    /// Sends a request. `done` is called once and must not block.
     package func call(_ request: EgressRequest, _ done: @escaping Done) {
         let url = request.url
         let call = EgressCall(done)
         let loop = group.next()
-        let patience = TimeAmount.milliseconds(Int64(settings.timeoutMilliseconds))
-        let deadline = loop.scheduleRepeatedTask(initialDelay: patience, delay: patience) { _ in
-            if !call.wasHeard.exchange(false, ordering: .relaxed) { call.end(.failure(.timedOut)) }
+        let timeout = TimeAmount.milliseconds(Int64(settings.timeoutMilliseconds))
+        let deadline = loop.scheduleRepeatedTask(initialDelay: timeout, delay: timeout) { _ in
+            if !call.hasReceivedData.exchange(false, ordering: .relaxed) {
+                call.end(.failure(.timedOut))
+            }
         }
-        call.whenOver { deadline.cancel() }
-        let isSlow = known.withLock { $0[ByteString(url.host)]?.wasSlow == true }
-        let isTaken = (isSlow ? slowNames : names).submit { [self] in
-            guard !call.isOver else { return }
+        call.whenFinished { deadline.cancel() }
+        let isSlow = dnsCache.withLock { $0[ByteString(url.host)]?.wasSlow == true }
+        let isTaken = (isSlow ? slowResolverPool : resolverPool).submit { [self] in
+            guard !call.isFinished else { return }
             let addresses = addresses(of: url.host)
             guard !addresses.isEmpty else { return call.end(.failure(.unknownHost)) }
             let permitted = addresses.filter { permits($0, request) }
@@ -157,42 +163,45 @@ package final class EgressClient: Sendable {
             do { tls = url.isSecure ? try context() : nil } catch {
                 return call.end(.failure(.unreachable(String(describing: error))))
             }
-            // The last that this thread does: the call may be over at once, and its loop stopped.
+            // This must be the last step on this thread, because the request may finish and its
+            // loop may stop immediately.
             loop.execute { [self] in
-                connect(to: permitted.prefix(Self.triedMax), request, call, tls, on: loop)
+                connect(to: permitted.prefix(Self.connectAttemptsMax), request, call, tls, on: loop)
             }
         }
         if !isTaken { call.end(.failure(.stopped)) }
     }
 
-    /// As they were a minute ago at most: many phones have one gateway. Each call judges them anew.
+    /// Resolves a host, caching the result for a minute because many devices share one push
+    /// gateway. Each request checks the addresses again.
     private func addresses(of host: String) -> [IPAddress] {
         let begun = MonotonicTime.now
-        let kept = known.withLock { known in
-            known[ByteString(host)].flatMap { $0.until > begun ? $0.addresses : nil }
+        let cached = dnsCache.withLock { dnsCache in
+            dnsCache[ByteString(host)].flatMap { $0.until > begun ? $0.addresses : nil }
         }
-        if let kept { return kept }
+        if let cached { return cached }
         let addresses = settings.resolve(host)
         let now = MonotonicTime.now
-        known.withLock { known in
-            if known.count >= Self.knownMax { known.removeAll() }
-            known[ByteString(host)] = Known(
+        dnsCache.withLock { dnsCache in
+            if dnsCache.count >= Self.dnsCacheEntriesMax { dnsCache.removeAll() }
+            dnsCache[ByteString(host)] = DNSCacheEntry(
                 addresses: addresses,
-                until: now.adding(milliseconds: Self.knownMilliseconds),
+                until: now.adding(milliseconds: Self.dnsCacheMilliseconds),
                 wasSlow: now.milliseconds(since: begun) > Self.slowMilliseconds
             )
         }
         return addresses
     }
 
-    /// On the Internet only over TLS, and to no port of another service.
+    /// Returns whether the request may use an address. A public address requires TLS and either
+    /// port 443 or an unprivileged port.
     private func permits(_ address: IPAddress, _ request: EgressRequest) -> Bool {
-        if request.mayBeInside || settings.isAllowedInside(address) { return true }
+        if request.allowsPrivateAddress || settings.isAllowedPrivateAddress(address) { return true }
         let url = request.url
         return address.isPublic && url.isSecure && (url.port == 443 || url.port >= 1_024)
     }
 
-    /// A name may stand for addresses where nobody listens: the first that answers is asked.
+    /// Tries the addresses in order and sends the request to the first that accepts a connection.
     private func connect(
         to addresses: ArraySlice<IPAddress>,
         _ request: EgressRequest,
@@ -202,7 +211,7 @@ package final class EgressClient: Sendable {
     ) {
         guard let address = addresses.first else { return }
         let url = request.url
-        let bytesMax = settings.answerBytesMax
+        let bytesMax = settings.responseBytesMax
         let target: SocketAddress
         do {
             target = try SocketAddress(ipAddress: address.description, port: url.port)
@@ -213,26 +222,26 @@ package final class EgressClient: Sendable {
                 channel.eventLoop.makeCompletedFuture {
                     let pipeline = channel.pipeline.syncOperations
                     if let tls {
-                        try pipeline.addHandler(NIOSSLClientHandler.calling(url.host, with: tls))
+                        try pipeline.addHandler(NIOSSLClientHandler.verifying(url.host, with: tls))
                     }
                     try pipeline.addHTTPClientHandlers()
                     try pipeline.addHandler(
-                        AskingHandler(request, call, answerBytesMax: bytesMax)
+                        EgressRequestHandler(request, call, responseBytesMax: bytesMax)
                     )
                 }
             }
             .connect(to: target)
         connection.whenFailure { [self] error in
-            if addresses.count == 1 || call.isOver {
+            if addresses.count == 1 || call.isFinished {
                 call.end(.failure(.unreachable(String(describing: error))))
             } else {
                 connect(to: addresses.dropFirst(), request, call, tls, on: loop)
             }
         }
-        connection.whenSuccess { channel in call.whenOver { channel.close(promise: nil) } }
+        connection.whenSuccess { channel in call.whenFinished { channel.close(promise: nil) } }
     }
 
-    /// What the system knows of a name.
+    /// Resolves a host name with `getaddrinfo`.
     private static func lookUp(_ host: String) -> [IPAddress] {
         var hints = addrinfo()
         hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
@@ -262,57 +271,58 @@ package final class EgressClient: Sendable {
     }
 }
 
-/// A call from its beginning to its one answer, whoever comes first with it.
+/// The completion state of one request. Only the first result is delivered.
 private final class EgressCall: Sendable {
     private struct State {
         var done: EgressClient.Done?
-        /// What is to be cleared away.
-        var rest: [@Sendable () -> Void] = []
+        /// The actions to run when the request finishes.
+        var cleanups: [@Sendable () -> Void] = []
     }
 
     private let state: Mutex<State>
-    /// Whether a piece was passed on since somebody last looked.
-    let wasHeard = Atomic(false)
+    /// Whether a chunk has been delivered since the last timeout check.
+    let hasReceivedData = Atomic(false)
 
     init(_ done: @escaping EgressClient.Done) { state = Mutex(State(done: done)) }
 
-    var isOver: Bool { state.withLock { $0.done == nil } }
+    var isFinished: Bool { state.withLock { $0.done == nil } }
 
-    func end(_ result: Result<EgressAnswer, EgressFailure>) {
+    func end(_ result: Result<EgressResponse, EgressFailure>) {
         let ended = state.withLock { state -> State in
             defer { state = State() }
             return state
         }
         ended.done?(result)
-        for body in ended.rest { body() }
+        for body in ended.cleanups { body() }
     }
 
-    /// Runs `body` once the call is over, at once if it is.
-    func whenOver(_ body: @escaping @Sendable () -> Void) {
-        let isOver = state.withLock { state in
-            if state.done != nil { state.rest.append(body) }
+    /// Runs `body` when the request finishes, or immediately if it already has.
+    func whenFinished(_ body: @escaping @Sendable () -> Void) {
+        let isFinished = state.withLock { state in
+            if state.done != nil { state.cleanups.append(body) }
             return state.done == nil
         }
-        if isOver { body() }
+        if isFinished { body() }
     }
 }
 
-/// Sends one request as soon as the connection stands, and gathers the answer.
-private final class AskingHandler: ChannelInboundHandler {
+/// A channel handler that sends one request when the connection becomes active, and collects the
+/// response.
+private final class EgressRequestHandler: ChannelInboundHandler {
     typealias InboundIn = HTTPClientResponsePart
     typealias OutboundOut = HTTPClientRequestPart
 
     private let request: EgressRequest
     private let call: EgressCall
-    private let answerBytesMax: Int
+    private let responseBytesMax: Int
     private var status = 0
     private var received = 0
     private var body: [UInt8] = []
 
-    init(_ request: EgressRequest, _ call: EgressCall, answerBytesMax: Int) {
+    init(_ request: EgressRequest, _ call: EgressCall, responseBytesMax: Int) {
         self.request = request
         self.call = call
-        self.answerBytesMax = answerBytesMax
+        self.responseBytesMax = responseBytesMax
     }
 
     func channelActive(context: ChannelHandlerContext) {
@@ -342,14 +352,14 @@ private final class AskingHandler: ChannelInboundHandler {
         case .head(let head): status = Int(head.status.code)
         case .body(let part):
             received += part.readableBytes
-            guard received <= answerBytesMax else { return call.end(.failure(.tooLarge)) }
-            if status == 200, let hear = request.hear {
-                call.wasHeard.store(true, ordering: .relaxed)
-                hear(Array(part.readableBytesView))
+            guard received <= responseBytesMax else { return call.end(.failure(.tooLarge)) }
+            if status == 200, let onBodyChunk = request.onBodyChunk {
+                call.hasReceivedData.store(true, ordering: .relaxed)
+                onBodyChunk(Array(part.readableBytesView))
             } else {
                 body += part.readableBytesView
             }
-        case .end: call.end(.success(EgressAnswer(status: status, body: body)))
+        case .end: call.end(.success(EgressResponse(status: status, body: body)))
         }
     }
 

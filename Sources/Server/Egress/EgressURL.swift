@@ -1,14 +1,14 @@
 import Primitives
 
-/// Where to call: `https://host[:port]/path`.
+/// The URL of an outbound request, in the form `http[s]://host[:port]/path`.
 package struct EgressURL: Hashable, Sendable {
     package let isSecure: Bool
     package let host: String
     package let port: Int
-    /// With the query, if there is one.
+    /// The path, including any query.
     package let path: String
 
-    /// Nil for what is no plain address of a web server.
+    /// Returns nil unless `text` is an HTTP or HTTPS URL without user information or a fragment.
     package init?(_ text: String) {
         guard text.utf8.count <= 2_048,
             text.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F && $0 != UInt8(ascii: "\\") })
@@ -53,7 +53,7 @@ package struct EgressURL: Hashable, Sendable {
         self.port = port
     }
 
-    /// As the `Host` header names it.
+    /// The value of the `Host` header.
     var authority: String {
         let name = host.contains(":") ? "[\(host)]" : host
         return port == (isSecure ? 443 : 80) ? name : "\(name):\(port)"

@@ -2,22 +2,22 @@ import Homeserver
 import Keyspace
 package import MatrixModel
 package import Primitives
-package import Reading
+package import Queries
 
 extension Gateway {
-    /// Removes files of a user, all or those that `isMeant` picks, and returns how many.
+    /// Removes the files of a user that match `shouldRemove`, and returns how many were removed.
     @discardableResult
     package func removeMedia(
         of user: UserID,
-        where isMeant: @Sendable (MediaLine) -> Bool = { _ in true }
+        where shouldRemove: @Sendable (MediaListItem) -> Bool = { _ in true }
     ) async throws -> Int {
         var (last, count) = ("", 0)
         while true {
-            let lines = try await reading.latest([user])
+            let files = try await reading.latest([user])
                 .media(of: user, after: last, limit: RemoveMedia.countMax)
-            guard let end = lines.last else { return count }
+            guard let end = files.last else { return count }
             last = end.id.text
-            let ids = lines.filter(isMeant).map(\.id.text)
+            let ids = files.filter(shouldRemove).map(\.id.text)
             guard !ids.isEmpty else { continue }
             _ = try await perform(
                 .removeMedia(RemoveMedia(userID: user, mediaIDs: ids)),
@@ -27,33 +27,34 @@ extension Gateway {
         }
     }
 
-    /// Pictures of rooms: an age limit leaves them alone.
-    package func picturesOfRooms() async throws -> Set<ByteString> {
-        try await reading.latestOfAll().picturesOfRooms()
+    /// Returns the media IDs of room avatars, which are exempt from the retention limit.
+    package func roomAvatars() async throws -> Set<ByteString> {
+        try await reading.latestOfAll().roomAvatars()
     }
 
-    /// Removes what is over: files of who was erased, and those that are older than the server keeps any.
+    /// Removes the files of erased users and the files that are older than the retention limit.
     ///
-    /// - Parameters:
-    ///   - partition: one that this node leads.
-    ///   - moment: nil where files are kept for ever.
-    ///   - spared: files that stay, beside the picture that their owner is known by.
+    /// - Parameter partition: A partition that this node leads.
+    /// - Parameter cutoff: Files created before this time are removed. Nil if files are kept
+    ///   indefinitely.
+    /// - Parameter spared: The files to keep in addition to each user's own avatar.
     package func removeExpiredMedia(
         in partition: PartitionID,
-        before moment: WallTime?,
+        before cutoff: WallTime?,
         sparing spared: Set<ByteString>
     ) async throws {
         for user in try reading.usersWithMedia(in: partition) {
             guard let account = try await account(user) else { continue }
             if reading.isErased(account) {
                 try await removeMedia(of: user)
-            } else if let moment {
+            } else if let cutoff {
                 let view = try await reading.latest([user])
-                guard try view.hasMedia(of: user, before: moment) else { continue }
-                let face = try view.picture(of: user)
+                guard try view.hasMedia(of: user, before: cutoff) else { continue }
+                let avatar = try view.picture(of: user)
                 try await removeMedia(of: user) { file in
                     let id = ByteString(file.id.text)
-                    return file.row.createdAt < moment && !spared.contains(id) && !face.contains(id)
+                    return file.row.createdAt < cutoff && !spared.contains(id)
+                        && !avatar.contains(id)
                 }
             }
         }

@@ -1,8 +1,8 @@
 import Platform
 
 extension Gateway {
-    /// Runs `body` on the request threads and blocks until it has ended: for threads of their own, as
-    /// those of the operator's commands, never for a request thread.
+    /// Runs `body` on the request threads and blocks until it finishes. Call this only from a
+    /// dedicated thread, such as one that runs CLI commands, and never from a request thread.
     package func waiting<Value: Sendable>(
         _ body: @escaping @Sendable () async throws -> Value
     ) throws -> Value {

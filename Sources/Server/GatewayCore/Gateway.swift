@@ -9,7 +9,7 @@ import Media
 import MultiRaft
 package import Platform
 package import Primitives
-package import Reading
+package import Queries
 import Synchronization
 
 /// The request pipeline of one node: IP rules, authentication, rate limits, and the threads that
@@ -19,31 +19,31 @@ package final class Gateway: Sendable {
     package let node: GatewayNode
     package let reading: ReadService
     let sessions: SessionCache
-    package let remembered: RememberedTokens
+    package let tokenFreshness: CachedTokenValidator
     package let lastSeen = LastSeen()
-    let roles = RoleBook()
-    package let renewable: RenewableTokens
-    let listBook = ListBook()
+    let roles = RoleCache()
+    package let refreshTokens: RefreshTokens
+    let ipRuleCache = IPRuleCache()
     package let limiter: RateLimiter
-    package let alarms: Alarms
+    package let timers: TimerQueue
     let failedLogins = Mutex(FailedLogins())
-    /// What sealed the last line of the record.
-    let sealingMonth = Mutex<MonthKeys?>(nil)
+    /// The keys that encrypted the most recent audit entry.
+    let cachedMonthKeys = Mutex<MonthKeys?>(nil)
     let executor: RequestExecutor
-    private let turns: TurnTaking
+    private let fairQueue: FairQueue
     package let pool: WorkerPool
     /// Counts the thread time spent for a user, in nanoseconds, against the user's rate limit.
     package let chargeThreadTime: @Sendable (UserID, UInt64) -> Void
-    private let underWay = Atomic<Int>(0)
-    /// Of a thread's time, what one request is taken to need.
+    private let inFlight = Atomic<Int>(0)
+    /// The thread time, in milliseconds, that counts as one request for rate limiting.
     private static let millisecondsOfRequest = 20.0
     private let report: @Sendable (any Error, _ template: String) -> Void
 
-    /// Starts its threads. `stop` ends them.
+    /// Creates the gateway and starts its threads. `stop` ends them.
     ///
-    /// - Parameters:
-    ///   - pool: request threads, where the feed's wake-ups are handed over too.
-    ///   - report: hears of failures that are the server's own (answered 500 or 503), to log them.
+    /// - Parameter pool: The request threads, which also run the change feed's wake-ups.
+    /// - Parameter report: Receives server-side failures (status 500 or 503) so that they can be
+    ///   logged.
     package init(
         settings: GatewaySettings,
         node: GatewayNode,
@@ -56,34 +56,37 @@ package final class Gateway: Sendable {
         self.reading = reading
         self.report = report
         sessions = SessionCache(sessionsMax: settings.sessionsCachedMax)
-        renewable = RenewableTokens(key: node.tokenKey)
-        let limiter = RateLimiter(settings.rates, tell: node.tell)
+        refreshTokens = RefreshTokens(key: node.tokenKey)
+        let limiter = RateLimiter(settings.rates, reportUsage: node.broadcastRateUsage)
         self.limiter = limiter
-        node.whenSpent { limiter.hear($0, now: .now) }
-        let alarms = Alarms()
+        node.onPeerRateUsage { limiter.applyPeerUsage($0, now: .now) }
+        let timers = TimerQueue()
         self.pool = pool
-        self.alarms = alarms
+        self.timers = timers
         executor = RequestExecutor(pool)
-        remembered = RememberedTokens(
+        tokenFreshness = CachedTokenValidator(
             settings.accountContact,
             lag: node.lag,
-            ask: { [reading] in reading.catchUp($0, $1) },
+            catchUp: { [reading] in reading.catchUp($0, $1) },
             now: { .now },
-            schedule: { alarms.schedule(afterMilliseconds: $0, $1) }
+            schedule: { timers.schedule(afterMilliseconds: $0, $1) }
         )
-        // A slow answer counts for more than a quick one.
+        // A slow request counts more against the rate limit than a fast one.
         let spent: @Sendable (UserID, UInt64) -> Void = { user, nanoseconds in
             let requests = Double(nanoseconds / 1_000_000) / Self.millisecondsOfRequest
             guard requests >= 1 else { return }
-            limiter.owe(.other, user, cost: requests, now: .now)
+            limiter.charge(.other, user, cost: requests, now: .now)
         }
-        turns = TurnTaking(
-            // A task cannot be refused half-way: see `RequestExecutor`.
+        fairQueue = FairQueue(
+            // A task that has started cannot be rejected. See `RequestExecutor`.
             on: { job in if !pool.submit(job) { job() } },
-            meter: .init(worked: threadNanoseconds, spent: { spent(UserID(trusted: $0.raw), $1) })
+            meter: .init(
+                threadTime: threadNanoseconds,
+                charge: { spent(UserID(trusted: $0.raw), $1) }
+            )
         )
         chargeThreadTime = spent
-        do { try listBook.follow(reading) } catch { report(error, "lists") }
+        do { try ipRuleCache.follow(reading) } catch { report(error, "lists") }
         reading.whenTokensEnd { [sessions] user, devices in
             sessions.remove(user, devices: devices)
         }
@@ -91,20 +94,21 @@ package final class Gateway: Sendable {
             sessions.remove(user, devices: nil)
         }
         do { try roles.follow(reading) } catch { report(error, "roles") }
-        turnPresence()
+        publishPresence()
     }
 
     /// Publishes presence changes in batches, if presence is enabled.
-    private func turnPresence() {
-        guard let pause = reading.presence?.turnMilliseconds else { return }
-        let isTaken = pool.submit { [weak self] in
+    private func publishPresence() {
+        guard let pause = reading.presence?.tickMilliseconds else { return }
+        let isAccepted = pool.submit { [weak self] in
             guard let self else { return }
-            reading.turnPresence()
-            alarms.schedule(afterMilliseconds: pause) { [weak self] in self?.turnPresence() }
+            reading.tickPresence()
+            timers.schedule(afterMilliseconds: pause) { [weak self] in self?.publishPresence() }
         }
-        // A pool that is full is a reason to wait, one that stopped is the end: the alarms stop before it.
-        if !isTaken {
-            alarms.schedule(afterMilliseconds: pause) { [weak self] in self?.turnPresence() }
+        // If the pool is full, retry later. If the pool has stopped, the retry never fires, because
+        // the timers stop first.
+        if !isAccepted {
+            timers.schedule(afterMilliseconds: pause) { [weak self] in self?.publishPresence() }
         }
     }
 
@@ -114,7 +118,7 @@ package final class Gateway: Sendable {
         for action: AccessAction,
         to router: inout Router<HTTPRoute>
     ) {
-        let asker: Access.Asker = asksForToken(endpoint) ? .chatSession : .stranger
+        let asker: Access.AccessPrincipal = requiresToken(endpoint) ? .matrixSession : .anonymous
         for template in endpoint.descriptor.templates {
             router.add(
                 endpoint.descriptor.method,
@@ -131,13 +135,13 @@ package final class Gateway: Sendable {
     /// - Parameter stopServices: Stops the services that were built on this gateway. It runs after
     ///   the last timer has fired, while the request threads can still finish suspended requests.
     package func stop(_ stopServices: () -> Void) {
-        alarms.stop()
+        timers.stop()
         stopServices()
         pool.stop()
     }
 
-    /// Requests on the request threads, waiting ones included.
-    package var requestsUnderWay: Int { underWay.load(ordering: .relaxed) }
+    /// The number of requests on the request threads, including those that are waiting.
+    package var requestsInFlight: Int { inFlight.load(ordering: .relaxed) }
 
     /// The cluster's agreed time. Use it for every instant that other nodes also compare.
     package var time: WallTime { node.now() }
@@ -156,8 +160,8 @@ package final class Gateway: Sendable {
         return HTTPRoute(
             bodyBytesMax: bodyBytesMax,
             admit: { [self] request in
-                // Nobody's megabyte is read before it is known that they might be somebody.
-                guard asksForToken(endpoint), token(of: request) == nil,
+                // Reject a request without a token before reading its body, which may be large.
+                guard requiresToken(endpoint), token(of: request) == nil,
                     admits(request, to: endpoint)
                 else { return nil }
                 return response(to: missingToken(in: request))
@@ -169,7 +173,7 @@ package final class Gateway: Sendable {
         )
     }
 
-    private func asksForToken(_ endpoint: BoundEndpoint) -> Bool {
+    private func requiresToken(_ endpoint: BoundEndpoint) -> Bool {
         switch endpoint.descriptor.caller {
         case .anyone: false
         case .user: true
@@ -181,9 +185,9 @@ package final class Gateway: Sendable {
     private func handle(_ request: HTTPRequest, _ endpoint: BoundEndpoint, _ responder: Responder) {
         guard admits(request, to: endpoint) else {
             let call = Call(gateway: self, request: request, authenticated: nil)
-            return refuseLate(.notFromHere, endpoint, call, responder)
+            return rejectAfterDelay(.addressNotAllowed, endpoint, call, responder)
         }
-        guard asksForToken(endpoint) else {
+        guard requiresToken(endpoint) else {
             begin(
                 endpoint,
                 Call(gateway: self, request: request, authenticated: nil),
@@ -195,7 +199,7 @@ package final class Gateway: Sendable {
             guard let token = token(of: request) else { throw missingToken(in: request) }
             let mac = try mac(of: token)
             let known = sessions.session(of: mac.digest)
-            if let session = known, remembered.isFresh(mac.partition) {
+            if let session = known, tokenFreshness.isFresh(mac.partition) {
                 let caller = Call.Authenticated(session: session, mac: mac)
                 begin(
                     endpoint,
@@ -205,13 +209,15 @@ package final class Gateway: Sendable {
                 return
             }
             let address = ByteString(request.remoteAddress.network.description)
-            // Who is known guesses no tokens.
+            // A cached token is not a guess, so it does not count against the limit for unknown
+            // tokens.
             let isGuess = known == nil
             if isGuess { try limit(.unknownToken, address) }
             run(request.template, responder) { [self] in
-                // Also the rows may still know a token that was revoked elsewhere.
-                let session = try await confirmed(mac)
-                if isGuess { limiter.giveBack(.unknownToken, address) }
+                // The local state store, like the cache, may still hold a token that was revoked on
+                // another node.
+                let session = try await confirmedSession(mac)
+                if isGuess { limiter.refund(.unknownToken, address) }
                 let caller = Call.Authenticated(session: session, mac: mac)
                 begin(
                     endpoint,
@@ -230,9 +236,9 @@ package final class Gateway: Sendable {
             guard
                 admits(call.request.remoteAddress, as: role(of: known.session.userID), at: .client)
             else {
-                return refuseLate(.notFromHere, endpoint, call, responder)
+                return rejectAfterDelay(.addressNotAllowed, endpoint, call, responder)
             }
-            // The device is still there, with its keys and what waits for it.
+            // A soft logout keeps the device, its keys and its pending messages.
             if let lease = known.mac.lease, lease.endsAt <= time {
                 return responder.respond(response(to: .unknownToken(softLogout: true)))
             }
@@ -240,60 +246,66 @@ package final class Gateway: Sendable {
         let caller =
             call.authenticated.map { ByteString($0.session.userID) }
             ?? ByteString(call.request.remoteAddress.network.description)
-        let explain = endpoint.work.explanation(call) ?? response
+        let formatError = endpoint.work.errorFormatter(call) ?? response
         do throws(MatrixError) {
             try limit(endpoint.descriptor.rate, caller)
         } catch {
-            refuse(caller, error, explain, responder)
+            refuse(caller, error, formatError, responder)
             return
         }
         if let session = call.authenticated?.session {
             guard !session.isLocked || endpoint.descriptor.isOpenToLocked else {
-                return refuseLate(.locked, endpoint, call, responder)
+                return rejectAfterDelay(.locked, endpoint, call, responder)
             }
-            lastSeen.note(
+            lastSeen.record(
                 session,
                 time: time,
                 address: call.request.remoteAddress.description
             )
         }
         switch endpoint.descriptor.rate {
-        // Nobody does these in their sleep.
+        // These requests show that the user is active.
         case .message, .typing:
-            if let user = call.authenticated?.session.userID { reading.presence?.act(user) }
+            if let user = call.authenticated?.session.userID {
+                reading.presence?.recordActivity(user)
+            }
         default: break
         }
         switch endpoint.work {
         case .start(let start): start(call, responder)
-        case .answer(let answer):
-            let person = call.authenticated.map { PersonExecutor(for: $0.session.userID, turns) }
-            run(call.request.template, responder, for: caller, on: person) {
-                let reply = try await AuditScope.asked(from: call.request.remoteAddress) {
+        case .json(let answer):
+            let userExecutor = call.authenticated.map {
+                PerUserExecutor(for: $0.session.userID, fairQueue)
+            }
+            run(call.request.template, responder, for: caller, on: userExecutor) {
+                let reply = try await AuditScope.withClientAddress(from: call.request.remoteAddress)
+                {
                     try await answer(call)
                 }
                 var response = HTTPResponse(json: reply.body)
-                response.mayBePacked = !endpoint.descriptor.answersSecret
+                response.allowsCompression = !endpoint.descriptor.returnsSecret
                 return response
             }
-        case .speak(let answer, _):
-            run(call.request.template, responder, for: caller, saying: explain) {
-                try await AuditScope.asked(from: call.request.remoteAddress) {
+        case .raw(let answer, _):
+            run(call.request.template, responder, for: caller, formattingErrorsWith: formatError) {
+                try await AuditScope.withClientAddress(from: call.request.remoteAddress) {
                     try await answer(call)
                 }
             }
         }
     }
 
-    /// Says why not. Whoever hears again and again that they ask too often, and asks on, waits for it: else their
-    /// refusals would cost the server more than what it does for others.
+    /// Sends an error response. A caller that keeps sending requests after repeated 429 responses
+    /// receives them with a delay. Otherwise its rejected requests could cost the server more than
+    /// serving other users.
     private func refuse(
         _ caller: ByteString,
         _ error: MatrixError,
-        _ explain: EndpointHandler.Explain,
+        _ formatError: EndpointHandler.ErrorFormatter,
         _ responder: Responder
     ) {
-        let response = explain(error)
-        if error == .notFromHere {
+        let response = formatError(error)
+        if error == .addressNotAllowed {
             return responder.respond(response, after: Self.refusalMilliseconds)
         }
         guard error.status == 429,
@@ -302,50 +314,55 @@ package final class Gateway: Sendable {
         responder.respond(response, after: Int(min(pause, 1_000)))
     }
 
-    /// Runs `body` on the request threads and answers what it returns or throws; nothing where it
-    /// returns nil, having passed the responder on. Who costs much gives an executor of their own, and who does not
-    /// speak Matrix says what is answered to an error.
+    /// Runs `body` on the request threads and responds with its result or error. If `body` returns
+    /// nil, it has passed the responder on and nothing is sent here.
+    ///
+    /// - Parameter userExecutor: A per-user executor, for requests that may be expensive.
+    /// - Parameter formatError: The error formatter of an endpoint that does not return Matrix
+    ///   errors.
     package func run(
         _ template: String,
         _ responder: Responder,
         for caller: ByteString? = nil,
-        on person: PersonExecutor? = nil,
-        saying explain: (@Sendable (MatrixError) -> HTTPResponse)? = nil,
+        on userExecutor: PerUserExecutor? = nil,
+        formattingErrorsWith formatError: (@Sendable (MatrixError) -> HTTPResponse)? = nil,
         _ body: @escaping @Sendable () async throws -> HTTPResponse?
     ) {
-        let explain = explain ?? response
-        guard underWay.load(ordering: .relaxed) < settings.requestsMax else {
-            responder.respond(explain(.overloaded))
+        let formatError = formatError ?? response
+        guard inFlight.load(ordering: .relaxed) < settings.requestsMax else {
+            responder.respond(formatError(.overloaded))
             return
         }
-        underWay.add(1, ordering: .relaxed)
-        let threads: any TaskExecutor = if let person { person } else { executor }
+        inFlight.add(1, ordering: .relaxed)
+        let threads: any TaskExecutor = if let userExecutor { userExecutor } else { executor }
         Task(executorPreference: threads) { [self] in
-            defer { underWay.subtract(1, ordering: .relaxed) }
+            defer { inFlight.subtract(1, ordering: .relaxed) }
             do {
                 if let response = try await body() { responder.respond(response) }
             } catch {
-                let error = explanation(of: error, template)
+                let error = matrixError(of: error, template)
                 if let caller {
-                    refuse(caller, error, explain, responder)
+                    refuse(caller, error, formatError, responder)
                 } else {
-                    responder.respond(explain(error))
+                    responder.respond(formatError(error))
                 }
             }
         }
     }
 
-    /// Runs `body` on the request threads, where nobody waits for an answer.
+    /// Runs `body` on the request threads as background work that has no response.
     package func run(_ template: String, _ body: @escaping @Sendable () async throws -> Void) {
         Task(executorPreference: executor) { [self] in
             do { try await AuditScope.recording(nil, body) } catch { report(error, template) }
         }
     }
 
-    /// A failure that no answer can tell of any more.
-    package func note(_ error: any Error, _ template: String) { report(error, template) }
+    /// Reports a failure that can no longer be returned in a response.
+    package func reportError(_ error: any Error, _ template: String) { report(error, template) }
 
-    /// Takes from the caller's bucket, or says how long to wait.
+    /// Takes `cost` from the principal's token bucket.
+    ///
+    /// - Throws: `M_LIMIT_EXCEEDED` with the time to wait.
     package func limit(
         _ kind: RateKind,
         _ principal: some ByteStringRepresentable,
@@ -354,12 +371,13 @@ package final class Gateway: Sendable {
         try refuse(limiter.take(kind, principal, cost: cost, now: .now))
     }
 
-    /// Counts work that is under way as one more request of somebody: who comes next may have to wait for it.
+    /// Charges in-flight work to a user as one additional request, which may delay the user's next
+    /// request.
     package func countAsRequest(by user: UserID) {
-        limiter.owe(.other, user, cost: 1, now: .now)
+        limiter.charge(.other, user, cost: 1, now: .now)
     }
 
-    /// Refuses what `limit` would refuse, and takes nothing.
+    /// Throws if `limit` would throw, but takes nothing from the bucket.
     package func checkLimit(
         _ kind: RateKind,
         _ principal: some ByteStringRepresentable
@@ -367,11 +385,12 @@ package final class Gateway: Sendable {
         try refuse(limiter.wait(for: kind, principal, now: .now))
     }
 
-    /// - Parameter wait: nil for what is granted.
+    /// Throws `M_LIMIT_EXCEEDED` unless `wait`, in milliseconds, is nil.
     private func refuse(_ wait: UInt64?) throws(MatrixError) {
         if let wait { throw .limitExceeded(retryAfterMilliseconds: Int64(clamping: wait)) }
     }
 
+    /// One charge against the token bucket of a rate limit and principal.
     package struct Cost: Sendable {
         package let kind: RateKind
         let principal: ByteString
@@ -381,45 +400,46 @@ package final class Gateway: Sendable {
         }
     }
 
-    /// Takes from all of the buckets, or from none.
+    /// Takes from all of the buckets, or from none if any limit is exceeded.
     package func take(_ costs: [Cost]) throws(MatrixError) {
         for (count, cost) in costs.enumerated() {
             do throws(MatrixError) {
                 try limit(cost.kind, cost.principal)
             } catch {
-                giveBack(costs.prefix(count))
+                refund(costs.prefix(count))
                 throw error
             }
         }
     }
 
-    package func giveBack(_ costs: some Sequence<Cost>) {
-        for cost in costs { limiter.giveBack(cost.kind, cost.principal) }
+    package func refund(_ costs: some Sequence<Cost>) {
+        for cost in costs { limiter.refund(cost.kind, cost.principal) }
     }
 
     // MARK: Errors
 
-    /// The one place where what went wrong becomes an HTTP answer.
-    package func refusal(of error: any Error, _ template: String) -> HTTPResponse {
-        response(to: explanation(of: error, template))
+    /// Converts any error to an HTTP response. This is the only place that does so.
+    package func errorResponse(of error: any Error, _ template: String) -> HTTPResponse {
+        response(to: matrixError(of: error, template))
     }
 
-    /// What a client is told of it.
-    package func explanation(of error: any Error, _ template: String) -> MatrixError {
+    /// Converts any error to the Matrix error that the client receives, and reports unexpected
+    /// errors.
+    package func matrixError(of error: any Error, _ template: String) -> MatrixError {
         switch error {
         case let error as MatrixError: return error
         case HTTPFault.tooManyCombiningMarks:
             return .invalidParam("The form contains \(CombiningMarks.violation)")
-        // Nobody is there to read it.
-        case is IncomingBody.Lost:
+        // The client has disconnected, so it will not read this response.
+        case is IncomingBody.Aborted:
             return .unavailable("The request could not be processed. Try again.")
-        case is MediaLibrary.NotKept:
+        case is MediaLibrary.NotReplicated:
             return .unavailable(
                 "Too few server nodes are available to store this request. Try again."
             )
         case let error as BlobError where error.cause == .noSpace: return .storageFull
         case is PasswordHasher.Overloaded: return .overloaded
-        case let problem as any RequestRefusal: return problem.refusal
+        case let problem as any MatrixErrorConvertible: return problem.matrixError
         case NodeError.outOfService(_): return .outOfService
         case NodeError.unconfirmed:
             return .unavailable(

@@ -7,27 +7,30 @@ package import Partitions
 import Platform
 package import Primitives
 
-/// The node as far as the gateway changes it, whatever store is below: there is no other way for a
-/// request to change anything than `submit`, `bring` and `submitReceipts`. Reads go through `ReadService`.
+/// The gateway's interface to the node, independent of the type of the state store. A request can
+/// change data only through `submit`, `submitInline` and `submitReceipts`. Reads use `ReadService`.
 package struct GatewayNode: Sendable {
     package let map: PartitionMap
-    /// Calls back once, from a thread that must not be held up.
+    /// Submits a command. The callback runs once, on a thread that must not be blocked.
     package let submit:
         @Sendable (Command, PartitionID, @escaping @Sendable (CommandOutcome) -> Void) -> Void
-    /// The same where no lock is held: the turn may be run at once, by the caller.
-    package let bring:
+    /// Like `submit`, but may run a scheduler iteration on the calling thread. The caller must not
+    /// hold a lock.
+    package let submitInline:
         @Sendable (Command, PartitionID, @escaping @Sendable (CommandOutcome) -> Void) -> Void
     package let submitReceipts:
         @Sendable (ReceiptsSet, PartitionID, @escaping @Sendable (CommandOutcome) -> Void) -> Void
-    /// How many milliseconds ago this node surely had all that was committed in a partition: 0 for now.
+    /// Returns how many milliseconds ago this node was last known to have every committed entry of
+    /// a partition. Zero means that the replica is current.
     package let lag: @Sendable (PartitionID) -> UInt64
-    /// Tells other nodes what somebody used up of a limit, and hears it of them.
-    package let tell: @Sendable (SpentLimit) -> Void
-    package let whenSpent: @Sendable (@escaping @Sendable (SpentLimit) -> Void) -> Void
+    /// Sends a principal's use of a rate limit to the other nodes. `onPeerRateUsage` registers the
+    /// handler for their reports.
+    package let broadcastRateUsage: @Sendable (SpentLimit) -> Void
+    package let onPeerRateUsage: @Sendable (@escaping @Sendable (SpentLimit) -> Void) -> Void
     package let mintCommandID: @Sendable () -> CommandID
     /// The current time according to the majority of the nodes' clocks.
     package let now: @Sendable () -> WallTime
-    /// Fresh random bytes.
+    /// Returns the given number of random bytes.
     package let random: @Sendable (Int) -> [UInt8]
     package let number: @Sendable () -> NodeID
     package let key: @Sendable (UInt64) -> KeyLookup
@@ -38,10 +41,10 @@ package struct GatewayNode: Sendable {
         map = node.map
         lag = { node.lagMilliseconds($0) }
         submit = { node.submit($0, to: $1, $2) }
-        bring = { node.bring($0, to: $1, $2) }
+        submitInline = { node.submitInline($0, to: $1, $2) }
         submitReceipts = { node.submit($0, to: $1, $2) }
-        tell = { node.tell($0) }
-        whenSpent = { node.whenSpent($0) }
+        broadcastRateUsage = { node.broadcast($0) }
+        onPeerRateUsage = { node.onLimitUsage($0) }
         mintCommandID = { node.mintCommandID() }
         now = { node.agreedMilliseconds(at: WallTime.now) }
         random = { node.random($0) }

@@ -3,46 +3,47 @@ package import Identity
 package import MatrixModel
 import MatrixRules
 package import Providers
-package import Reading
+package import Queries
 
-/// Everything the gateway can be told, with its defaults.
+/// The configuration of the gateway, with its defaults.
 package struct GatewaySettings: Sendable {
     package var serverName: String
-    /// Told to clients by `/.well-known/matrix/client`, without a slash at the end.
+    /// The URL that `/.well-known/matrix/client` advertises, without a trailing slash.
     package var publicBaseURL: String?
-    /// Tell clients of OAuth, where there is a public address.
-    package var isOAuthTold = true
+    /// Whether OAuth is advertised to clients. It also requires `publicBaseURL`.
+    package var isOAuthAdvertised = true
     package var defaultRoomVersion = RoomVersion.v11
     package var newRoomEncryption = NewRoomEncryption.off
     package var registration = Registration.closed
-    /// Accept `?access_token=` beside the `Authorization` header.
+    /// Whether `?access_token=` is accepted in addition to the `Authorization` header.
     package var isTokenInQueryAccepted = false
-    /// Whoever asks is told of public rooms, logged in or not.
+    /// Whether the public room directory can be read without logging in.
     package var isDirectoryOpen = false
-    /// Push gateways of one's own network may be called, also without TLS.
-    package var hasGatewaysInside = false
-    /// Show profiles to who is not logged in, which tells who has an account here.
+    /// Whether push gateways on a private network may be contacted, including without TLS.
+    package var allowsPrivatePushGateways = false
+    /// Whether profiles can be read without logging in, which reveals which accounts exist.
     package var areProfilesPublic = false
 
-    /// Where people have accounts that open theirs here.
+    /// The OIDC providers with which users can log in.
     package var openIDProviders: [OpenIDProvider] = []
-    /// Whose people log in with the password that they have there.
-    package var directory: LDAPSettings?
+    /// The LDAP server whose users can log in with their LDAP password.
+    package var ldap: LDAPSettings?
 
-    /// Whose logins need more than a password.
+    /// The users who must use a second factor to log in.
     package var secondFactorFor = SecondFactorFor.administrators
 
+    /// The groups of users for which a second factor can be required.
     package enum SecondFactorFor: String, Sendable, CaseIterable {
         case nobody, administrators, everybody
     }
 
-    /// Tell people what happens to their accounts, in a room of the server's own.
-    package var tellsPeople = true
-    /// At least, between two notices of one kind to the same person.
-    package var noticesApartMilliseconds: UInt64 = 3_600_000
+    /// Whether users receive server notices about security events on their accounts.
+    package var sendsServerNotices = true
+    /// The minimum interval between two notices of the same kind to one user.
+    package var noticeIntervalMilliseconds: UInt64 = 3_600_000
 
-    /// How long the access tokens of devices hold that renew them.
-    package var renewedTokenMilliseconds: UInt64 = 3_600_000
+    /// The lifetime of the access tokens of devices that use refresh tokens.
+    package var accessTokenLifetimeMilliseconds: UInt64 = 3_600_000
 
     package var passwordCharactersMin = 8
     package var passwordBytesMax = 512
@@ -50,21 +51,23 @@ package struct GatewaySettings: Sendable {
     package var passwordThreads = 2
     package var passwordWaitingMax = 64
 
-    /// What carries calls where two people's networks let none through.
-    package var relay: Relay?
-    /// Where Element's calls of many meet: a LiveKit service.
+    /// The TURN server that relays calls when two clients cannot connect directly.
+    package var turnServer: TURNServer?
+    /// The URL of the LiveKit service that Element uses for group calls.
     package var callsURL: String?
 
-    /// Requests under way on the request threads, waiting ones included. Beyond: 503.
+    /// The maximum number of requests on the request threads, including waiting ones. Further
+    /// requests receive status 503.
     package var requestsMax = 4_096
     package var sessionsCachedMax = 100_000
-    /// How long a remembered session is believed while nothing is heard of its account.
-    package var accountContact = ContactLimits()
-    /// How long a command is repeated under its ID before the client is told to try again.
+    /// The time for which a cached session is trusted without contact with its account's partition.
+    package var accountContact = TokenFreshnessLimits()
+    /// The time for which a command is retried under its ID before the client receives an error.
     package var deadlineMilliseconds: UInt64 = 10_000
 
     package var limits = Limits()
-    /// Of all files that one user has uploaded. Partitions hold to the same (`AccountLimits`).
+    /// The maximum total size of one user's uploads. Partitions enforce the same limit
+    /// (`AccountLimits`).
     package var mediaBytesPerUser: UInt64 = 10 << 30
     package var longPolls = SyncWaiter.Limits(pauseMilliseconds: 25)
     package var rates: Rates
@@ -74,18 +77,19 @@ package struct GatewaySettings: Sendable {
         self.rates = rates
     }
 
+    /// The policy for self-service registration.
     package enum Registration: Sendable, Equatable {
         case closed
-        /// Whoever has the token.
+        /// Registration requires this token.
         case token(String)
         case open
     }
 
-    /// A TURN server that shares a secret with this one.
-    package struct Relay: Sendable, Equatable {
+    /// A TURN server that shares a secret with this server.
+    package struct TURNServer: Sendable, Equatable {
         package var addresses: [String]
         package var secret: String
-        /// How long somebody may use it before they ask again.
+        /// The lifetime of the TURN credentials that clients receive.
         package var seconds: Int
         package init(addresses: [String], secret: String, seconds: Int) {
             self.addresses = addresses
@@ -94,16 +98,18 @@ package struct GatewaySettings: Sendable {
         }
     }
 
+    /// The size and time limits of requests.
     package struct Limits: Sendable, Equatable {
         package var jsonDepth = 64
         package var bodyBytes = 1 << 20
         package var filterBodyBytes = 64 << 10
         package var accountDataBodyBytes = 64 << 10
-        /// Bots send keys to all devices of a room at once.
+        /// This limit is high because bots send keys to all devices of a room in one request.
         package var toDeviceBodyBytes = 10 << 20
-        /// Of one file.
+        /// The maximum size of one uploaded file.
         package var uploadBytes = 100 << 20
-        /// How long somebody may wait for a file that has an ID and nothing else.
+        /// The maximum time that a download waits for a file whose ID exists but whose content has
+        /// not been uploaded.
         package var uploadWaitMilliseconds: UInt64 = 60_000
         package var invitesPerCreateRoom = 100
         package var initialStateEvents = 50

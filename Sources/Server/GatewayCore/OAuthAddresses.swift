@@ -1,12 +1,13 @@
 package import MatrixModel
 
-/// Where clients are told to find things. All of it is below `/_matrix/client`, which every proxy passes on already.
+/// The URLs of the OAuth endpoints. They are all below `/_matrix/client`, which every reverse proxy
+/// already forwards.
 package struct OAuthAddresses: Sendable {
-    /// As browsers name it: scheme, host and port.
+    /// The web origin: scheme, host and port.
     package let origin: String
     package let issuer: String
 
-    /// - Parameter base: `server.public_base_url`.
+    /// - Parameter base: The value of `server.public_base_url`.
     init(base: String) {
         let host = base.drop { $0 != ":" }.dropFirst(3).prefix { $0 != "/" }
         origin = "\(base.prefix { $0 != ":" })://\(host)".lowercased()
@@ -18,8 +19,8 @@ package struct OAuthAddresses: Sendable {
 }
 
 extension GatewaySettings {
-    /// Nil where clients are not told of OAuth, as where the server does not know how it is reached.
+    /// The OAuth URLs, or nil if OAuth is not advertised or the server has no public base URL.
     package var oauth: OAuthAddresses? {
-        isOAuthTold ? publicBaseURL.map { OAuthAddresses(base: $0) } : nil
+        isOAuthAdvertised ? publicBaseURL.map { OAuthAddresses(base: $0) } : nil
     }
 }

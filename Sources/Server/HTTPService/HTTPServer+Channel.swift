@@ -16,7 +16,7 @@ extension HTTPServer {
             settings: settings,
             router: router,
             errorBody: { $0.matrixErrorBody },
-            isQuiet: { _ in false },
+            usesPlainRetryResponse: { _ in false },
             accessLog: accessLog,
             logger: Logger(label: "http") { _ in SwiftLogNoOpLogHandler() }
         )

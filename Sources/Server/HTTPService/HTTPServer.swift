@@ -4,13 +4,12 @@ import NIOPosix
 import NIOSSL
 import Synchronization
 
-/// The HTTP service: HTTP/1.1 and HTTP/2, plain and over TLS 1.3, with limits on everything a
-/// client can make it hold.
+/// An HTTP/1.1 and HTTP/2 server with optional TLS that limits every resource a client can consume.
 ///
-/// Handlers run on event loops: they answer at once, or keep the `Responder` and answer later
-/// from wherever they like. `start` once, then `beginDrain` or `stop`.
+/// Handlers run on event loops. A handler either responds immediately or keeps the `Responder` and
+/// responds later from any thread. Call `start` once, and then `beginDrain` or `stop`.
 package final class HTTPServer: Sendable {
-    /// Where a listener really listens.
+    /// The address to which a listener is bound.
     package struct Address: Sendable, Equatable {
         package let host: String
         package let port: Int
@@ -24,19 +23,21 @@ package final class HTTPServer: Sendable {
     private let loops: Loops
     private let channels = Mutex<[any Channel]>([])
 
-    /// Throws if the certificate cannot be used.
+    /// Creates a server that is not yet listening.
     ///
-    /// - Parameters:
-    ///   - errorBody: the JSON body of refusals; Matrix errors by default.
-    ///   - isQuiet: whether the server says nothing but "later" at this path where something will pass.
-    ///   - accessLog: called on event loops for every answer: must not block.
+    /// - Parameter errorBody: Returns the JSON body for a rejected request. The default is a Matrix
+    ///   error.
+    /// - Parameter usesPlainRetryResponse: Returns whether a route reports transient failures as a
+    ///   plain-text 503 instead of a JSON error.
+    /// - Parameter accessLog: Called on an event loop for every response. It must not block.
+    /// - Throws: If the certificate cannot be used.
     package init(
         listeners: [HTTPListener],
         settings: HTTPSettings = HTTPSettings(),
         tls: TLSSettings? = nil,
         router: Router<HTTPRoute>,
         errorBody: @escaping @Sendable (HTTPFault) -> [UInt8] = { $0.matrixErrorBody },
-        isQuiet: @escaping @Sendable (_ template: String) -> Bool = { _ in false },
+        usesPlainRetryResponse: @escaping @Sendable (_ template: String) -> Bool = { _ in false },
         accessLog: (@Sendable (AccessRecord) -> Void)? = nil,
         logger: Logger
     ) throws {
@@ -50,7 +51,7 @@ package final class HTTPServer: Sendable {
             settings: settings,
             router: router,
             errorBody: errorBody,
-            isQuiet: isQuiet,
+            usesPlainRetryResponse: usesPlainRetryResponse,
             accessLog: accessLog,
             logger: logger
         )
@@ -59,7 +60,8 @@ package final class HTTPServer: Sendable {
         loops = Loops(group, service)
     }
 
-    /// Listens everywhere or nowhere; returns the addresses in the order of the listeners.
+    /// Binds all listeners and returns their addresses in the same order. If one fails, the server
+    /// stops.
     package func start() async throws -> [Address] {
         try await loops.start()
         var addresses: [Address] = []
@@ -80,25 +82,25 @@ package final class HTTPServer: Sendable {
         return addresses
     }
 
-    /// From now on requests go by this router instead of the one given at the start. Once.
+    /// Replaces the initial router. Only the first call has an effect.
     package func serve(_ router: Router<HTTPRoute>) { service.serve(router) }
 
-    /// From now on every route but these is answered with `response`; requests under way go on.
-    /// Once.
+    /// Sends `response` to new requests for all routes except `templates`. Requests in flight
+    /// continue. Only the first call has an effect.
     package func refuse(allBut templates: Set<String>, with response: HTTPResponse) {
         service.refuse(allBut: templates, with: response)
     }
 
-    /// Reads the certificate again. New connections get it, open ones stay as they are; on an
-    /// error the old one stays in use.
+    /// Reloads the certificate for new connections. If this fails, the previous certificate stays
+    /// in use.
     package func reloadTLS() throws {
         try certificates?.reload()
     }
 
-    /// Of the certificate in use; nil without TLS.
+    /// The validity period of the current certificate, or nil without TLS.
     package var certificateDates: CertificateDates? { certificates?.dates }
 
-    /// Stops listening, closes idle connections and the others after their answers.
+    /// Stops listening, closes idle connections, and closes the others after their responses.
     package func beginDrain() {
         let wasDraining = service.draining.exchange(true, ordering: .sequentiallyConsistent)
         guard !wasDraining else { return }
@@ -108,8 +110,8 @@ package final class HTTPServer: Sendable {
         }
     }
 
-    /// Drains, then closes what is left after `withinMilliseconds`, and ends the threads. The
-    /// server cannot be started again.
+    /// Drains the server, closes the connections that remain after `withinMilliseconds`, and stops
+    /// the threads. The server cannot be restarted.
     package func stop(withinMilliseconds: Int) async {
         beginDrain()
         let deadline = NIODeadline.now() + .milliseconds(Int64(withinMilliseconds))
@@ -126,9 +128,9 @@ package final class HTTPServer: Sendable {
     package var statistics: HTTPStatistics {
         var statistics = HTTPStatistics()
         for mailbox in loops.mailboxes { statistics.add(mailbox.counters) }
-        statistics.connectionsRefused = service.ledger.refused
+        statistics.connectionsRefused = service.connectionLimiter.refused
         statistics.bodyBytesInFlight = service.bodyBytesHeld
-        statistics.answerBytesInFlight = service.answerBytesHeld
+        statistics.responseBytesInFlight = service.responseBytesHeld
         return statistics
     }
 
@@ -139,7 +141,8 @@ package final class HTTPServer: Sendable {
             .serverChannelOption(.backlog, value: Int32(service.settings.listenBacklog))
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .serverChannelInitializer { channel in
-                // Out of descriptors: wait a second instead of trying over and over.
+                // Backs off for a second when file descriptors run out, instead of retrying in a
+                // busy loop.
                 channel.eventLoop.makeCompletedFuture {
                     try channel.pipeline.syncOperations.addHandler(AcceptBackoffHandler())
                 }
@@ -152,7 +155,8 @@ package final class HTTPServer: Sendable {
                 .writeBufferWaterMark,
                 value: ChannelOptions.Types.WriteBufferWaterMark(low: 32 * 1024, high: 96 * 1024)
             )
-            // TLS ends both directions together; see HTTP1Connection for the plain case.
+            // TLS closes both directions together. See `HTTP1Connection` for half-closed plain
+            // connections.
             .childChannelOption(.allowRemoteHalfClosure, value: !isTLS)
             .childChannelInitializer { channel in acceptor.take(channel) }
     }

@@ -1,76 +1,87 @@
 package import Primitives
 
-/// Every limit of the HTTP service, with its unit in its name. A request *at* a limit is served,
-/// one byte or one field more is refused.
+/// The limits and timeouts of the HTTP server. Limits are inclusive: a request exactly at a limit
+/// is served.
 package struct HTTPSettings: Sendable {
-    /// Bytes of the request line (or of the HTTP/2 `:path`) without its line end. Beyond: 414.
+    /// The maximum length of the request line, without CRLF, or of the HTTP/2 `:path`. Exceeding it
+    /// causes status 414.
     package var requestLineBytesMax = 16 * 1024
-    /// Bytes of all field lines with their line ends. Beyond: 431.
+    /// The maximum size of all field lines, including CRLF. Exceeding it causes status 431.
     package var headerBytesMax = 32 * 1024
-    /// Beyond: 431.
+    /// The maximum number of header fields. Exceeding it causes status 431.
     package var headerCountMax = 100
-    /// Bytes of a body where the route says nothing. Beyond: 413.
+    /// The maximum body size for routes without their own limit. Exceeding it causes status 413.
     package var bodyBytesMax = 1024 * 1024
-    /// Bytes of all request bodies being received at one time. Beyond: 503, the request is shed.
+    /// The memory budget for all request bodies that are being received. Exceeding it causes status
+    /// 503.
     package var bodyBytesInFlightMax = 512 * 1024 * 1024
-    /// The same for one IPv4 address or one IPv6 /64, loopback and trusted proxies apart.
+    /// The request body budget of one IPv4 address or IPv6 /64. Loopback and trusted proxies are
+    /// exempt.
     package var bodyBytesPerAddressMax = 32 * 1024 * 1024
-    /// Bytes of all large answers that clients have not taken yet. Beyond: 503 instead of another.
-    package var answerBytesInFlightMax = 256 * 1024 * 1024
-    /// The same for one IPv4 address or one IPv6 /64, loopback and trusted proxies apart. One answer
-    /// may be larger.
-    package var answerBytesPerAddressMax = 32 * 1024 * 1024
+    /// The memory budget for large responses that clients have not yet read. Further large
+    /// responses are replaced by status 503.
+    package var responseBytesInFlightMax = 256 * 1024 * 1024
+    /// The response budget of one IPv4 address or IPv6 /64. Loopback and trusted proxies are
+    /// exempt, and a single response may be larger.
+    package var responseBytesPerAddressMax = 32 * 1024 * 1024
 
-    /// From the first byte of a head (or from the handshake's start) to its last. Beyond: 408.
+    /// The time allowed for a request head from its first byte, or for a TLS handshake. A late head
+    /// causes status 408.
     package var headTimeoutMilliseconds = 10_000
-    /// A body slower than this after the grace is refused with 408.
+    /// The minimum rate of a request body after the grace period. A slower body causes status 408.
     package var bodyBytesPerSecondMin = 1024
     package var bodyGraceMilliseconds = 5_000
-    /// A body of which no byte comes for this long is refused too, however fast it was before.
+    /// The longest pause in a request body, regardless of its earlier rate.
     package var bodyStallMilliseconds = 20_000
-    /// A kept-alive connection without a request is closed after this.
+    /// The time after which an idle keep-alive connection is closed.
     package var idleTimeoutMilliseconds = 75_000
-    /// A peer that takes no byte of its answer for this long is cut off.
+    /// The time after which a client that reads nothing of its response is disconnected.
     package var writeStallMilliseconds = 30_000
-    /// A large answer that is taken more slowly than this, once that time is over, is cut off.
-    package var answerBytesPerSecondMin = 4 * 1024
-    /// How long a refused client's remaining bytes are read and dropped, so that it can read why.
+    /// The minimum rate at which a client must read a large response after
+    /// `writeStallMilliseconds`.
+    package var responseBytesPerSecondMin = 4 * 1024
+    /// The time for which a rejected client's remaining input is discarded, so that the client can
+    /// read the error.
     package var lingerMilliseconds = 2_000
     package var lingerBytesMax = 4 * 1024 * 1024
-    /// A client that closed its sending side may still read: its answer must come within this.
+    /// The time allowed for a response after the client has closed its sending side.
     package var halfClosedMilliseconds = 10_000
 
-    /// Connections by one IPv4 address or one IPv6 /64. Beyond: closed at once.
+    /// The connection limit of one IPv4 address or IPv6 /64. Further connections are closed
+    /// immediately.
     package var connectionsPerAddressMax = 200
-    /// The same for loopback and trusted proxies, which speak for many.
+    /// The connection limit of loopback addresses and trusted proxies, which carry many clients.
     package var connectionsPerTrustedAddressMax = 20_000
-    /// All connections; at most three quarters of the descriptors that the process may have.
+    /// The total connection limit. It is capped at three quarters of the process's file descriptor
+    /// limit.
     package var connectionsMax = 50_000
-    /// Bytes read ahead while an earlier request of the connection is being answered.
+    /// The number of bytes to read ahead while an earlier request on the connection is in progress.
     package var pipelineBytesMax = 64 * 1024
 
-    /// Streams open at once on one HTTP/2 connection.
+    /// The maximum number of concurrent streams on one HTTP/2 connection.
     package var streamsMax = 100
-    /// Stream resets by the peer within `streamResetWindowMilliseconds`. Beyond: GOAWAY, closed.
+    /// The maximum number of stream resets within `streamResetWindowMilliseconds`. Exceeding it
+    /// closes the connection with GOAWAY.
     package var streamResetsMax = 200
     package var streamResetWindowMilliseconds = 10_000
     package var streamWindowBytes = 256 * 1024
     package var connectionWindowBytes = 1024 * 1024
 
-    /// Peers whose `X-Forwarded-For` and `X-Forwarded-Proto` are believed. Nobody by default.
+    /// The peers whose `X-Forwarded-For` and `X-Forwarded-Proto` headers are trusted.
     package var trustedProxies: [IPNetwork] = []
-    /// Fields of every response, also of refusals: by default what browsers need (CORS).
+    /// The headers added to every response, including errors. The default is the Matrix CORS
+    /// headers.
     package var commonHeaders: [HTTPHeader] = HTTPSettings.matrixCrossOriginHeaders
 
-    /// Event loop threads.
+    /// The number of event loop threads.
     package var eventLoops = 2
     package var listenBacklog = 1024
-    /// Resolution of all time-outs above.
+    /// The resolution of all timeouts.
     package var tickMilliseconds = 250
 
     package init() {}
 
-    /// The fields that the Client-Server API demands for web browsers ("Web Browser Clients").
+    /// The CORS headers that the Client-Server API requires ("Web Browser Clients").
     package static let matrixCrossOriginHeaders: [HTTPHeader] = [
         HTTPHeader("Access-Control-Allow-Origin", "*"),
         HTTPHeader("Access-Control-Allow-Methods", "GET, POST, PUT, DELETE, OPTIONS"),
@@ -84,7 +95,7 @@ package struct HTTPSettings: Sendable {
 /// One address to listen on.
 package struct HTTPListener: Sendable {
     package var host: String
-    /// 0 lets the system choose; `HTTPServer.start` tells which.
+    /// The port, or 0 to let the system choose one. `HTTPServer.start` returns the bound port.
     package var port: Int
     package var isTLS: Bool
 

@@ -1,8 +1,9 @@
 import NIOCore
 
-/// How a handler answers its request: once, from any thread. Later answers, and answers to a
-/// client that went away, are dropped. Letting go of a responder that never answered makes the
-/// server answer 500, so that a forgotten request cannot hold its connection.
+/// A handle with which a handler sends one response, from any thread.
+///
+/// Further responses, and responses to a disconnected client, are discarded. Releasing a responder
+/// without responding sends status 500, so that a forgotten request cannot block its connection.
 package final class Responder: Sendable {
     private let exchange: Exchange
 
@@ -15,36 +16,37 @@ package final class Responder: Sendable {
         if exchange.mailbox.eventLoop.inEventLoop {
             exchange.deliverFault()
         } else {
-            exchange.mailbox.post(.init(exchange: exchange, content: .nothing))
+            exchange.mailbox.post(.init(exchange: exchange, content: .noResponse))
         }
     }
 
-    /// Sends the answer. Answers from other threads are batched: one wake-up of the event loop
-    /// carries all that came meanwhile. What is large is packed here, by the thread that made it.
+    /// Sends the response. A large body is compressed on the calling thread. Responses from other
+    /// threads share one wake-up of the event loop.
     package func respond(_ response: HTTPResponse) {
         guard exchange.claim() else { return }
         let isOnLoop = exchange.mailbox.eventLoop.inEventLoop
-        let response = response.packed(for: exchange, isOnLoop: isOnLoop)
+        let response = response.compressed(for: exchange, isOnLoop: isOnLoop)
         if isOnLoop {
             exchange.deliver(response)
         } else {
-            exchange.mailbox.post(.init(exchange: exchange, content: .answer(response)))
+            exchange.mailbox.post(.init(exchange: exchange, content: .response(response)))
         }
     }
 
-    /// Whether the client went away or closed its sending side. The answer is still sent if it
-    /// can be, but nobody may be there to read it.
+    /// Whether the client has disconnected or closed its sending side. A response is still sent if
+    /// possible.
     package var isClosed: Bool { exchange.isClosed }
 
-    /// Calls `body` once when the client goes away before it is answered, at once if it already
-    /// has. Called on an event loop, or here: must not block.
+    /// Calls `body` once if the client disconnects before the response, or immediately if it
+    /// already has. `body` runs on an event loop or the calling thread and must not block.
     package func onClose(_ body: @escaping @Sendable () -> Void) {
         exchange.setOnClose(body)
     }
 
-    /// Calls `body` once on the event loop when that time has passed and no answer was given; a
-    /// later call replaces an earlier one. Costs no timer of its own: resolution is the service's
-    /// tick, never early.
+    /// Calls `body` once on the event loop if there is no response after the given time.
+    ///
+    /// A later call replaces an earlier one. The deadline uses the timer wheel, so it has the
+    /// resolution of one tick and never fires early.
     package func onDeadline(afterMilliseconds: Int, _ body: @escaping @Sendable () -> Void) {
         exchange.setDeadline(milliseconds: afterMilliseconds, body)
     }

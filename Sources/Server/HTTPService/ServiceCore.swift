@@ -11,25 +11,25 @@ import Musl
 import Darwin
 #endif
 
-/// What every connection of a server needs and nobody changes after the start.
+/// The settings, router and resource limits that all connections of a server share.
 final class ServiceCore: Sendable {
     let settings: HTTPSettings
     private let firstRouter: Router<HTTPRoute>
-    private let lateRouter = AtomicLazyReference<Late<Router<HTTPRoute>>>()
-    private let refusal = AtomicLazyReference<Late<Refusal>>()
+    private let lateRouter = AtomicLazyReference<SetOnce<Router<HTTPRoute>>>()
+    private let refusal = AtomicLazyReference<SetOnce<Refusal>>()
     let errorBody: @Sendable (HTTPFault) -> [UInt8]
-    private let isQuiet: @Sendable (String) -> Bool
+    private let usesPlainRetryResponse: @Sendable (String) -> Bool
     let accessLog: (@Sendable (AccessRecord) -> Void)?
     let logger: Logger
-    let ledger: ConnectionLedger
+    let connectionLimiter: ConnectionLimiter
     let commonFieldBytes: [UInt8]
-    /// The same for HTTP/2.
+    /// The common header fields for HTTP/2.
     let commonHeaders: HPACKHeaders
     let draining = Atomic<Bool>(false)
     private let bodies: ByteBudget
-    private let answers: ByteBudget
-    private let isProxyNamed = Atomic(false)
-    /// When refused connections were last told; 0 for never.
+    private let responses: ByteBudget
+    private let hasWarnedAboutProxy = Atomic(false)
+    /// The Unix time of the last warning about rejected connections, or 0 if there was none.
     private let refusedAt = Atomic(0)
     private static let refusedSeconds = 60
 
@@ -37,7 +37,7 @@ final class ServiceCore: Sendable {
         settings: HTTPSettings,
         router: Router<HTTPRoute>,
         errorBody: @escaping @Sendable (HTTPFault) -> [UInt8],
-        isQuiet: @escaping @Sendable (_ template: String) -> Bool,
+        usesPlainRetryResponse: @escaping @Sendable (_ template: String) -> Bool,
         accessLog: (@Sendable (AccessRecord) -> Void)?,
         logger: Logger
     ) {
@@ -47,17 +47,17 @@ final class ServiceCore: Sendable {
         self.settings = settings
         firstRouter = router
         self.errorBody = errorBody
-        self.isQuiet = isQuiet
+        self.usesPlainRetryResponse = usesPlainRetryResponse
         self.accessLog = accessLog
         self.logger = logger
-        ledger = ConnectionLedger(settings)
+        connectionLimiter = ConnectionLimiter(settings)
         bodies = ByteBudget(
             totalMax: settings.bodyBytesInFlightMax,
             shareMax: settings.bodyBytesPerAddressMax
         )
-        answers = ByteBudget(
-            totalMax: settings.answerBytesInFlightMax,
-            shareMax: settings.answerBytesPerAddressMax
+        responses = ByteBudget(
+            totalMax: settings.responseBytesInFlightMax,
+            shareMax: settings.responseBytesPerAddressMax
         )
         var fields: [UInt8] = []
         for header in settings.commonHeaders { FieldWriter.append(header, to: &fields) }
@@ -69,8 +69,8 @@ final class ServiceCore: Sendable {
         )
     }
 
-    /// Set once, read by every request.
-    private final class Late<Value: Sendable>: Sendable {
+    /// A box for a value that is set once and read by every request.
+    private final class SetOnce<Value: Sendable>: Sendable {
         let value: Value
         init(_ value: Value) { self.value = value }
     }
@@ -82,63 +82,70 @@ final class ServiceCore: Sendable {
 
     private var router: Router<HTTPRoute> { lateRouter.load()?.value ?? firstRouter }
 
-    func serve(_ router: Router<HTTPRoute>) { _ = lateRouter.storeIfNil(Late(router)) }
+    func serve(_ router: Router<HTTPRoute>) { _ = lateRouter.storeIfNil(SetOnce(router)) }
 
     func refuse(allBut templates: Set<String>, with response: HTTPResponse) {
-        _ = refusal.storeIfNil(Late(Refusal(templates: templates, response: response)))
+        _ = refusal.storeIfNil(SetOnce(Refusal(templates: templates, response: response)))
     }
 
     var isDraining: Bool { draining.load(ordering: .relaxed) }
 
-    /// What becomes of a request, by its head alone.
+    /// The action for a request, decided from its head alone.
     enum Plan {
         case handle(HTTPRoute, HTTPRequest)
-        case answer(HTTPResponse, HTTPRequest)
+        case respond(HTTPResponse, HTTPRequest)
     }
 
     /// Applies the headers of trusted proxies, validates the request and selects the route.
     func plan(_ parsed: HTTPRequest) -> Plan {
         // An invalid request must also count against its client's limits, and not its proxy's.
         var request = resolved(parsed)
-        // A preflight asks what browsers may do, which is the same everywhere: no route, no token.
-        if request.method == .options { return .answer(HTTPResponse(status: 204), request) }
+        // The CORS preflight response is the same for all paths, so it needs no route or token.
+        if request.method == .options { return .respond(HTTPResponse(status: 204), request) }
         guard !request.hasTooManyCombiningMarks else {
-            return .answer(response(to: .tooManyCombiningMarks), request)
+            return .respond(response(to: .tooManyCombiningMarks), request)
         }
         switch router.match(request.method, request.pathBytes) {
         case .found(let route, let template, let parameters):
             request.template = template
             request.parameters = parameters
             if let refusal = refusal.load()?.value, !refusal.templates.contains(template) {
-                let isQuiet = isQuiet(template)
-                return .answer(isQuiet ? .later("Try again later") : refusal.response, request)
+                let usesPlainRetryResponse = usesPlainRetryResponse(template)
+                return .respond(
+                    usesPlainRetryResponse ? .retryLater("Try again later") : refusal.response,
+                    request
+                )
             }
-            if let refusal = route.admit?(request) { return .answer(refusal, request) }
+            if let refusal = route.admit?(request) { return .respond(refusal, request) }
             return .handle(route, request)
         case .wrongMethod(let allowed):
             var response = response(to: .wrongMethod)
             let names = allowed.map(\.name).joined(separator: ", ")
             response.headers.append(HTTPHeader("Allow", names + ", OPTIONS"))
-            return .answer(response, request)
+            return .respond(response, request)
         case .undecodable:
-            return .answer(response(to: .undecodablePath), request)
+            return .respond(response(to: .undecodablePath), request)
         case .unknown:
-            return .answer(response(to: .unknownPath), request)
+            return .respond(response(to: .unknownPath), request)
         }
     }
 
     func response(to fault: HTTPFault, at template: String = "") -> HTTPResponse {
-        if fault.mayPass, isQuiet(template) { return .later("Try again later") }
+        if fault.isTransient, usesPlainRetryResponse(template) {
+            return .retryLater("Try again later")
+        }
         var response = HTTPResponse(status: fault.status, json: errorBody(fault))
         if fault == .overloaded { response.headers.append(HTTPHeader("Retry-After", "2")) }
         return response
     }
 
-    /// Once: anybody can send that field. A proxy that nobody named makes one address of all people.
-    private func nameProxy(_ peer: IPAddress, _ request: HTTPRequest) {
-        guard !isProxyNamed.load(ordering: .relaxed),
+    /// Warns that a peer outside `trustedProxies` sent `X-Forwarded-For`, because all users of such
+    /// a proxy appear to have one address. The warning is logged only once, because any client can
+    /// send the header.
+    private func warnAboutUntrustedProxy(_ peer: IPAddress, _ request: HTTPRequest) {
+        guard !hasWarnedAboutProxy.load(ordering: .relaxed),
             request.headerBytes("x-forwarded-for") != nil,
-            !isProxyNamed.exchange(true, ordering: .relaxed)
+            !hasWarnedAboutProxy.exchange(true, ordering: .relaxed)
         else { return }
         logger.warning(
             "ignoring forwarded client address from untrusted peer",
@@ -149,8 +156,8 @@ final class ServiceCore: Sendable {
         )
     }
 
-    /// Once a minute at most: the log is not for strangers to fill.
-    func noteRefused(_ address: IPAddress, _ limit: ConnectionLedger.Limit) {
+    /// Logs a rejected connection at most once a minute, so that clients cannot flood the log.
+    func logRejectedConnection(_ address: IPAddress, _ limit: ConnectionLimiter.Limit) {
         let (now, last) = (time(nil), refusedAt.load(ordering: .relaxed))
         guard last == 0 || now >= last + Self.refusedSeconds || now < last,
             refusedAt.compareExchange(expected: last, desired: now, ordering: .relaxed).exchanged
@@ -161,11 +168,11 @@ final class ServiceCore: Sendable {
         )
     }
 
-    /// The request as its client sent it, whatever proxies lie between.
+    /// Returns the request with the client address and protocol that trusted proxies reported.
     private func resolved(_ request: HTTPRequest) -> HTTPRequest {
         let peer = request.remoteAddress
-        guard ledger.isTrustedProxy(peer) else {
-            nameProxy(peer, request)
+        guard connectionLimiter.isTrustedProxy(peer) else {
+            warnAboutUntrustedProxy(peer, request)
             return request
         }
         var request = request
@@ -183,34 +190,36 @@ final class ServiceCore: Sendable {
         return request
     }
 
-    /// Counts bytes of a body being received; false if the server holds too many already.
+    /// Reserves memory for a request body. Returns false if the budget is exhausted.
     func reserveBody(_ bytes: Int, from address: IPAddress) -> Bool {
-        bodies.take(bytes, for: address, hasShare: hasShare(address))
+        bodies.reserve(bytes, for: address, hasShare: hasShare(address))
     }
 
-    /// No more of the body is taken in.
-    func releaseBody(_ intake: BodyIntake) {
-        // Whoever reads it hears of the end when nothing is held for it any more.
-        bodies.giveBack(intake.takeReserved(), for: intake.request.remoteAddress)
-        intake.lose()
+    /// Releases the memory reserved for a body and aborts the body if it is incomplete.
+    func releaseBody(_ intake: RequestBodyReader) {
+        // The reservation is released before the handler can observe the abort.
+        bodies.release(intake.takeReserved(), for: intake.request.remoteAddress)
+        intake.abort()
     }
 
     var bodyBytesHeld: Int { bodies.held }
 
-    /// Counts a large answer for as long as the holder lives; nil if clients already make the
-    /// server hold too many bytes of such answers.
-    func holdAnswer(_ bytes: Int, to address: IPAddress) -> AnswerHold? {
-        guard answers.take(bytes, for: address, hasShare: hasShare(address)) else { return nil }
-        return AnswerHold(bytes, to: address, answers)
+    /// Reserves memory for a large response for the lifetime of the result. Returns nil if the
+    /// budget is exhausted.
+    func reserveResponse(_ bytes: Int, to address: IPAddress) -> ResponseReservation? {
+        guard responses.reserve(bytes, for: address, hasShare: hasShare(address)) else {
+            return nil
+        }
+        return ResponseReservation(bytes, to: address, responses)
     }
 
-    var answerBytesHeld: Int { answers.held }
+    var responseBytesHeld: Int { responses.held }
 
     private func hasShare(_ address: IPAddress) -> Bool {
-        !address.isLoopback && !ledger.isTrustedProxy(address)
+        !address.isLoopback && !connectionLimiter.isTrustedProxy(address)
     }
 
-    func noteUnanswered(_ template: String) {
+    func logMissingResponse(_ template: String) {
         logger.error(
             "request handler finished without a response",
             metadata: ["route": "\(template)"]
@@ -218,8 +227,8 @@ final class ServiceCore: Sendable {
     }
 }
 
-/// The bytes of one large answer, counted until its connection lets go of them.
-final class AnswerHold: Sendable {
+/// A reservation in the response memory budget that is released on deinitialisation.
+final class ResponseReservation: Sendable {
     private let bytes: Int
     private let address: IPAddress
     private let budget: ByteBudget
@@ -230,28 +239,30 @@ final class AnswerHold: Sendable {
         self.budget = budget
     }
 
-    deinit { budget.giveBack(bytes, for: address) }
+    deinit { budget.release(bytes, for: address) }
 }
 
-/// An answer with the bytes it holds, if they are many.
-struct HeldResponse {
+/// A response together with its memory reservation, if it is large enough to need one.
+struct ReservedResponse {
     let response: HTTPResponse
-    let hold: AnswerHold?
+    let hold: ResponseReservation?
 
-    /// The response, or a refusal in its place when too many bytes of others wait to be taken.
-    /// - Parameter promptBytes: what is written at once, and not counted.
+    /// Reserves memory for the response, or replaces it with status 503 if the budget is exhausted.
+    ///
+    /// - Parameter threshold: The largest body size that is written immediately and needs no
+    ///   reservation.
     init(
         _ response: HTTPResponse,
-        above promptBytes: Int,
+        above threshold: Int,
         to address: IPAddress,
         _ service: ServiceCore
     ) {
-        guard response.body.count > promptBytes else {
+        guard response.body.count > threshold else {
             self.response = response
             hold = nil
             return
         }
-        hold = service.holdAnswer(response.body.count, to: address)
+        hold = service.reserveResponse(response.body.count, to: address)
         self.response = hold == nil ? service.response(to: .overloaded) : response
     }
 }

@@ -6,168 +6,184 @@ import Primitives
 package import RocksKeyValue
 import Platform
 
-/// The `log` database of a node that does not run.
+/// The `log` database of a stopped node, with validation and repair before it is opened.
 ///
-/// It cannot be made anew, and to open it for writing is to change it: RocksDB puts the write-ahead
-/// files into tables up to the first byte that is damaged, and then deletes them, with all that lay
-/// behind. So it is looked at first, and opened for writing only once every partition's log is what
-/// was promised (Specs/Explanation/Decisions/0004-validate-before-writing.md).
+/// The log cannot be rebuilt, and opening it for writing modifies it: RocksDB flushes the WAL files
+/// to tables up to the first corrupt byte and then deletes them, including all later data. The
+/// database is therefore opened read-only first. It is opened for writing only if every partition's
+/// log contains all acknowledged writes
+/// (`Specs/Explanation/Decisions/0004-validate-before-writing.md`).
 ///
-/// Where other nodes hold the same records, what is lost here is no reason to stay away: what can be read
-/// is kept, and the node fetches the rest (architecture 2.10).
+/// If other nodes hold the same entries, a local loss does not prevent startup. The readable data
+/// is kept, and the node fetches the rest.
 package struct LogDatabase<Rows: KeyValueReader>: Sendable {
     package let options: RocksOptions
-    /// Folded from the log, so they bear witness of how far it reached, and of who else holds it.
+    /// The state store. It is derived from the log, so it shows how far the log extended and which
+    /// other nodes hold it.
     package let rows: Rows
-    /// As this start found it.
-    package let mark: Mark?
-    /// The configuration names other nodes of the cluster.
+    /// The durability watermark as it was found at startup.
+    package let watermark: DurabilityWatermark?
+    /// Whether the configuration lists other nodes of the cluster.
     package var hasPeers = false
-    /// Bytes of tables that a start reads to tell what is lost with a damaged one, where nobody else has
-    /// it. Of a larger log it names the damage only: `log verify` says how far it is.
-    package var lookedThroughBytesMax = 1 << 30
-    /// Throws what is damaged of the rows: read to judge the log, they must not pass for a log that cannot
-    /// be read.
+    /// The maximum size of the table files that startup scans to determine what a corrupt table
+    /// lost, if no other node holds the data. For a larger log, startup reports only the
+    /// corruption, and `log verify` reports its extent.
+    package var scanBytesMax = 1 << 30
+    /// Throws if the state store is corrupt. The state store is read to validate the log, and its
+    /// corruption must not be mistaken for an unreadable log.
     package var checkRows: @Sendable () throws -> Void = {}
-    /// Called between any two steps that change the disk: a test looks at what a crash would leave.
+    /// Called between any two steps that modify the disk, so that tests can inspect the state that
+    /// a crash would leave.
     package var betweenSteps: @Sendable () -> Void = {}
-    private let suspicion: LogSuspicion
+    private let corruptionMarker: CorruptionMarker
 
-    package init(options: RocksOptions, rows: Rows, mark: Mark?) {
+    package init(options: RocksOptions, rows: Rows, watermark: DurabilityWatermark?) {
         var options = options
-        // A copy lies beside it, on the same disk, also when a link leads there.
+        // Resolve symbolic links, so that a copy is created next to the log on the same disk.
         options.path = resolvedPath(options.path) ?? options.path
         self.options = options
         self.rows = rows
-        self.mark = mark
-        suspicion = LogSuspicion(ofLogAt: options.path)
+        self.watermark = watermark
+        corruptionMarker = CorruptionMarker(ofLogAt: options.path)
     }
 
-    /// For a node that goes on with it, or begins one. Where something that was promised is not there, and
-    /// nobody else has it, it throws `LogDamage` or `LogTableDamage` and leaves every byte as it is.
+    /// Opens the log for writing, or creates it for a new node.
     ///
-    /// - Parameter mended: Told when another log took the place of a damaged one.
-    package func open(mended: (MendedLog) -> Void = { _ in }) throws -> RocksKeyValueStore {
-        try UndamagedLog.removeLeftover(beside: options.path)
+    /// - Parameter onRepair: Called if a corrupt log was replaced.
+    /// - Throws: `LogCorruption` or `LogTableCorruption` if acknowledged writes are missing and no
+    ///   other node has them. The files are then left unchanged.
+    package func open(onRepair: (RepairedLog) -> Void = { _ in }) throws -> RocksKeyValueStore {
+        try SalvagedLog.removeLeftover(beside: options.path)
         do {
-            if try isThere(), let trouble = try trouble(), let kept = try mend(trouble) {
-                mended(kept)
+            if try exists(), let problem = try problem(), let kept = try repair(problem) {
+                onRepair(kept)
             }
-        } catch let error where Self.isBeyondReading(error) {
+        } catch let error where Self.isUnreadable(error) {
             try checkRows()
-            guard try isShared() else { throw error }
-            mended(try setAside())
+            guard try isReplicated() else { throw error }
+            onRepair(try setAside())
         }
         betweenSteps()
-        suspicion.lower()
-        return try RocksKeyValueStore(watched)
+        corruptionMarker.remove()
+        return try RocksKeyValueStore(monitoredOptions)
     }
 
-    /// To look at: not a byte of it changes.
-    package func look() throws(StoreError) -> RocksKeyValueStore {
-        try RocksKeyValueStore.looking(at: options)
+    /// Opens the database without modifying any file.
+    package func openReadOnly() throws(StoreError) -> RocksKeyValueStore {
+        try RocksKeyValueStore.openForInspection(at: options)
     }
 
-    /// A copy in which losses can be named one by one, and accepted. Takes as long as it takes to
-    /// read the whole log.
-    package func undamaged() throws(StoreError) -> UndamagedLog {
-        try UndamagedLog(of: options, includesTables: true)
+    /// Returns a copy in which losses can be listed and accepted individually. This reads the whole
+    /// log.
+    package func salvage() throws(StoreError) -> SalvagedLog {
+        try SalvagedLog(of: options, includesTables: true)
     }
 
-    /// False for a new node. A database without its CURRENT is none for RocksDB: it would make
-    /// another in its place, and clear away what is left of the one that was there.
-    package func isThere() throws -> Bool {
+    /// Returns whether the database exists, which is false for a new node.
+    ///
+    /// - Throws: `LogDatabaseMissing` if data was stored but the `CURRENT` file is missing. RocksDB
+    ///   would otherwise create a new database and delete the remains of the old one.
+    package func exists() throws -> Bool {
         guard access(options.path + "/CURRENT", F_OK) != 0 else { return true }
-        let isPromised = mark?.entries.contains { $0.lastIndex > .zero } ?? false
-        let isLeft = try RocksKeyValueStore.storedFiles(in: options.path).contains {
+        let hasAcknowledgedWrites = watermark?.entries.contains { $0.lastIndex > .zero } ?? false
+        let hasDataFiles = try RocksKeyValueStore.storedFiles(in: options.path).contains {
             $0.bytes > 0 && ($0.name.hasSuffix(".sst") || $0.name.hasSuffix(".log"))
         }
-        guard !isPromised, !isLeft else { throw LogDatabaseMissing(path: options.path) }
+        guard !hasAcknowledgedWrites, !hasDataFiles else {
+            throw LogDatabaseMissing(path: options.path)
+        }
         return false
     }
 
-    private var watched: RocksOptions {
+    private var monitoredOptions: RocksOptions {
         var options = self.options
-        options.backgroundError = { [suspicion, told = options.backgroundError] error in
-            if error.code == .corruption { suspicion.raise(error.message) }
-            told?(error)
+        options.backgroundError = { [corruptionMarker, handler = options.backgroundError] error in
+            if error.code == .corruption { corruptionMarker.write(error.message) }
+            handler?(error)
         }
         return options
     }
 
-    // MARK: The verdict
+    // MARK: Validation and repair
 
-    /// Why what RocksDB would make of the log is not what was promised: `LogDamage`, or
-    /// `LogTableDamage` where a table has a damaged block.
-    private func trouble() throws -> (any Error)? {
-        let found = try look()
+    /// Returns `LogCorruption` if opening the log would lose acknowledged writes,
+    /// `LogTableCorruption` if a table has a corrupt block, or nil.
+    private func problem() throws -> (any Error)? {
+        let found = try openReadOnly()
         defer { try? found.close() }
-        // A bit may have flipped in memory only.
-        if let reason = suspicion.reason, try !found.damagedTables().isEmpty {
-            return LogTableDamage(error: StoreError(.corruption, reason))
+        // Verify the tables again, because a bit may have flipped only in memory.
+        if let reason = corruptionMarker.reason, try !found.corruptTables().isEmpty {
+            return LogTableCorruption(error: StoreError(.corruption, reason))
         }
-        let recovery = LogRecovery(log: found, rows: rows, mark: mark)
+        let recovery = LogRecovery(log: found, rows: rows, watermark: watermark)
         do {
-            let lost = try recovery.findings().filter(\.isGone)
-            return lost.isEmpty ? nil : LogDamage(findings: lost, files: [])
+            let lost = try recovery.findings().filter(\.isDataLoss)
+            return lost.isEmpty ? nil : LogCorruption(findings: lost, files: [])
         } catch LogError.store(let error) where error.code == .corruption {
-            return LogTableDamage(error: error)
+            return LogTableCorruption(error: error)
         }
     }
 
-    /// Whether others hold the records too, as far as anything but the log says it.
-    private func isShared() throws -> Bool {
+    /// Returns whether other nodes also hold the entries, according to sources other than the log.
+    private func isReplicated() throws -> Bool {
         if hasPeers { return true }
         let nothing = MemoryKeyValueStore(families: LogFamilies.all)
-        return try LogRecovery(log: nothing, rows: rows, mark: mark).isHeldElsewhere()
+        return try LogRecovery(log: nothing, rows: rows, watermark: watermark)
+            .isReplicatedElsewhere()
     }
 
-    /// RocksDB hands out nothing of what lies behind a damaged byte. A copy has all that can be read. It
-    /// takes the log's place when nothing is missing in it, or nothing that others do not have.
+    /// Replaces the log with a copy of all readable data, because RocksDB returns nothing after a
+    /// corrupt byte. The copy is used only if nothing is missing or other nodes have the missing
+    /// entries.
     ///
-    /// - Returns: nil where there is no damage.
-    private func mend(_ trouble: any Error) throws -> MendedLog? {
-        do { return try copy(trouble, includingTables: trouble is LogTableDamage) } catch {
-            // The write-ahead files were not all that is damaged.
-            guard !(trouble is LogTableDamage), case LogError.store(let cause) = error,
+    /// - Returns: The result of the repair, or nil if there is no corruption.
+    private func repair(_ problem: any Error) throws -> RepairedLog? {
+        do { return try copy(problem, includingTables: problem is LogTableCorruption) } catch {
+            // The corruption may not be limited to the WAL files.
+            guard !(problem is LogTableCorruption), case LogError.store(let cause) = error,
                 cause.code == .corruption
             else { throw error }
-            return try copy(LogTableDamage(error: cause), includingTables: true)
+            return try copy(LogTableCorruption(error: cause), includingTables: true)
         }
     }
 
-    private func copy(_ trouble: any Error, includingTables: Bool) throws -> MendedLog? {
-        let isShared = try self.isShared()
-        if includingTables, !isShared, try tableBytes() > lookedThroughBytesMax { throw trouble }
-        let copy: UndamagedLog
+    private func copy(_ problem: any Error, includingTables: Bool) throws -> RepairedLog? {
+        let isReplicated = try self.isReplicated()
+        if includingTables, !isReplicated, try tableBytes() > scanBytesMax { throw problem }
+        let copy: SalvagedLog
         do throws(StoreError) {
-            copy = try UndamagedLog(of: options, includesTables: includingTables)
+            copy = try SalvagedLog(of: options, includesTables: includingTables)
         } catch {
-            if isShared, error.code == .corruption { throw error }
-            // No room for a copy: the verdict is what must be told.
-            throw trouble
+            if isReplicated, error.code == .corruption { throw error }
+            // There is no space for a copy. The original problem is the more important error to
+            // report.
+            throw problem
         }
-        var recovery = LogRecovery(log: copy.store, rows: rows, mark: mark)
-        // How far back something may be missing.
-        recovery.settings.recoveryRecords =
-            includingTables ? .max : MessageLogSettings().recoveryRecords + copy.operations
+        var recovery = LogRecovery(log: copy.store, rows: rows, watermark: watermark)
+        // Limit how far back to search for missing entries.
+        recovery.settings.recoveryEntries =
+            includingTables ? .max : MessageLogSettings().recoveryEntries + copy.operations
         let findings = try recovery.findings()
         if findings.isEmpty, copy.damage.isEmpty, includingTables { return nil }
         if !findings.isEmpty {
-            // Not by all that was just read, but by the ends.
-            let ends = LogRecovery(log: copy.store, rows: rows, mark: mark)
-            guard try isShared || ends.isHeldElsewhere() else {
-                // Where nothing was promised behind the last write, what lies there says nothing.
-                let isEndNamed = copy.damage.isEmpty && mark != nil
-                throw LogDamage(findings: findings, files: isEndNamed ? copy.unread : copy.damage)
+            // Use the default settings, which read only the end of each log.
+            let ends = LogRecovery(log: copy.store, rows: rows, watermark: watermark)
+            guard try isReplicated || ends.isReplicatedElsewhere() else {
+                // If nothing was acknowledged after the last write, any data beyond it is
+                // irrelevant.
+                let isEndNamed = copy.damage.isEmpty && watermark != nil
+                throw LogCorruption(
+                    findings: findings,
+                    files: isEndNamed ? copy.unread : copy.damage
+                )
             }
             betweenSteps()
-            try copy.noteHoles(findings, recovery)
+            try copy.recordCorruptEntries(findings, recovery)
         }
         betweenSteps()
-        let kept = keptPath
+        let kept = quarantinePath
         try copy.replaceOriginal(keepingItAt: kept, betweenSteps: betweenSteps)
-        return MendedLog(damage: copy.damage, findings: findings, original: kept)
+        return RepairedLog(damage: copy.damage, findings: findings, original: kept)
     }
 
     private func tableBytes() throws(StoreError) -> Int {
@@ -176,23 +192,24 @@ package struct LogDatabase<Rows: KeyValueReader>: Sendable {
         }
     }
 
-    // MARK: A log that cannot be read
+    // MARK: Unreadable logs
 
-    /// Nothing can be kept of what has no CURRENT, or a MANIFEST or a table's index that is damaged. What
-    /// fails for another reason may be there again at the next start.
-    private static func isBeyondReading(_ error: any Error) -> Bool {
+    /// Returns whether nothing can be salvaged, because `CURRENT` is missing or the `MANIFEST` or a
+    /// table's index is corrupt. Other failures may be gone at the next start.
+    private static func isUnreadable(_ error: any Error) -> Bool {
         if let error = error as? StoreError { return error.code == .corruption }
         return error is LogDatabaseMissing
     }
 
-    /// The node begins with an empty log: all its replicas are made anew, from the others'.
-    private func setAside() throws(StoreError) -> MendedLog {
-        let kept = keptPath
+    /// Moves the log aside. The node starts with an empty log and rebuilds all its replicas from
+    /// other nodes.
+    private func setAside() throws(StoreError) -> RepairedLog {
+        let kept = quarantinePath
         let isMoved = try DatabaseCopy.setAside(options.path, at: kept)
-        return MendedLog(damage: [], findings: [], original: isMoved ? kept : nil)
+        return RepairedLog(damage: [], findings: [], original: isMoved ? kept : nil)
     }
 
-    private var keptPath: String {
+    private var quarantinePath: String {
         var seconds = time(nil)
         while access("\(options.path)-damaged-\(seconds)", F_OK) == 0 { seconds += 1 }
         return "\(options.path)-damaged-\(seconds)"
@@ -200,47 +217,48 @@ package struct LogDatabase<Rows: KeyValueReader>: Sendable {
 }
 
 extension LogFinding {
-    /// What was written is not there, so that a file must be damaged, cut off or missing. It can be
-    /// put right until the database is opened for writing. Whatever else is found is the same
-    /// afterwards, and the node decides what it can go on without.
+    /// Whether written data is missing, which means that a file is corrupt, truncated or absent.
+    /// This can be repaired only until the database is opened for writing. Opening does not affect
+    /// other findings, so the node handles them later.
     ///
-    /// Without a mark nobody knows what was written: a file may be damaged besides.
-    fileprivate var isGone: Bool {
-        switch verdict {
-        case .amnesia(.endMissing), .amnesia(.termOlder), .amnesia(.voteDiffers),
-            .amnesia(.replicaOlder), .amnesia(.markMissing):
+    /// A missing watermark is included, because a corrupt file cannot be ruled out without it.
+    fileprivate var isDataLoss: Bool {
+        switch result {
+        case .durabilityViolation(.endMissing), .durabilityViolation(.termOlder),
+            .durabilityViolation(.voteDiffers),
+            .durabilityViolation(.replicaOlder), .durabilityViolation(.watermarkMissing):
             true
         default: false
         }
     }
 }
 
-/// Another log took the place of a damaged one.
-package struct MendedLog: Sendable {
-    /// Empty where nothing of it could be read.
-    package let damage: [DatabaseCopy.Damage]
-    /// What is missing, and is had from other nodes.
+/// The result of replacing a corrupt log.
+package struct RepairedLog: Sendable {
+    /// The corruption that was found. It is empty if none of the log was readable.
+    package let damage: [DatabaseCopy.CorruptFile]
+    /// The missing data, which is fetched from other nodes.
     package let findings: [LogFinding]
-    /// Where the log is as it was; nil if there was none.
+    /// The path to which the original log was moved, or nil if there was no log.
     package let original: String?
 }
 
-/// Records that were promised are lost, or damaged. Nothing was changed.
-package struct LogDamage: Error {
-    /// Never empty.
+/// An error that reports lost or corrupt acknowledged entries. No file was modified.
+package struct LogCorruption: Error {
+    /// The losses. This array is never empty.
     package let findings: [LogFinding]
-    /// Which files show why, if any do: what is put right there is not lost.
-    package let files: [DatabaseCopy.Damage]
+    /// The files that explain the losses, if any. Repairing these files recovers their data.
+    package let files: [DatabaseCopy.CorruptFile]
 }
 
-/// A table of the log has a damaged block, and what is lost with it was not looked for. Nothing was
-/// changed.
-package struct LogTableDamage: Error {
-    /// Names the table.
+/// An error that reports a corrupt block in a table file of the log. The extent of the loss was not
+/// determined, and no file was modified.
+package struct LogTableCorruption: Error {
+    /// The underlying error, which names the table file.
     package let error: StoreError
 }
 
-/// Records were stored there, and the database is not.
+/// An error that reports that the log database is missing although entries were stored in it.
 package struct LogDatabaseMissing: Error {
     package let path: String
 }

@@ -2,37 +2,40 @@ package import KeyValue
 package import MessageLog
 package import RocksKeyValue
 
-/// Both databases of a node that starts, each judged and mended as far as it can be.
+/// The `log` and `state` databases of a starting node, each validated and repaired as far as
+/// possible.
 package struct NodeDatabases: Sendable {
     package let log: RocksKeyValueStore
     package let state: RocksKeyValueStore
-    /// To look at the log again, while it is open.
+    /// Allows the log to be inspected again while it is open.
     package let logDatabase: LogDatabase<RocksKeyValueStore>
 
-    /// What was wrong and is not any more.
-    package enum Mended: Sendable {
-        case log(MendedLog)
-        /// Rows are folded anew from the log. The damaged ones lie there until that happens again.
+    /// A repair that was made while the databases were opened.
+    package enum DatabaseRepair: Sendable {
+        case log(RepairedLog)
+        /// The state store is rebuilt from the log. The corrupt store is kept at `original` until
+        /// the next such repair.
         case rows(StoreError, original: String)
     }
 
-    /// - Parameters:
-    ///   - mark: As this start found it.
-    ///   - hasPeers: The configuration names other nodes of the cluster.
+    /// Opens both databases.
+    ///
+    /// - Parameter watermark: The durability watermark as it was found at startup.
+    /// - Parameter hasPeers: Whether the configuration lists other nodes of the cluster.
     package init(
         log: RocksOptions,
         state: RocksOptions,
-        mark: Mark?,
+        watermark: DurabilityWatermark?,
         hasPeers: Bool = false,
-        mended: (Mended) -> Void
+        onRepair: (DatabaseRepair) -> Void
     ) throws {
         func database(
             _ rows: RocksKeyValueStore,
-            _ check: RowsCheck? = nil
+            _ check: StateStoreCheck? = nil
         ) -> LogDatabase<RocksKeyValueStore> {
-            var database = LogDatabase(options: log, rows: rows, mark: mark)
+            var database = LogDatabase(options: log, rows: rows, watermark: watermark)
             database.hasPeers = hasPeers
-            database.checkRows = { if let damage = check?.result() { throw damage } }
+            database.checkRows = { if let corruption = check?.result() { throw corruption } }
             return database
         }
         func open(
@@ -40,23 +43,24 @@ package struct NodeDatabases: Sendable {
         ) -> Result<
             RocksKeyValueStore, any Error
         > {
-            Result { try database.open { mended(.log($0)) } }
+            Result { try database.open { onRepair(.log($0)) } }
         }
         var rows: RocksKeyValueStore
         do throws(StoreError) { rows = try RocksKeyValueStore(state) } catch {
             guard error.code == .corruption else { throw error }
-            rows = try Self.anew(state, error, mended)
+            rows = try Self.recreate(state, error, onRepair)
         }
-        // Beside the work on the log, which takes as long.
-        let check = RowsCheck(of: rows)
+        // Run the check concurrently with the validation of the log, which takes about as long.
+        let check = StateStoreCheck(of: rows)
         var logDatabase = database(rows, check)
         var opened = open(logDatabase)
-        if let damage = check.result() {
-            guard damage.code == .corruption else { throw damage }
+        if let corruption = check.result() {
+            guard corruption.code == .corruption else { throw corruption }
             try rows.close(flushing: false)
-            rows = try Self.anew(state, damage, mended)
+            rows = try Self.recreate(state, corruption, onRepair)
             logDatabase = database(rows)
-            // They bore witness about the log, if they could be read that far.
+            // The log was validated against the corrupt state store, which may have caused the
+            // failure.
             if case .failure = opened { opened = open(logDatabase) }
         }
         self.log = try opened.get()
@@ -64,15 +68,15 @@ package struct NodeDatabases: Sendable {
         self.logDatabase = logDatabase
     }
 
-    private static func anew(
+    private static func recreate(
         _ options: RocksOptions,
-        _ damage: StoreError,
-        _ mended: (Mended) -> Void
+        _ corruption: StoreError,
+        _ onRepair: (DatabaseRepair) -> Void
     ) throws(StoreError) -> RocksKeyValueStore {
         let kept = options.path + "-damaged"
         try DatabaseCopy.remove(kept)
         _ = try DatabaseCopy.setAside(options.path, at: kept)
-        mended(.rows(damage, original: kept))
+        onRepair(.rows(corruption, original: kept))
         return try RocksKeyValueStore(options)
     }
 }

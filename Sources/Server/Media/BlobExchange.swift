@@ -5,182 +5,186 @@ package import Partitions
 package import Primitives
 import Platform
 
-/// Has the files of a cluster on every node: brings new ones to the disks of the others, and fetches what is missing here
-/// (`Specs/Reference/Formats/Blob.md`). Messages may be lost: what does not move is asked for again.
+/// The protocol that copies new blobs to other nodes and fetches missing blobs from them
+/// (`Specs/Reference/Formats/Blob.md`). Messages may be lost, so stalled transfers are retried.
 ///
-/// `@unchecked Sendable`: what varies belongs to the queue.
+/// The type is `@unchecked Sendable` because its mutable state is confined to `queue`.
 package final class BlobExchange: @unchecked Sendable {
     package typealias Send = @Sendable (BlobMessage, _ to: NodeID) -> Void
-    /// Whether so many nodes are enough to have a file for good.
-    package typealias IsEnough = @Sendable (Set<NodeID>) -> Bool
+    /// A predicate for whether copies on these nodes make a blob durable.
+    package typealias IsQuorum = @Sendable (Set<NodeID>) -> Bool
 
-    /// What came of a wish for a file.
-    package enum Fetched: Hashable, Sendable {
+    /// The result of fetching a blob.
+    package enum FetchResult: Hashable, Sendable {
         case here
-        /// It did not come. These nodes said that they do not have it either, or have a damaged one.
+        /// The blob was not fetched. The listed nodes lack it or have a corrupt copy.
         case missing(at: Set<NodeID>)
     }
 
-    private static let pieceBytes = 256 << 10
-    /// Of one file, under way at a time.
-    private static let piecesMax = 4
+    private static let chunkBytes = 256 << 10
+    /// The maximum number of chunks in flight for one blob.
+    private static let chunksInFlightMax = 4
     private static let fetchesMax = 4
-    /// What is not there by then is asked for again, of another node after some times.
+    /// The time after which a stalled transfer is retried. After `attemptsMax` attempts, the next
+    /// node is tried.
     private static let stallMilliseconds: UInt64 = 2_000
     private static let attemptsMax = 3
-    /// So many are remembered of those that are gone for good.
-    private static let goneMax = 100_000
+    /// The maximum number of deleted blobs to remember.
+    private static let deletedMax = 100_000
 
-    /// A file on its way here.
+    /// A download in progress.
     private final class Fetch {
         var copy: BlobCopy
-        /// Nodes to be asked, the next one first.
+        /// The nodes to fetch from, beginning with the current one.
         var sources: [NodeID]
-        var asked = 0
+        var requestedBytes = 0
         var total: Int?
-        var movedAt: MonotonicTime
+        var lastProgressAt: MonotonicTime
         var attempts = 0
-        /// Where the last gap was noticed.
+        /// The offset at which the last gap was detected.
         var gap: Int?
 
         init(_ copy: consuming BlobCopy, from sources: [NodeID], at now: MonotonicTime) {
             self.copy = copy
             self.sources = sources
-            movedAt = now
+            lastProgressAt = now
         }
     }
 
-    /// A file on its way to others.
+    /// A blob that is being replicated to other nodes.
     private struct Offer {
-        var keepers: Set<NodeID>
-        let isEnough: IsEnough
-        var movedAt: MonotonicTime
+        var holders: Set<NodeID>
+        let isQuorum: IsQuorum
+        var lastProgressAt: MonotonicTime
         var waiting: [@Sendable (Bool) -> Void]
     }
 
-    private struct Wish {
+    private struct FetchRequest {
         var sources: [NodeID] = []
-        var waiting: [@Sendable (Fetched) -> Void] = []
-        /// Nodes that are told once it is here.
+        var waiting: [@Sendable (FetchResult) -> Void] = []
+        /// The nodes to notify once the blob is stored locally.
         var offeredBy: Set<NodeID> = []
         /// Nodes that do not have it.
         var missingAt: Set<NodeID> = []
     }
 
     private let own: NodeID
-    private let folder: BlobFolder
+    private let directory: BlobDirectory
     private let others: @Sendable () -> [NodeID]
     private let send: Send
     private let hasSpace: @Sendable () -> Bool
-    private let patience: UInt64
+    private let replicationTimeout: UInt64
     private let queue = DispatchQueue(label: "wbl-blobs")
     private let reading = DispatchQueue(label: "wbl-blobs-read")
     private var timer: (any DispatchSourceTimer)?
     private var fetches: [Digest: Fetch] = [:]
-    private var wishes: [Digest: Wish] = [:]
-    /// Of the wishes, those that are not fetched yet, in order.
-    private var line: [Digest] = []
+    private var requests: [Digest: FetchRequest] = [:]
+    /// The requested blobs whose downloads have not started, in order.
+    private var fetchQueue: [Digest] = []
     private var offers: [Digest: Offer] = [:]
-    /// Files that were removed for good: what is still on its way does not bring them back.
-    private var gone: Set<Digest> = []
+    /// Permanently deleted blobs, which messages in flight must not restore.
+    private var deleted: Set<Digest> = []
 
-    /// - Parameters:
-    ///   - others: the other nodes that belong to the cluster.
-    ///   - patienceMilliseconds: a majority that takes nothing of a new file for so long is not there.
-    ///   - hasSpace: whether this node's disk takes copies.
-    ///   - send: takes what leaves for them. Losing it costs time only.
+    /// Creates the exchange for one node.
+    ///
+    /// - Parameter others: Returns the other members of the cluster.
+    /// - Parameter timeoutMilliseconds: The time without progress after which replication of a new
+    ///   blob fails.
+    /// - Parameter hasSpace: Returns whether this node has disk space for copies.
+    /// - Parameter send: Sends a message to another node. A lost message only causes a delay.
     package init(
         of own: NodeID,
-        _ folder: BlobFolder,
+        _ directory: BlobDirectory,
         others: @escaping @Sendable () -> [NodeID],
-        patienceMilliseconds: UInt64 = 15_000,
+        timeoutMilliseconds: UInt64 = 15_000,
         hasSpace: @escaping @Sendable () -> Bool = { true },
         send: @escaping Send
     ) {
         self.own = own
-        self.folder = folder
+        self.directory = directory
         self.others = others
         self.send = send
         self.hasSpace = hasSpace
-        patience = patienceMilliseconds
+        replicationTimeout = timeoutMilliseconds
     }
 
-    // MARK: What is asked of it
+    // MARK: Operations
 
-    /// Calls back once enough nodes have a file of this one's on their disks; with false where they are not to be had.
-    package func keep(
+    /// Replicates a local blob. Calls `done` with true once a quorum has stored it, or with false
+    /// on failure.
+    package func replicate(
         _ blob: Digest,
-        until isEnough: @escaping IsEnough,
+        until isQuorum: @escaping IsQuorum,
         _ done: @escaping @Sendable (Bool) -> Void
     ) {
-        guard !isEnough([own]) else { return done(true) }
+        guard !isQuorum([own]) else { return done(true) }
         queue.async { [self] in
             var offer =
                 offers[blob]
-                ?? Offer(keepers: [own], isEnough: isEnough, movedAt: now, waiting: [])
+                ?? Offer(holders: [own], isQuorum: isQuorum, lastProgressAt: now, waiting: [])
             offer.waiting.append(done)
             offers[blob] = offer
             for node in others() { send(BlobMessage(blob, .offered), node) }
-            watch()
+            startTimer()
         }
     }
 
-    /// Calls back once a file is here, or nobody who can be asked has it.
+    /// Fetches a blob and calls `done` once it is stored locally or no node can provide it.
     ///
-    /// - Parameters:
-    ///   - isUrgent: somebody waits for it.
-    ///   - replacing: what is here is damaged, and stays until there is a better one.
+    /// - Parameter isUrgent: Whether a client is waiting for the blob.
+    /// - Parameter replacing: Whether the local copy is corrupt. It is kept until a valid copy
+    ///   arrives.
     package func fetch(
         _ blob: Digest,
         isUrgent: Bool,
         replacing: Bool = false,
-        _ done: @escaping @Sendable (Fetched) -> Void
+        _ done: @escaping @Sendable (FetchResult) -> Void
     ) {
         queue.async { [self] in
-            guard replacing || !folder.has(blob) else { return done(.here) }
-            guard !gone.contains(blob) else { return done(.missing(at: [])) }
-            want(blob, from: others(), isUrgent: isUrgent) { $0.waiting.append(done) }
+            guard replacing || !directory.has(blob) else { return done(.here) }
+            guard !deleted.contains(blob) else { return done(.missing(at: [])) }
+            enqueueFetch(blob, from: others(), isUrgent: isUrgent) { $0.waiting.append(done) }
         }
     }
 
-    /// Removes a file that nothing will ever name again, and what is on its way here of it.
+    /// Deletes a blob that will never be referenced again, and cancels its transfers.
     package func forget(_ blob: Digest) { queue.async { [self] in remove(blob) } }
 
-    /// Removes a file of this one's that was refused, here and where it was brought. A node that does not hear of it
-    /// finds out within a day.
-    package func giveUp(_ blob: Digest) {
+    /// Deletes a rejected upload on this node and on the others. A node that misses the message
+    /// removes its copy within a day.
+    package func discard(_ blob: Digest) {
         queue.async { [self] in
             remove(blob)
-            for node in others() { send(BlobMessage(blob, .givenUp), node) }
+            for node in others() { send(BlobMessage(blob, .abandoned), node) }
         }
     }
 
-    /// Takes what another node says.
+    /// Handles a message from another node.
     package func take(_ message: BlobMessage, from node: NodeID) {
         let blob = message.blob
-        if case .wanted(let offset, let count) = message.content {
+        if case .chunkRequest(let offset, let count) = message.content {
             reading.async { [self] in
-                answer(blob, Int(clamping: offset), Int(clamping: count), node)
+                sendChunk(blob, Int(clamping: offset), Int(clamping: count), node)
             }
-            return queue.async { [self] in offers[blob]?.movedAt = now }
+            return queue.async { [self] in offers[blob]?.lastProgressAt = now }
         }
         queue.async { [self] in
             switch message.content {
             case .offered:
-                guard !gone.contains(blob) else { return }
-                guard !folder.has(blob) else { return send(BlobMessage(blob, .kept), node) }
-                want(blob, from: [node], isUrgent: true) { $0.offeredBy.insert(node) }
-            case .kept:
-                offers[blob]?.keepers.insert(node)
+                guard !deleted.contains(blob) else { return }
+                guard !directory.has(blob) else { return send(BlobMessage(blob, .stored), node) }
+                enqueueFetch(blob, from: [node], isUrgent: true) { $0.offeredBy.insert(node) }
+            case .stored:
+                offers[blob]?.holders.insert(node)
                 settle(blob)
-            case .piece(let offset, let total, let bytes):
+            case .chunk(let offset, let total, let bytes):
                 take(bytes, of: blob, at: Int(clamping: offset), total: Int(clamping: total), node)
             case .missing:
                 guard let fetch = fetches[blob], fetch.sources.first == node else { return }
-                wishes[blob]?.missingAt.insert(node)
+                requests[blob]?.missingAt.insert(node)
                 tryNext(blob, fetch)
-            case .givenUp: remove(blob)
-            case .wanted: break
+            case .abandoned: remove(blob)
+            case .chunkRequest: break
             }
         }
     }
@@ -189,29 +193,29 @@ package final class BlobExchange: @unchecked Sendable {
         queue.sync {
             timer?.cancel()
             timer = nil
-            for blob in Array(wishes.keys) { end(blob, isHere: false) }
-            for blob in Array(offers.keys) { end(blob, isKept: false) }
+            for blob in Array(requests.keys) { end(blob, isHere: false) }
+            for blob in Array(offers.keys) { end(blob, isReplicated: false) }
         }
     }
 
-    // MARK: On the queue
+    // MARK: Queue only
 
     private var now: MonotonicTime { .now }
 
     private func remove(_ blob: Digest) {
-        // Long after the last piece of them came.
-        if gone.count >= Self.goneMax { gone.removeAll() }
-        gone.insert(blob)
+        // The transfers of almost all of these blobs ended long ago.
+        if deleted.count >= Self.deletedMax { deleted.removeAll() }
+        deleted.insert(blob)
         end(blob, isHere: false)
-        end(blob, isKept: false)
-        folder.remove(blob)
+        end(blob, isReplicated: false)
+        directory.remove(blob)
     }
 
-    private func answer(_ blob: Digest, _ offset: Int, _ count: Int, _ node: NodeID) {
-        guard let file = try? folder.file(blob),
-            let bytes = try? file.read(min(count, Self.pieceBytes), at: offset)
+    private func sendChunk(_ blob: Digest, _ offset: Int, _ count: Int, _ node: NodeID) {
+        guard let file = try? directory.file(blob),
+            let bytes = try? file.read(min(count, Self.chunkBytes), at: offset)
         else { return send(BlobMessage(blob, .missing), node) }
-        let piece = BlobMessage.Content.piece(
+        let piece = BlobMessage.Content.chunk(
             offset: UInt64(offset),
             total: UInt64(file.count),
             bytes: bytes
@@ -219,57 +223,59 @@ package final class BlobExchange: @unchecked Sendable {
         send(BlobMessage(blob, piece), node)
     }
 
-    private func want(
+    private func enqueueFetch(
         _ blob: Digest,
         from sources: [NodeID],
         isUrgent: Bool,
-        _ note: (inout Wish) -> Void
+        _ note: (inout FetchRequest) -> Void
     ) {
-        let isNew = wishes[blob] == nil
-        var wish = wishes[blob] ?? Wish()
-        wish.sources += sources.filter { !wish.sources.contains($0) }
-        note(&wish)
-        wishes[blob] = wish
+        let isNew = requests[blob] == nil
+        var request = requests[blob] ?? FetchRequest()
+        request.sources += sources.filter { !request.sources.contains($0) }
+        note(&request)
+        requests[blob] = request
         if let fetch = fetches[blob] {
             fetch.sources += sources.filter { !fetch.sources.contains($0) }
             return
         }
         if isUrgent {
-            line.removeAll { $0 == blob }
-            line.insert(blob, at: 0)
+            fetchQueue.removeAll { $0 == blob }
+            fetchQueue.insert(blob, at: 0)
         } else if isNew {
-            line.append(blob)
+            fetchQueue.append(blob)
         }
         beginFetches()
     }
 
     private func beginFetches() {
-        while fetches.count < Self.fetchesMax, !line.isEmpty {
-            let blob = line.removeFirst()
-            guard let wish = wishes[blob] else { continue }
+        while fetches.count < Self.fetchesMax, !fetchQueue.isEmpty {
+            let blob = fetchQueue.removeFirst()
+            guard let request = requests[blob] else { continue }
             do throws(BlobError) {
-                guard !wish.sources.isEmpty else { throw .nobody }
+                guard !request.sources.isEmpty else { throw .noSource }
                 guard hasSpace() else { throw .full }
-                let fetch = Fetch(try folder.copy(blob), from: wish.sources, at: now)
+                let fetch = Fetch(try directory.copy(blob), from: request.sources, at: now)
                 fetches[blob] = fetch
-                ask(blob, fetch)
-                watch()
+                requestChunks(blob, fetch)
+                startTimer()
             } catch { end(blob, isHere: false) }
         }
     }
 
-    /// Keeps some pieces under way.
-    private func ask(_ blob: Digest, _ fetch: Fetch) {
+    /// Requests chunks until the limit of chunks in flight is reached.
+    private func requestChunks(_ blob: Digest, _ fetch: Fetch) {
         guard let source = fetch.sources.first else { return }
         let end = fetch.total ?? .max
-        // Nobody knows its size before the first one is here.
-        let ahead = fetch.total == nil ? 1 : Self.piecesMax
-        while fetch.asked < end, fetch.asked < fetch.copy.count + ahead * Self.pieceBytes {
-            let wanted = BlobMessage.Content.wanted(
-                offset: UInt64(fetch.asked),
-                count: UInt64(Self.pieceBytes)
+        // The size of the blob is unknown until the first chunk arrives.
+        let ahead = fetch.total == nil ? 1 : Self.chunksInFlightMax
+        while fetch.requestedBytes < end,
+            fetch.requestedBytes < fetch.copy.count + ahead * Self.chunkBytes
+        {
+            let wanted = BlobMessage.Content.chunkRequest(
+                offset: UInt64(fetch.requestedBytes),
+                count: UInt64(Self.chunkBytes)
             )
-            fetch.asked += Self.pieceBytes
+            fetch.requestedBytes += Self.chunkBytes
             send(BlobMessage(blob, wanted), source)
         }
     }
@@ -281,25 +287,25 @@ package final class BlobExchange: @unchecked Sendable {
         total: Int,
         _ node: NodeID
     ) {
-        // What was asked for twice may come twice.
+        // A chunk that was requested twice may arrive twice.
         guard let fetch = fetches[blob], fetch.sources.first == node else { return }
         guard offset == fetch.copy.count else {
-            // They come in order: what lies between was lost.
+            // Chunks arrive in order, so a gap means that a message was lost.
             guard offset > fetch.copy.count, fetch.gap != fetch.copy.count else { return }
-            (fetch.gap, fetch.asked) = (fetch.copy.count, fetch.copy.count)
-            return ask(blob, fetch)
+            (fetch.gap, fetch.requestedBytes) = (fetch.copy.count, fetch.copy.count)
+            return requestChunks(blob, fetch)
         }
         guard !bytes.isEmpty, offset + bytes.count <= total else { return tryNext(blob, fetch) }
         do throws(BlobError) {
             try fetch.copy.append(bytes)
-            (fetch.total, fetch.movedAt, fetch.attempts) = (total, now, 0)
-            guard fetch.copy.count == total else { return ask(blob, fetch) }
+            (fetch.total, fetch.lastProgressAt, fetch.attempts) = (total, now, 0)
+            guard fetch.copy.count == total else { return requestChunks(blob, fetch) }
             do throws(BlobError) { try fetch.copy.finish() } catch {
-                guard error.cause == .damaged else { throw error }
-                // Nothing of another node's damaged copy is kept.
-                fetch.copy = try folder.copy(blob)
+                guard error.cause == .corrupt else { throw error }
+                // The source's copy is corrupt, so the download restarts from the beginning.
+                fetch.copy = try directory.copy(blob)
                 fetch.total = nil
-                wishes[blob]?.missingAt.insert(node)
+                requests[blob]?.missingAt.insert(node)
                 return tryNext(blob, fetch)
             }
             end(blob, isHere: true)
@@ -309,58 +315,58 @@ package final class BlobExchange: @unchecked Sendable {
     private func tryNext(_ blob: Digest, _ fetch: Fetch) {
         fetch.sources.removeFirst()
         guard !fetch.sources.isEmpty else { return end(blob, isHere: false) }
-        (fetch.asked, fetch.movedAt, fetch.attempts) = (fetch.copy.count, now, 0)
-        ask(blob, fetch)
+        (fetch.requestedBytes, fetch.lastProgressAt, fetch.attempts) = (fetch.copy.count, now, 0)
+        requestChunks(blob, fetch)
     }
 
     private func end(_ blob: Digest, isHere: Bool) {
         fetches[blob] = nil
-        guard let wish = wishes.removeValue(forKey: blob) else { return }
-        for done in wish.waiting { done(isHere ? .here : .missing(at: wish.missingAt)) }
-        if isHere { for node in wish.offeredBy { send(BlobMessage(blob, .kept), node) } }
+        guard let request = requests.removeValue(forKey: blob) else { return }
+        for done in request.waiting { done(isHere ? .here : .missing(at: request.missingAt)) }
+        if isHere { for node in request.offeredBy { send(BlobMessage(blob, .stored), node) } }
         beginFetches()
     }
 
     private func settle(_ blob: Digest) {
-        guard let offer = offers[blob], offer.isEnough(offer.keepers) else { return }
-        end(blob, isKept: true)
+        guard let offer = offers[blob], offer.isQuorum(offer.holders) else { return }
+        end(blob, isReplicated: true)
     }
 
-    private func end(_ blob: Digest, isKept: Bool) {
+    private func end(_ blob: Digest, isReplicated: Bool) {
         guard let offer = offers.removeValue(forKey: blob) else { return }
-        for done in offer.waiting { done(isKept) }
+        for done in offer.waiting { done(isReplicated) }
     }
 
-    // MARK: What does not move
+    // MARK: Retries
 
-    private func watch() {
+    private func startTimer() {
         guard timer == nil else { return }
         let timer = DispatchSource.makeTimerSource(queue: queue)
         timer.schedule(deadline: .now() + 1, repeating: 1)
-        timer.setEventHandler { [weak self] in self?.look() }
+        timer.setEventHandler { [weak self] in self?.retryStalled() }
         timer.resume()
         self.timer = timer
     }
 
-    private func look() {
+    private func retryStalled() {
         for (blob, fetch) in fetches
-        where fetch.movedAt.adding(milliseconds: Self.stallMilliseconds) <= now {
+        where fetch.lastProgressAt.adding(milliseconds: Self.stallMilliseconds) <= now {
             fetch.attempts += 1
             if fetch.attempts >= Self.attemptsMax {
                 tryNext(blob, fetch)
             } else {
-                (fetch.asked, fetch.movedAt) = (fetch.copy.count, now)
-                ask(blob, fetch)
+                (fetch.requestedBytes, fetch.lastProgressAt) = (fetch.copy.count, now)
+                requestChunks(blob, fetch)
             }
         }
         for (blob, offer) in offers {
-            guard offer.movedAt.adding(milliseconds: patience) > now else {
-                end(blob, isKept: false)
+            guard offer.lastProgressAt.adding(milliseconds: replicationTimeout) > now else {
+                end(blob, isReplicated: false)
                 continue
             }
-            // Also who votes may have changed.
+            // The set of voters may also have changed.
             settle(blob)
-            for node in others() where !offer.keepers.contains(node) {
+            for node in others() where !offer.holders.contains(node) {
                 send(BlobMessage(blob, .offered), node)
             }
         }

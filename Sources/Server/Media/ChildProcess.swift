@@ -2,18 +2,20 @@ import Glibc
 import Primitives
 import Platform
 
-/// Runs a sandboxed program as a filter from standard input to standard output, with a deadline.
+/// A runner for a sandboxed program that acts as a filter from standard input to standard output,
+/// with a deadline.
 package enum ChildProcess {
     struct Failure: Error, CustomStringConvertible {
-        /// It gave up by itself.
-        var hasGivenUp = false
+        /// Whether the program exited with a nonzero status, as opposed to being killed.
+        var hasErrorStatus = false
         let description: String
     }
 
-    /// - Parameters:
-    ///   - arguments: The absolute path of the program, and its arguments.
-    ///   - next: the next bytes for it; none at the end.
-    ///   - bytesMax: more output is a failure.
+    /// Runs the program and returns its output.
+    ///
+    /// - Parameter arguments: The absolute path of the program, and its arguments.
+    /// - Parameter bytesMax: The output limit. Exceeding it is a failure.
+    /// - Parameter next: Returns the next input bytes, or an empty array at the end.
     package static func run(
         _ arguments: [String],
         in sandbox: Sandbox,
@@ -55,7 +57,7 @@ package enum ChildProcess {
         let status = child.wait()
         switch status {
         case .exited(0): return bytes
-        case .exited: throw Failure(hasGivenUp: true, description: "the program \(status)")
+        case .exited: throw Failure(hasErrorStatus: true, description: "the program \(status)")
         case .signaled: throw Failure(description: "the program \(status)")
         }
     }
@@ -70,7 +72,7 @@ package enum ChildProcess {
         }
     }
 
-    /// Feeds it and takes what it prints, whichever it is ready for. Closes both ends.
+    /// Writes the program's input and reads its output concurrently. Closes both descriptors.
     private static func exchange(
         _ input: Int32,
         _ output: Int32,
@@ -99,7 +101,7 @@ package enum ChildProcess {
                 if count > 0 {
                     sent += count
                 } else if waiting.isEmpty || errno != EAGAIN && errno != EINTR {
-                    // All of it, or as much as it wanted.
+                    // The input has ended, or the program has stopped reading it.
                     isFeeding = false
                     close(input)
                 }

@@ -63,7 +63,7 @@ package struct ImageDecoder: Sendable {
         let sides = try run([headerProgram, source], on: file).prefix(32)
             .prefix { $0 != UInt8(ascii: " ") }.split(separator: UInt8(ascii: "x"))
             .compactMap { UInt32(String(decoding: $0, as: UTF8.self)) }
-        guard sides.count == 2 else { throw Thumbnailer.Failure.noPicture }
+        guard sides.count == 2 else { throw Thumbnailer.Failure.invalidImage }
         return UInt64(sides[0]) * UInt64(sides[1]) <= Self.pixelLimit
     }
 

@@ -3,92 +3,97 @@ package import Encryption
 package import Primitives
 import Platform
 
-/// The uploaded files of a node: written, read, and brought to the others. Who may see what, and what opens it, is
-/// decided elsewhere.
+/// A node's store of uploaded files, which it writes, reads and replicates. Callers are responsible
+/// for access control and keys.
 package final class MediaLibrary: Sendable {
-    /// A file is on this node's disk alone, and must not be promised.
-    package struct NotKept: Error {}
+    /// An error that indicates that a file is not stored on a quorum, so its upload must not be
+    /// acknowledged.
+    package struct NotReplicated: Error {}
 
-    package let folder: BlobFolder
+    package let directory: BlobDirectory
     package let thumbnails: Thumbnailer
-    /// Files are read and written here: nobody else waits for a disk with much to do.
+    /// The threads for file I/O, so that a busy disk does not delay other work.
     private let pool: WorkerPool
     private let exchange: BlobExchange
-    private let isEnough: @Sendable (PartitionID, Set<NodeID>) -> Bool
+    private let isQuorum: @Sendable (PartitionID, Set<NodeID>) -> Bool
     private let hasSpace: @Sendable () -> Bool
 
     private static let threads = 4
 
-    /// - Parameters:
-    ///   - thumbnails: as small as pictures are asked for.
-    ///   - isEnough: whether these nodes are a majority of those that vote about a partition.
-    ///   - hasSpace: whether this node's disk takes files.
+    /// Creates the library of a cluster node.
+    ///
+    /// - Parameter thumbnails: Creates thumbnails on demand.
+    /// - Parameter isQuorum: Returns whether the nodes are a majority of a partition's voters.
+    /// - Parameter hasSpace: Returns whether this node has disk space for files.
     package init(
-        _ folder: BlobFolder,
+        _ directory: BlobDirectory,
         _ exchange: BlobExchange,
         _ thumbnails: Thumbnailer,
-        isEnough: @escaping @Sendable (PartitionID, Set<NodeID>) -> Bool,
+        isQuorum: @escaping @Sendable (PartitionID, Set<NodeID>) -> Bool,
         hasSpace: @escaping @Sendable () -> Bool = { true }
     ) {
-        self.folder = folder
+        self.directory = directory
         self.exchange = exchange
         self.thumbnails = thumbnails
-        self.isEnough = isEnough
+        self.isQuorum = isQuorum
         self.hasSpace = hasSpace
         pool = WorkerPool(threads: Self.threads)
     }
 
-    /// Of a node by itself.
-    package convenience init(_ folder: BlobFolder, _ thumbnails: Thumbnailer) {
-        let exchange = BlobExchange(of: NodeID(1), folder, others: { [] }, send: { _, _ in })
-        self.init(folder, exchange, thumbnails, isEnough: { _, _ in true })
+    /// Creates the library of a single-node server.
+    package convenience init(_ directory: BlobDirectory, _ thumbnails: Thumbnailer) {
+        let exchange = BlobExchange(of: NodeID(1), directory, others: { [] }, send: { _, _ in })
+        self.init(directory, exchange, thumbnails, isQuorum: { _, _ in true })
     }
 
-    /// Runs a job that reads or writes files. False once this node stops.
+    /// Submits a job that reads or writes files. Returns false if the node is stopping.
     package func submit(_ job: @escaping @Sendable () -> Void) -> Bool { pool.submit(job) }
 
-    /// Also while a file is written: many may have begun when there was room for one.
+    /// Throws if the disk is full. Call this during a write too, because many uploads may have
+    /// started when there was space for only one.
     package func checkSpace() throws(BlobError) {
         guard hasSpace() else { throw .full }
     }
 
-    /// Begins a file that `key` opens: it must seal nothing else.
+    /// Starts a file that is encrypted with `key`. The key must not encrypt anything else.
     package func begin(under key: SecretKey) throws(BlobError) -> BlobWriter {
         try checkSpace()
-        return try folder.begin(under: key)
+        return try directory.begin(under: key)
     }
 
-    /// Returns once a file that was written here is on the disks of a majority.
-    package func keep(_ blob: Digest, for partition: PartitionID) async throws(NotKept) {
-        let isKept = await withCheckedContinuation { continuation in
-            exchange.keep(blob, until: { [isEnough] in isEnough(partition, $0) }) {
+    /// Returns once a locally written file is durable on a majority of the partition's voters.
+    package func replicate(_ blob: Digest, for partition: PartitionID) async throws(NotReplicated) {
+        let isReplicated = await withCheckedContinuation { continuation in
+            exchange.replicate(blob, until: { [isQuorum] in isQuorum(partition, $0) }) {
                 continuation.resume(returning: $0)
             }
         }
-        guard isKept else { throw NotKept() }
+        guard isReplicated else { throw NotReplicated() }
     }
 
-    /// Opens a file, which may have to come from another node first.
+    /// Opens a file, first fetching it from another node if it is missing or corrupt.
     package func open(_ blob: Digest, with key: SecretKey) async throws(BlobError) -> BlobReader {
-        let trouble: BlobError
-        do throws(BlobError) { return try folder.open(blob, with: key) } catch { trouble = error }
-        guard trouble.cause == .missing || trouble.cause == .damaged else { throw trouble }
+        let failure: BlobError
+        do throws(BlobError) { return try directory.open(blob, with: key) } catch {
+            failure = error
+        }
+        guard failure.cause == .missing || failure.cause == .corrupt else { throw failure }
         let fetched = await withCheckedContinuation { continuation in
-            exchange.fetch(blob, isUrgent: true, replacing: trouble.cause == .damaged) {
+            exchange.fetch(blob, isUrgent: true, replacing: failure.cause == .corrupt) {
                 continuation.resume(returning: $0)
             }
         }
-        guard fetched == .here else { throw trouble }
-        return try folder.open(blob, with: key)
+        guard fetched == .here else { throw failure }
+        return try directory.open(blob, with: key)
     }
 
-    /// What is here of a file is not what was written: the next one who wants it shall get it.
-    package func mend(_ blob: Digest) {
+    /// Replaces a corrupt local copy in the background.
+    package func repair(_ blob: Digest) {
         exchange.fetch(blob, isUrgent: false, replacing: true) { _ in }
     }
 
-    /// A file that was written here will never be named: it takes nobody's space.
-    package func giveUp(_ blob: Digest) { exchange.giveUp(blob) }
+    /// Deletes a locally written file that will never be referenced, on all nodes.
+    package func discard(_ blob: Digest) { exchange.discard(blob) }
 
     package func stop() {
         exchange.stop()

@@ -3,37 +3,40 @@ import Primitives
 import Synchronization
 import Platform
 
-/// Work that several people may wait for, and that is done once for all of them, on few threads. People take turns: who
-/// wants much waits for it, and nobody else does.
-package final class SharedJobs<Wish: Hashable & Sendable, Outcome: Sendable>: Sendable {
+/// A job queue that runs identical concurrent requests only once (single-flight) on a small thread
+/// pool.
+///
+/// Users are scheduled fairly, so a user with many jobs does not delay others.
+package final class SharedJobs<Key: Hashable & Sendable, Outcome: Sendable>: Sendable {
     private struct State {
-        var waiting: [Wish: [CheckedContinuation<Outcome?, Never>]] = [:]
-        var running: Set<Wish> = []
-        /// In whose turn something is to be done, until that has come.
-        var lines: [UserID: Set<Wish>] = [:]
+        var waiting: [Key: [CheckedContinuation<Outcome?, Never>]] = [:]
+        var running: Set<Key> = []
+        /// The jobs in each user's queue that have not yet started.
+        var queuedByUser: [UserID: Set<Key>] = [:]
         var count = 0
         var isStopped = false
     }
 
     private let waitingMax: Int
-    private let personMax: Int
+    private let perUserMax: Int
     private let pool: WorkerPool
-    private let turns: TurnTaking
+    private let fairQueue: FairQueue
     private let state = Mutex(State())
 
-    /// - Parameters:
-    ///   - waitingMax: of all people; more is refused.
-    ///   - personMax: of one person.
-    package init(threads: Int, waitingMax: Int, personMax: Int, niceness: Int32 = 0) {
+    /// Creates the queue and its threads.
+    ///
+    /// - Parameter waitingMax: The maximum number of queued jobs of all users.
+    /// - Parameter perUserMax: The maximum number of queued jobs of one user.
+    package init(threads: Int, waitingMax: Int, perUserMax: Int, niceness: Int32 = 0) {
         self.waitingMax = waitingMax
-        self.personMax = personMax
+        self.perUserMax = perUserMax
         let pool = WorkerPool(threads: threads, niceness: niceness)
         self.pool = pool
-        // Once it has stopped, a job only says so.
-        turns = TurnTaking(on: { job in if !pool.submit(job) { job() } })
+        // After the pool has stopped, a job runs inline and only resumes its waiters with nil.
+        fairQueue = FairQueue(on: { job in if !pool.submit(job) { job() } })
     }
 
-    /// Turns that are still to come.
+    /// The number of queued jobs.
     package var waiting: Int { state.withLock { $0.count } }
 
     package func stop() {
@@ -41,65 +44,67 @@ package final class SharedJobs<Wish: Hashable & Sendable, Outcome: Sendable>: Se
         pool.stop()
     }
 
-    /// What comes of `work`, or of somebody else's for the same wish; nil where too much waits already.
+    /// Returns the result of `work`, or of a concurrent job with the same key. Returns nil if the
+    /// queue is full or stopped.
     package func outcome(
-        of wish: Wish,
-        for person: UserID,
+        of key: Key,
+        for user: UserID,
         _ work: @escaping @Sendable () -> Outcome
     ) async -> Outcome? {
         await withCheckedContinuation { continuation in
-            switch state.withLock({ enter(continuation, wish, person, &$0) }) {
+            switch state.withLock({ enter(continuation, key, user, &$0) }) {
             case .refused: continuation.resume(returning: nil)
             case .waits: break
-            case .needsTurn:
-                turns.submit(for: ByteString(person)) { [self] in run(wish, for: person, work) }
+            case .needsScheduling:
+                fairQueue.submit(for: ByteString(user)) { [self] in run(key, for: user, work) }
             }
         }
     }
 
     private enum Entry {
         case refused
-        /// Its work is under way, or has a turn of the same person.
+        /// The job is already running, or is queued for the same user.
         case waits
-        case needsTurn
+        case needsScheduling
     }
 
     private func enter(
         _ continuation: CheckedContinuation<Outcome?, Never>,
-        _ wish: Wish,
-        _ person: UserID,
+        _ key: Key,
+        _ user: UserID,
         _ state: inout State
     ) -> Entry {
         guard !state.isStopped else { return .refused }
         var entry = Entry.waits
-        // Somebody else who wants the same may have much in front of it: it is done in the first turn that comes.
-        if !state.running.contains(wish), state.lines[person]?.contains(wish) != true {
-            guard state.count < waitingMax, state.lines[person]?.count ?? 0 < personMax else {
+        // Another user who queued the same job may have a long backlog, so it is queued for both
+        // and the earlier one runs it.
+        if !state.running.contains(key), state.queuedByUser[user]?.contains(key) != true {
+            guard state.count < waitingMax, state.queuedByUser[user]?.count ?? 0 < perUserMax else {
                 return .refused
             }
-            state.lines[person, default: []].insert(wish)
+            state.queuedByUser[user, default: []].insert(key)
             state.count += 1
-            entry = .needsTurn
+            entry = .needsScheduling
         }
-        state.waiting[wish, default: []].append(continuation)
+        state.waiting[key, default: []].append(continuation)
         return entry
     }
 
-    private func run(_ wish: Wish, for person: UserID, _ work: () -> Outcome) {
+    private func run(_ key: Key, for user: UserID, _ work: () -> Outcome) {
         let mayWork = state.withLock { state in
             state.count -= 1
-            state.lines[person]?.remove(wish)
-            if state.lines[person]?.isEmpty == true { state.lines[person] = nil }
-            return !state.isStopped && state.waiting[wish] != nil
-                && state.running.insert(wish).inserted
+            state.queuedByUser[user]?.remove(key)
+            if state.queuedByUser[user]?.isEmpty == true { state.queuedByUser[user] = nil }
+            return !state.isStopped && state.waiting[key] != nil
+                && state.running.insert(key).inserted
         }
         let outcome = mayWork ? work() : nil
         let waiting = state.withLock { state in
-            if mayWork { state.running.remove(wish) }
-            guard mayWork || state.isStopped && !state.running.contains(wish) else {
+            if mayWork { state.running.remove(key) }
+            guard mayWork || state.isStopped && !state.running.contains(key) else {
                 return [CheckedContinuation<Outcome?, Never>]()
             }
-            return state.waiting.removeValue(forKey: wish) ?? []
+            return state.waiting.removeValue(forKey: key) ?? []
         }
         for continuation in waiting { continuation.resume(returning: outcome) }
     }

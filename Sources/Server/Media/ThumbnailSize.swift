@@ -1,8 +1,8 @@
-/// The sizes that pictures are made small in. There are few, so that many who ask for nearly the same get the same.
+/// One of the fixed thumbnail sizes. There are few, so that similar requests share a thumbnail.
 package struct ThumbnailSize: Hashable, Sendable {
     package let width: Int
     package let height: Int
-    /// Fills the size, and cuts off what is too much; else all of the picture fits into it.
+    /// Whether the image is cropped to fill the size, instead of scaled to fit within it.
     package let isCropped: Bool
 
     private static let cropped = [32, 96, 192, 400].map {
@@ -12,21 +12,22 @@ package struct ThumbnailSize: Hashable, Sendable {
         ThumbnailSize(width: $0, height: $1, isCropped: false)
     }
 
-    /// The smallest that is as large as wanted, or the largest.
+    /// Returns the smallest size that covers the requested one, or else the largest size.
     package static func fitting(width: Int, height: Int, isCropped: Bool) -> ThumbnailSize {
         let all = isCropped ? cropped : scaled
         return all.first { $0.width >= width && $0.height >= height } ?? all[all.count - 1]
     }
 }
 
-/// A kind of picture that is made small, by how its file begins: what its sender called it does not count.
+/// An image format that supports thumbnails. It is detected from the file signature, not from the
+/// declared content type.
 package enum ImageKind: String, Sendable {
     case jpeg = "image/jpeg"
     case png = "image/png"
     case gif = "image/gif"
     case webp = "image/webp"
 
-    package static let beginning = 12
+    package static let signatureLength = 12
 
     package init?(_ bytes: [UInt8]) {
         if bytes.starts(with: [0xff, 0xd8, 0xff]) {
@@ -42,5 +43,5 @@ package enum ImageKind: String, Sendable {
         }
     }
 
-    var mayMove: Bool { self == .gif || self == .webp }
+    var supportsAnimation: Bool { self == .gif || self == .webp }
 }

@@ -5,12 +5,13 @@ import Primitives
 import Synchronization
 import Platform
 
-/// Creates thumbnails with a sandboxed `ImageDecoder`, and caches them in encrypted files for the
-/// lifetime of the process.
+/// A service that creates thumbnails with a sandboxed `ImageDecoder`, and caches them in encrypted
+/// files for the lifetime of the process.
 package final class Thumbnailer: Sendable {
+    /// An error that prevents the creation of a thumbnail.
     package enum Failure: Error {
-        /// It is no picture of a kind that is made small, or a broken one.
-        case noPicture
+        /// The file is corrupt or is not in a supported image format.
+        case invalidImage
         /// The image has too many pixels, or decoding it exceeded the time or memory limit.
         case tooLarge
         case overloaded
@@ -31,18 +32,18 @@ package final class Thumbnailer: Sendable {
 
     private static let threads = 2
     private static let waitingMax = 500
-    private static let personMax = 100
-    private static let keptBytesMax = 1 << 30
-    /// The smallest takes a block and an inode.
+    private static let perUserMax = 100
+    private static let cacheBytesMax = 1 << 30
+    /// The minimum size charged to the cache, because even a tiny file uses a block and an inode.
     private static let countedBytesMin = 16 << 10
 
-    private struct Wish: Hashable {
+    private struct CacheKey: Hashable {
         let blob: Digest
         let size: ThumbnailSize
-        let moves: Bool
+        let isAnimated: Bool
     }
 
-    private struct Made {
+    private struct CacheEntry {
         let file: Digest
         let salt: UInt64
         let bytes: Int
@@ -50,147 +51,163 @@ package final class Thumbnailer: Sendable {
     }
 
     private struct State {
-        var made: [Wish: Made] = [:]
+        var cached: [CacheKey: CacheEntry] = [:]
         var bytes = 0
         var salt: UInt64 = 0
     }
 
-    private let folder: BlobFolder
+    private let directory: BlobDirectory
     private let key: SecretKey
     private let state = Mutex(State())
-    private let jobs = SharedJobs<Wish, Result<Made, Failure>>(
+    private let jobs = SharedJobs<CacheKey, Result<CacheEntry, Failure>>(
         threads: threads,
         waitingMax: waitingMax,
-        personMax: personMax,
+        perUserMax: perUserMax,
         niceness: 10
     )
 
-    /// - Parameters:
-    ///   - folder: its own; nothing that lies there can be opened any more.
-    ///   - key: fresh.
-    ///   - secrets: Files and directories that the decoder must not be able to read.
-    package init(in folder: BlobFolder, under key: SecretKey, protecting secrets: [String] = []) {
+    /// Creates a thumbnailer with an empty cache.
+    ///
+    /// - Parameter directory: A dedicated cache directory. It is cleared because earlier files can
+    ///   no longer be decrypted.
+    /// - Parameter key: A newly generated key.
+    /// - Parameter secrets: Files and directories that the decoder must not be able to read.
+    package init(
+        in directory: BlobDirectory,
+        under key: SecretKey,
+        protecting secrets: [String] = []
+    ) {
         switch Result(catching: { try ImageDecoder(protecting: secrets) }) {
         case .success(let decoder?): status = .sandboxed(decoder)
         case .success(nil): status = .notInstalled
         case .failure(let error): status = .noSandbox(reason: "\(error)")
         }
-        self.folder = folder
+        self.directory = directory
         self.key = key
-        folder.clear()
+        directory.clear()
     }
 
     package func stop() {
         jobs.stop()
-        folder.clear()
+        directory.clear()
     }
 
-    /// A small copy of a picture.
+    /// Returns a thumbnail of an image, creating it if it is not cached.
     ///
-    /// - Parameters:
-    ///   - moves: whether it may move, if the picture does.
-    ///   - person: who waits for it.
+    /// - Parameter isAnimated: Whether to preserve an animation.
+    /// - Parameter user: The requesting user, for fair scheduling.
     package func thumbnail(
         of blob: Digest,
         _ file: BlobReader,
         _ size: ThumbnailSize,
-        moves: Bool,
-        for person: UserID
+        isAnimated: Bool,
+        for user: UserID
     ) async throws -> BlobReader {
-        let beginning = try file.read(0..<min(file.size, ImageKind.beginning))
-        guard let kind = ImageKind(beginning) else { throw Failure.noPicture }
+        let signature = try file.read(0..<min(file.size, ImageKind.signatureLength))
+        guard let kind = ImageKind(signature) else { throw Failure.invalidImage }
         let decoder: ImageDecoder
         switch status {
         case .sandboxed(let available): decoder = available
         case .notInstalled: throw Failure.noProgram
         case .noSandbox: throw Failure.noSandbox
         }
-        // What is cut out of a moving picture would jump.
-        let wish = Wish(blob: blob, size: size, moves: moves && kind.mayMove && !size.isCropped)
-        let made: Made
-        if let known = known(wish) {
-            made = known
+        // Cropped thumbnails are never animated, because the cropped area would jump between
+        // frames.
+        let cacheKey = CacheKey(
+            blob: blob,
+            size: size,
+            isAnimated: isAnimated && kind.supportsAnimation && !size.isCropped
+        )
+        let cached: CacheEntry
+        if let lookUp = lookUp(cacheKey) {
+            cached = lookUp
         } else {
-            let result = await jobs.outcome(of: wish, for: person) { [self] in
-                // Somebody else may have had it made since.
-                known(wish).map { .success($0) } ?? make(wish, kind, file, with: decoder)
+            let result = await jobs.outcome(of: cacheKey, for: user) { [self] in
+                // Another request may have created the thumbnail in the meantime.
+                lookUp(cacheKey).map { .success($0) } ?? make(cacheKey, kind, file, with: decoder)
             }
-            made = try (result ?? .failure(.overloaded)).get()
+            cached = try (result ?? .failure(.overloaded)).get()
         }
-        return try folder.open(made.file, with: key(made.salt))
+        return try directory.open(cached.file, with: key(cached.salt))
     }
 
-    /// A picture is gone: so is what was made of it.
+    /// Deletes the cached thumbnails of a deleted image.
     package func forget(_ blob: Digest) {
         let gone = state.withLock { state in
-            let gone = state.made.filter { $0.key.blob == blob }
-            for (wish, made) in gone {
-                state.made[wish] = nil
-                state.bytes -= made.bytes
+            let gone = state.cached.filter { $0.key.blob == blob }
+            for (cacheKey, cached) in gone {
+                state.cached[cacheKey] = nil
+                state.bytes -= cached.bytes
             }
             return gone
         }
-        for made in gone.values { folder.remove(made.file) }
+        for cached in gone.values { directory.remove(cached.file) }
     }
 
-    /// Nothing is sealed twice under one key, also where the same is made again.
+    /// Derives a separate key for each file, so that no key is reused even if a thumbnail is
+    /// recreated.
     private func key(_ salt: UInt64) -> SecretKey {
         Cipher.derive(from: key, for: .thumbnail, number: salt)
     }
 
-    private func known(_ wish: Wish) -> Made? {
+    private func lookUp(_ cacheKey: CacheKey) -> CacheEntry? {
         state.withLock { state in
-            state.made[wish]?.usedAt = .now
-            return state.made[wish]
+            state.cached[cacheKey]?.usedAt = .now
+            return state.cached[cacheKey]
         }
     }
 
-    private func keep(_ made: Made, for wish: Wish) {
+    private func insert(_ cached: CacheEntry, for cacheKey: CacheKey) {
         let old = state.withLock { state in
-            state.made[wish] = made
-            state.bytes += made.bytes
-            return state.bytes > Self.keptBytesMax ? Self.dropOld(&state) : []
+            state.cached[cacheKey] = cached
+            state.bytes += cached.bytes
+            return state.bytes > Self.cacheBytesMax ? Self.evictLeastRecentlyUsed(&state) : []
         }
-        for made in old { folder.remove(made.file) }
+        for cached in old { directory.remove(cached.file) }
     }
 
-    /// Those that nobody has asked for longest, until a tenth is free.
-    private static func dropOld(_ state: inout State) -> [Made] {
-        var dropped: [Made] = []
-        for (wish, made) in state.made.sorted(by: { $0.value.usedAt < $1.value.usedAt }) {
-            guard state.bytes > keptBytesMax / 10 * 9 else { break }
-            state.made[wish] = nil
-            state.bytes -= made.bytes
-            dropped.append(made)
+    /// Evicts the least recently used entries until a tenth of the cache is free.
+    private static func evictLeastRecentlyUsed(_ state: inout State) -> [CacheEntry] {
+        var dropped: [CacheEntry] = []
+        for (cacheKey, cached) in state.cached.sorted(by: { $0.value.usedAt < $1.value.usedAt }) {
+            guard state.bytes > cacheBytesMax / 10 * 9 else { break }
+            state.cached[cacheKey] = nil
+            state.bytes -= cached.bytes
+            dropped.append(cached)
         }
         return dropped
     }
 
     private func make(
-        _ wish: Wish,
+        _ cacheKey: CacheKey,
         _ kind: ImageKind,
         _ file: BlobReader,
         with decoder: ImageDecoder
-    ) -> Result<Made, Failure> {
+    ) -> Result<CacheEntry, Failure> {
         do {
-            let picture = try decoder.thumbnail(of: file, kind, wish.size, animated: wish.moves)
-            guard ImageKind(Array(picture.prefix(ImageKind.beginning))) != nil else {
-                return .failure(.noPicture)
+            let image = try decoder.thumbnail(
+                of: file,
+                kind,
+                cacheKey.size,
+                animated: cacheKey.isAnimated
+            )
+            guard ImageKind(Array(image.prefix(ImageKind.signatureLength))) != nil else {
+                return .failure(.invalidImage)
             }
             let salt = state.withLock { state in
                 state.salt += 1
                 return state.salt
             }
-            var writer = try folder.begin(under: key(salt))
-            try writer.append(picture)
-            let made = Made(
+            var writer = try directory.begin(under: key(salt))
+            try writer.append(image)
+            let cached = CacheEntry(
                 file: try writer.finish(),
                 salt: salt,
-                bytes: max(picture.count, Self.countedBytesMin),
+                bytes: max(image.count, Self.countedBytesMin),
                 usedAt: .now
             )
-            keep(made, for: wish)
-            return .success(made)
+            insert(cached, for: cacheKey)
+            return .success(cached)
         } catch let failure as Failure {
             return .failure(failure)
         } catch is Sandbox.Failure {
@@ -198,8 +215,8 @@ package final class Thumbnailer: Sendable {
             return .failure(.overloaded)
         } catch is Subprocess.Failure {
             return .failure(.tooLarge)
-        } catch let failure as ChildProcess.Failure where !failure.hasGivenUp {
+        } catch let failure as ChildProcess.Failure where !failure.hasErrorStatus {
             return .failure(.tooLarge)
-        } catch { return .failure(.noPicture) }
+        } catch { return .failure(.invalidImage) }
     }
 }

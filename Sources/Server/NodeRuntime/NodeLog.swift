@@ -2,13 +2,13 @@ package import Configuration
 package import Logging
 import Observability
 
-/// The process's log lines: where they go, in which form, and from which level on.
+/// The diagnostic log of the process: its destination, format and minimum level.
 package struct NodeLog: Sendable {
     package let logger: Logger
     private let sink: LogSink
     private let threshold: LogThreshold
 
-    /// Once per process.
+    /// Sets up logging. Call this once per process.
     package init(_ configuration: Configuration) throws {
         let settings = configuration.logging
         let sink: LogSink
@@ -39,7 +39,7 @@ package struct NodeLog: Sendable {
         logger = Logger(label: "warblerd")
     }
 
-    /// Takes the level of a newly read configuration, and the file anew if it was moved away.
+    /// Applies the level of a reloaded configuration, and reopens the file in case it was rotated.
     package func reload(_ configuration: Configuration) {
         threshold.level = Self.level(configuration.logging)
         sink.reopen()

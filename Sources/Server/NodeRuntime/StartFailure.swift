@@ -7,21 +7,22 @@ package import Partitions
 import Primitives
 import RocksKeyValue
 
-/// Why the node does not start: one line with a code from the catalogue.
+/// An error that prevents the node from starting, with a code from the error catalogue and an exit
+/// status.
 package struct StartFailure: Error, CustomStringConvertible {
     package var code: String
     package var exitStatus: Int32
     private var cause: String
-    /// What is to be done, where that depends on who else has the data.
-    private var wayOut: String?
+    /// The recommended action, if it depends on whether other nodes have the data.
+    private var remedy: String?
 
-    package var message: String { wayOut.map { "\(cause). \($0)" } ?? cause }
+    package var message: String { remedy.map { "\(cause). \($0)" } ?? cause }
     package var description: String { "\(code): \(message)" }
 
-    package init(_ code: String, _ cause: String, wayOut: String? = nil, exitStatus: Int32) {
+    package init(_ code: String, _ cause: String, remedy: String? = nil, exitStatus: Int32) {
         self.code = code
         self.cause = cause
-        self.wayOut = wayOut
+        self.remedy = remedy
         self.exitStatus = exitStatus
     }
 
@@ -32,11 +33,11 @@ package struct StartFailure: Error, CustomStringConvertible {
             self.init(error.code.rawValue, error.fullMessage, exitStatus: error.exitStatus)
         case let error as StoreError: self.init(error)
         case LogError.store(let error): self.init(error)
-        case LogError.damaged(let partition, let index, let why):
+        case LogError.corrupt(let partition, let index, let why):
             self.init(
                 "E-LOG-CORRUPT",
                 "Log entry \(index) of partition \(partition) is corrupt: \(why)",
-                wayOut: Self.byBackup,
+                remedy: Self.restoreRemedy,
                 exitStatus: 74
             )
         case NodeError.logsLost(let findings): self.init(lost: findings)
@@ -48,13 +49,13 @@ package struct StartFailure: Error, CustomStringConvertible {
                     + "`warbler cluster recover` on that node. Nothing was deleted on this node.",
                 exitStatus: 74
             )
-        case let error as LogDamage: self.init(lost: error.findings, files: error.files)
-        case let error as LogTableDamage:
+        case let error as LogCorruption: self.init(lost: error.findings, files: error.files)
+        case let error as LogTableCorruption:
             self.init(
                 "E-DISK-CORRUPT",
                 "A table file of the log database is corrupt (\(error.error.message)). "
                     + "Nothing was changed",
-                wayOut: Self.byBackup,
+                remedy: Self.restoreRemedy,
                 exitStatus: 74
             )
         case let error as LogDatabaseMissing:
@@ -71,7 +72,7 @@ package struct StartFailure: Error, CustomStringConvertible {
                 "A sync of the log did not complete within 20 seconds. Check the disk.",
                 exitStatus: 74
             )
-        case is HostStalled:
+        case is SchedulerStalled:
             self.init(
                 "E-NODE-STALLED",
                 "The Raft scheduler thread has made no progress for 20 seconds.",
@@ -86,12 +87,12 @@ package struct StartFailure: Error, CustomStringConvertible {
                     + "Stop any such process, then start this node again.",
                 exitStatus: 74
             )
-        case let error as UnfoldableRecord:
+        case let error as UnappliableEntry:
             self.init(
                 "E-LOG-CORRUPT",
                 "Log entry \(error.index) of partition \(error.partition) is corrupt and "
                     + "has not been applied to the state store",
-                wayOut: Self.byBackup,
+                remedy: Self.restoreRemedy,
                 exitStatus: 74
             )
         case let error as DecodeError:
@@ -105,7 +106,7 @@ package struct StartFailure: Error, CustomStringConvertible {
                 "E-LOG-TRUNCATED",
                 "The log of partition \(error.partition) starts after entry \(error.base), "
                     + "but the state store has not applied all entries up to that point",
-                wayOut: Self.byBackup,
+                remedy: Self.restoreRemedy,
                 exitStatus: 74
             )
         case let error as UnreadableChange:
@@ -119,32 +120,33 @@ package struct StartFailure: Error, CustomStringConvertible {
         }
     }
 
-    private static let byBackup =
+    private static let restoreRemedy =
         "Run `warbler log verify` to list the affected entries. Then restore a backup with "
         + "`Deploy/run --restore`, or run `warbler log accept-loss` to continue without "
         + "those entries."
 
-    /// Why a partition is out of service. Nobody is sent to a backup for what is on its way.
+    /// Describes an unavailable partition. It does not recommend a restore if other nodes are
+    /// supplying the data.
     package init(_ fault: PartitionFault) {
         self.init(fault.cause)
         guard fault.isShared else { return }
-        wayOut =
+        remedy =
             "This node is copying the data from other nodes. Run `warbler cluster status` to "
             + "see the progress."
     }
 
-    private init(lost findings: [LogFinding], files: [DatabaseCopy.Damage] = []) {
+    private init(lost findings: [LogFinding], files: [DatabaseCopy.CorruptFile] = []) {
         var code = "E-LOG-CORRUPT"
         var texts: [String] = []
         for finding in findings {
-            switch finding.verdict {
+            switch finding.result {
             case .clean: continue
-            case .hole(let indexes):
+            case .corruptEntries(let indexes):
                 let first = indexes.first.map { "\($0)" } ?? "?"
                 texts.append("partition \(finding.partition): log entry \(first) is corrupt")
-            case .amnesia(let why):
-                if why != .markMissing || code == "E-LOG-CORRUPT" {
-                    code = why == .markMissing ? "E-NODE-WATERMARK" : "E-LOG-TRUNCATED"
+            case .durabilityViolation(let why):
+                if why != .watermarkMissing || code == "E-LOG-CORRUPT" {
+                    code = why == .watermarkMissing ? "E-NODE-WATERMARK" : "E-LOG-TRUNCATED"
                 }
                 texts.append("partition \(finding.partition): \(why)")
             }
@@ -155,7 +157,7 @@ package struct StartFailure: Error, CustomStringConvertible {
         self.init(
             code,
             "The log failed verification: " + shown + more,
-            wayOut: Self.byBackup,
+            remedy: Self.restoreRemedy,
             exitStatus: 74
         )
     }

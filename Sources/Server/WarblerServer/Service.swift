@@ -24,14 +24,14 @@ import Observability
 import Partitions
 import Primitives
 import Projections
-import Pushing
-import Reading
+import PushDelivery
+import Queries
 import RocksKeyValue
 import Platform
 import WebUI
 
-/// A running node: HTTP and admin socket, which answer from the first moment on, then files,
-/// partitions and gateway; stopped in the opposite order.
+/// A running node. It starts the HTTP server and the admin socket first, so that they respond from
+/// the beginning, then the files, partitions and gateway. It stops them in reverse order.
 final class Service: Sendable {
     let configuration: Configuration
     let mode: StoreMode
@@ -39,20 +39,23 @@ final class Service: Sendable {
     let logger: Logger
     let metrics = Metrics()
     private let health = Health()
-    /// Also of a node that waits for the others: that is when people look.
+    /// This is also set while the node waits for its peers, which is when administrators need it.
     private let clusterView = Shared<ClusterView?>(nil)
     private let commands = Shared<AdminCommands?>(nil)
     private let recovery = Shared<ClusterRecovery?>(nil)
-    private let quorum = Shared<QuorumWatch?>(nil)
+    private let quorum = Shared<QuorumMonitor?>(nil)
     private let keysErased = Shared<@Sendable () -> Void>({})
-    private let keeper = Shared<BlobKeeper?>(nil)
+    private let replicator = Shared<BlobReplicator?>(nil)
     private let reread: @Sendable () throws -> Configuration
-    /// Threads for everything that reads the store: they wait for the disk, not for each other.
+    /// The number of threads that read the store. They block on the disk, not on each other.
     private static let requestThreads = 4
-    /// Time is set by a little again and again; what is more is said: 10 s.
+    /// The largest lag of the system clock, in milliseconds, that is not logged. Small adjustments
+    /// are routine.
     private static let timeBehindMax: UInt64 = 10_000
 
-    /// - Parameter reread: Reads the configuration again, as it was read at the start.
+    /// Creates the service.
+    ///
+    /// - Parameter reread: Reads the configuration again in the same way as at startup.
     init(
         _ configuration: Configuration,
         _ mode: StoreMode,
@@ -65,25 +68,25 @@ final class Service: Sendable {
         logger = log.logger
     }
 
-    /// Returns when the node was told to stop and has.
+    /// Runs the node, and returns after it has been stopped.
     func run() throws {
         if mode.isBench {
-            logger.record(.warning, "benchmark mode; limits are disabled, do not use in production")
+            logger.log(.warning, "benchmark mode; limits are disabled, do not use in production")
         }
         let (logger, health) = (self.logger, self.health)
         let directory = configuration.data.directory
         let signals = Signals {
-            logger.record(.info, "stopped during startup")
-            RecoveredFolder.startAnewIfPending(in: directory)
+            logger.log(.info, "stopped during startup")
+            RecoveredDirectory.restartIfPending(in: directory)
             _exit(0)
         }
         let fatal: @Sendable (any Error) -> Void = { error in
-            // Promises rest on the disk: what it refuses once is never tried again (2.5).
+            // Acknowledgements depend on the disk, so a failed write is never retried.
             health.add(.faulty)
             let failure = StartFailure(error)
             let (code, reason) = (LogValue(failure.code), LogValue(failure.message))
-            if let stall = error as? HostStalled {
-                logger.record(
+            if let stall = error as? SchedulerStalled {
+                logger.log(
                     .critical,
                     "watchdog timeout; stopping the node",
                     [
@@ -92,7 +95,7 @@ final class Service: Sendable {
                     ]
                 )
             } else {
-                logger.record(
+                logger.log(
                     .critical,
                     "storage failure; stopping the node",
                     [.code: code, .reason: reason]
@@ -104,22 +107,22 @@ final class Service: Sendable {
         try NodeFiles.claim(configuration, mode)
         metrics.registerProcess(version: BuildInfo.version)
         metrics.gauge(.ready) { health.isReady ? 1 : 0 }
-        metrics.gauge(.replayEntriesRemaining) { Double(health.replay.left) }
+        metrics.gauge(.replayEntriesRemaining) { Double(health.replay.remaining) }
         metrics.gauge(.partitionsUnavailable) { Double(health.faults.count) }
-        let door = try FrontDoor(configuration, health, metrics, logger)
+        let frontend = try HTTPFrontend(configuration, health, metrics, logger)
         let reload = Reload(
             running: configuration,
             read: reread,
             log: log,
-            server: door.server,
+            server: frontend.server,
             usesTLS: configuration.listen.contains(where: \.usesTLS)
         )
         signals.onHangUp {
-            try? DeferredActs(in: directory).add(AuditAct("config.reload"))
+            try? AuditSpool(in: directory).add(AuditEvent("config.reload"))
             reload.run()
         }
         let admin = try adminSocket()
-        try serve(try openFiles(fatal), door, admin, signals, fatal)
+        try serve(try openFiles(fatal), frontend, admin, signals, fatal)
     }
 
     private func openFiles(
@@ -134,20 +137,20 @@ final class Service: Sendable {
                 for: .serving,
                 infoLog: { level, line in
                     guard level == .error || level == .warning else { return }
-                    logger.record(.warning, "storage warning", [.reason: LogValue(line)])
+                    logger.log(.warning, "storage warning", [.reason: LogValue(line)])
                 },
                 backgroundError: { fatal($0) }
             )
         } catch { throw StartFailure(error) }
         for warning in files.root.warnings {
-            logger.record(
+            logger.log(
                 .warning,
                 "insecure root key location",
                 [.code: LogValue(warning.code.rawValue), .reason: LogValue(warning.fullMessage)]
             )
         }
         for warning in files.nodeRing.warnings + files.clusterRing.warnings {
-            logger.record(
+            logger.log(
                 .warning,
                 "key ring file is corrupt or missing; using its second copy",
                 [.code: LogValue(warning.code.rawValue), .reason: LogValue(warning.message)]
@@ -158,26 +161,26 @@ final class Service: Sendable {
 
     private func serve(
         _ files: NodeFiles,
-        _ door: FrontDoor,
+        _ frontend: HTTPFrontend,
         _ admin: AdminSocketServer,
         _ signals: Signals,
         _ fatal: @escaping @Sendable (any Error) -> Void
     ) throws {
-        // The gateway's request threads, where woken syncs run too.
+        // The gateway's request threads, which also run woken sync requests.
         let pool = WorkerPool(
             threads: Self.requestThreads,
-            together: HTTPServer.sendingTogether
+            batchScope: HTTPServer.batchingResponses
         )
         let feed = ChangeFeed { batch in pool.submit(all: batch) }
         let cluster = try ClusterLinks(files, configuration, logger)
-        let (node, rings) = try startNode(files, feed, cluster, fatal)
+        let (node, keyRings) = try startNode(files, feed, cluster, fatal)
         let disk = DiskReserve(configuration)
-        let keeper = try makeKeeper(node, cluster, disk)
+        let replicator = try makeReplicator(node, cluster, disk)
         let gateway = makeGateway(node, feed, pool, fatal)
         let accounts = AccountService(gateway)
-        let client = ClientServices(accounts, media: keeper.library)
+        let client = ClientServices(accounts, media: replicator.library)
         let rotation = KeyRotation(configuration, files, node, logger)
-        let upkeep = Upkeep(
+        let maintenance = NodeMaintenance(
             node: node,
             feed: feed,
             disk: disk,
@@ -185,29 +188,29 @@ final class Service: Sendable {
             rotation: rotation,
             directory: files.directory,
             clockCheckSeconds: configuration.testing.clockCheckSeconds,
-            checkCertificate: { door.warnOfCertificate() },
+            checkCertificate: { frontend.warnOfCertificate() },
             logger: logger
         )
         register(node, files, gateway, client, disk)
-        let pushing = startPushing(node, feed, gateway, upkeep)
-        ClusterMetrics(cluster: cluster, upkeep: upkeep).register(with: metrics)
-        let source = SnapshotSource(node: node, directory: files.directory, keeper: keeper)
+        let pushing = startPushing(node, feed, gateway, maintenance)
+        ClusterMetrics(cluster: cluster, maintenance: maintenance).register(with: metrics)
+        let source = SnapshotSource(node: node, directory: files.directory, replicator: replicator)
         let drills = BackupDrills(source, files, disk, logger)
-        let directory = DirectoryWatch(accounts, configuration.ldap, upkeep, logger)
+        let directory = LDAPSync(accounts, configuration.ldap, maintenance, logger)
         let shipper = BackupShipper(
             source,
-            partitions: { upkeep.partitions },
+            partitions: { maintenance.partitions },
             drills: drills,
             retrySeconds: configuration.testing.backupRetrySeconds,
-            tell: { word in
-                cluster.send(cluster.reachable.map { ($0.node, .backupTroubles(word)) })
+            broadcast: { report in
+                cluster.send(cluster.reachable.map { ($0.node, .backupErrors(report)) })
             },
             logger: logger
         )
-        cluster.hearBackups { shipper.hear($0, from: $1) }
+        cluster.onBackupErrors { shipper.receive($0, from: $1) }
         BackupMetrics(source: source, shipper: shipper).register(with: metrics)
         keysErased.withLock { $0 = { shipper.noteErasure() } }
-        let audit = AuditKeeper(node, gateway, configuration, upkeep, logger)
+        let audit = AuditService(node, gateway, configuration, maintenance, logger)
         cluster.recorder.withLock { $0 = gateway }
         commands.withLock {
             $0 = AdminCommands(
@@ -218,39 +221,39 @@ final class Service: Sendable {
                 rotation: rotation,
                 cluster: cluster,
                 health: health,
-                picture: NodePicture(
+                nodeStatus: NodeStatusReporter(
                     configuration: configuration,
                     node: node,
                     reading: gateway.reading,
                     waitingSyncs: { client.waitingSyncs },
                     files: files,
-                    server: door.server,
-                    upkeep: upkeep,
+                    server: frontend.server,
+                    maintenance: maintenance,
                     disk: disk,
                     rotation: rotation,
                     health: health,
-                    rings: rings,
-                    keeper: keeper,
-                    directory: directory
+                    keyRings: keyRings,
+                    blobReplicator: replicator,
+                    ldapSync: directory
                 ),
-                rings: rings,
+                keyRings: keyRings,
                 audit: audit,
                 source: source,
                 shipper: shipper,
                 drills: drills,
-                directory: directory
+                ldapSync: directory
             )
         }
-        upkeep.start()
+        maintenance.start()
         audit.start()
-        cluster.record.start(node, cluster, logger)
-        keeper.start(gateway)
+        cluster.auditMonitor.start(node, cluster, logger)
+        replicator.start(gateway)
         shipper.start()
         directory?.start()
-        door.open(gateway) { [mode] router in
+        frontend.open(gateway) { [mode] router in
             client.addRoutes(to: &router)
             WebRoutes.add(to: &router, accounts: accounts)
-            adminDoor.desks(at: accounts).add(to: &router)
+            adminDispatcher.remoteAPI(at: accounts).add(to: &router)
             if mode.isBench {
                 AppendRoute(node).add(to: &router)
                 MembersRoute(accounts).add(to: &router)
@@ -258,11 +261,11 @@ final class Service: Sendable {
         }
         signals.serve()
         health.remove(.replaying)
-        logger.record(.info, "ready", [.version: LogValue(BuildInfo.version)])
+        logger.log(.info, "ready", [.version: LogValue(BuildInfo.version)])
         signals.waitForStop()
-        logger.record(.info, "stopping")
+        logger.log(.info, "stopping")
         health.add(.draining)
-        door.drain(withinMilliseconds: configuration.server.shutdownGraceSeconds * 1_000) {
+        frontend.drain(withinMilliseconds: configuration.server.shutdownGraceSeconds * 1_000) {
             client.releaseLongPolls()
         }
         admin.stop()
@@ -270,12 +273,12 @@ final class Service: Sendable {
         directory?.stop()
         shipper.stop()
         drills.stop()
-        keeper.stop()
+        replicator.stop()
         pushing.stop()
-        upkeep.stop()
+        maintenance.stop()
         quorum.withLock { $0 }?.stop()
-        cluster.record.stop()
-        rings.thread.stop()
+        cluster.auditMonitor.stop()
+        keyRings.thread.stop()
         cluster.stop()
         node.stop()
         gateway.stop {
@@ -283,7 +286,7 @@ final class Service: Sendable {
             client.stop()
         }
         do { try files.close() } catch { throw StartFailure(error) }
-        logger.record(.info, "stopped")
+        logger.log(.info, "stopped")
     }
 
     private func startNode(
@@ -291,42 +294,42 @@ final class Service: Sendable {
         _ feed: ChangeFeed,
         _ cluster: ClusterLinks,
         _ fatal: @escaping @Sendable (any Error) -> Void
-    ) throws -> (RocksNode, ClusterRings) {
+    ) throws -> (RocksNode, ClusterKeyRingService) {
         var settings = NodeSettings(configuration)
         cluster.fill(&settings)
-        settings.isSeeded = SeededFolder.isSeeded(files.directory)
+        settings.isSeeded = SeededDirectory.isSeeded(files.directory)
         let node = RocksNode(
             settings: settings,
             log: files.log,
             state: files.state,
             ring: files.clusterRing.ring,
             entropy: Entropy.bytes,
-            writeMark: { try files.mark.keep($0) },
+            writeWatermark: { try files.watermark.save($0) },
             send: { cluster.send($0) },
-            publish: { [keysErased, keeper] applied in
+            publish: { [keysErased, replicator] applied in
                 for one in applied {
                     feed.publish(one.changes, partition: one.partition, applied: one.applied)
-                    if one.partition == .control { cluster.rosterMayHaveChanged() }
+                    if one.partition == .control { cluster.membersMayHaveChanged() }
                     for case .keysDestroyed in one.changes { keysErased.withLock { $0 }() }
                     for case .media in one.changes {
-                        keeper.withLock { $0 }?.look(at: one.partition)
+                        replicator.withLock { $0 }?.partitionChanged(at: one.partition)
                         break
                     }
                 }
             },
-            heard: { feed.hear($0, now: WallTime.now) },
+            onTyping: { feed.receive($0, now: WallTime.now) },
             failed: { error in
                 if let disks = error as? RolledBackDisks {
-                    // Where this fails, the next start is told again.
-                    try? files.mark.disown(disks, now: WallTime.now)
+                    // If this fails, the peers report the rollback again at the next start.
+                    try? files.watermark.disown(disks, now: WallTime.now)
                 }
                 fatal(error)
             },
-            together: HTTPServer.sendingTogether
+            batchResponses: HTTPServer.batchingResponses
         )
-        // Others may have to hand over what opens this node's keys before it can serve.
-        let rings = makeRings(node, files, cluster)
-        rings.thread.start()
+        // The node may need wrap keys from its peers before it can decrypt its keys and serve.
+        let keyRings = makeKeyRings(node, files, cluster)
+        keyRings.thread.start()
         try cluster.connect(node)
         let view = ClusterView(node: node, links: cluster)
         clusterView.withLock { $0 = view }
@@ -340,39 +343,40 @@ final class Service: Sendable {
         }
         health.follow { node.replay }
         health.follow(faults: { node.faults })
-        let watch = QuorumWatch(node, health, logger)
-        quorum.withLock { $0 = watch }
+        let monitor = QuorumMonitor(node, health, logger)
+        quorum.withLock { $0 = monitor }
         let findings: [LogFinding]
         do {
             findings = try node.start(
-                mark: files.mark.found,
+                watermark: files.watermark.found,
                 willBegin: {
-                    try files.mark.begin($0)
-                    cluster.record.noteStart(files.mark.current)
+                    try files.watermark.begin($0)
+                    cluster.auditMonitor.noteStart(files.watermark.current)
                 },
                 progress: { [logger] text in
-                    logger.record(.info, "starting", [.status: LogValue(text)])
+                    logger.log(.info, "starting", [.status: LogValue(text)])
                 }
             )
         } catch { throw StartFailure(error) }
         for finding in findings { logger.record(finding) }
-        if settings.isSeeded { SeededFolder.finish(in: files.directory) }
+        if settings.isSeeded { SeededDirectory.finish(in: files.directory) }
         warnOfTime(node.clock)
-        // Where it was stopped before it had written down who the nodes are.
-        cluster.rosterMayHaveChanged()
+        // The node may have stopped before it saved the member list.
+        cluster.membersMayHaveChanged()
         for partition in node.map.groups {
             feed.publish([], partition: partition, applied: node.applied(partition))
         }
         RocksKeyValueStore.returnFreeMemory()
-        return (node, rings)
+        return (node, keyRings)
     }
 
-    /// A machine without a clock of its own may begin in 1970, and date messages so.
+    /// Logs a warning if the system clock is behind the log. A machine without a hardware clock may
+    /// start in 1970 and timestamp messages accordingly.
     private func warnOfTime(_ newest: HybridTimestamp) {
         guard newest.wallTime > WallTime.now.adding(milliseconds: Self.timeBehindMax) else {
             return
         }
-        logger.record(
+        logger.log(
             .warning,
             "system clock is behind the log",
             [
@@ -399,33 +403,33 @@ final class Service: Sendable {
         metrics.gauge(.keyEpoch) { Double(files.nodeRing.ring.current(.data).epoch) }
     }
 
-    private func makeKeeper(
+    private func makeReplicator(
         _ node: RocksNode,
         _ cluster: ClusterLinks,
         _ disk: DiskReserve
-    ) throws -> BlobKeeper {
-        let folder: BlobFolder
-        let small: BlobFolder
+    ) throws -> BlobReplicator {
+        let mediaDirectory: BlobDirectory
+        let thumbnailDirectory: BlobDirectory
         do {
-            folder = try BlobFolder(configuration.data.directory + "/media")
-            small = try BlobFolder(configuration.data.directory + "/thumbnails")
+            mediaDirectory = try BlobDirectory(configuration.data.directory + "/media")
+            thumbnailDirectory = try BlobDirectory(configuration.data.directory + "/thumbnails")
         } catch { throw StartFailure("E-DISK-IO", "\(error)", exitStatus: 74) }
         let exchange = BlobExchange(
             of: node.number,
-            folder,
+            mediaDirectory,
             others: { cluster.reachable.filter(\.isUp).map(\.node) },
             hasSpace: { disk.level != .critical },
             send: { cluster.send([($1, .blob($0))]) }
         )
         let thumbnails = Thumbnailer(
-            in: small,
+            in: thumbnailDirectory,
             under: SecretKey(drawnBy: Entropy.bytes),
             protecting: configuration.secretPaths
         )
         SecurityStatus(configuration, thumbnails: thumbnails.status).logWarnings(to: logger)
-        let keeper = BlobKeeper(
+        let replicator = BlobReplicator(
             node,
-            folder,
+            mediaDirectory,
             exchange,
             others: { Set(cluster.reachable.map(\.node)) },
             thumbnails,
@@ -433,16 +437,16 @@ final class Service: Sendable {
             configuration.media,
             logger
         )
-        let census = FileCensus(
+        let inventory = BlobInventory(
             of: node.number,
-            count: { [weak keeper] done in
-                if let keeper { keeper.count(done) } else { done(nil) }
+            count: { [weak replicator] done in
+                if let replicator { replicator.count(done) } else { done(nil) }
             },
             send: { cluster.send([($1, .filesHeld($0))]) }
         )
-        cluster.use(exchange, census)
-        self.keeper.withLock { $0 = keeper }
-        return keeper
+        cluster.use(exchange, inventory)
+        self.replicator.withLock { $0 = replicator }
+        return replicator
     }
 
     private func makeGateway(
@@ -458,11 +462,11 @@ final class Service: Sendable {
             settings: ReadSettings(configuration, incarnation: node.incarnation.number),
             feed: feed,
             presence: configuration.server.presence
-                ? PresenceBoard(node, intervalMilliseconds: interval) : nil,
-            // Rows that are not what was written: nothing more is served from them.
-            damaged: { fatal($0) },
+                ? PresenceTracker(node, intervalMilliseconds: interval) : nil,
+            // Nothing more may be served from a corrupt state store.
+            onCorruption: { fatal($0) },
             failed: { error in
-                logger.record(
+                logger.log(
                     .error,
                     "cannot read the state store",
                     [.reason: LogValue("\(error)")]
@@ -475,7 +479,7 @@ final class Service: Sendable {
             pool: pool,
             reading: reading,
             report: { error, template in
-                logger.record(
+                logger.log(
                     .error,
                     "request failed",
                     [.route: LogValue(template), .reason: LogValue("\(error)")]
@@ -488,15 +492,15 @@ final class Service: Sendable {
         _ node: RocksNode,
         _ feed: ChangeFeed,
         _ gateway: Gateway,
-        _ upkeep: Upkeep
+        _ maintenance: NodeMaintenance
     ) -> PushService {
         let pushing = PushService(
             PushService.Settings(configuration),
-            reading: gateway.reading,
+            readService: gateway.reading,
             feed: feed,
             client: EgressClient(EgressClient.Settings(configuration)),
-            leads: { Set(upkeep.partitions.filter(\.isLeader).map(\.partition)) },
-            isAlone: { node.isAlone },
+            leads: { Set(maintenance.partitions.filter(\.isLeader).map(\.partition)) },
+            isSingleNode: { node.isSingleNode },
             perform: { (try? await gateway.perform($0, in: $1)) != nil }
         )
         metrics.counter(.pushRequests) { Double(pushing.requests) }
@@ -504,49 +508,53 @@ final class Service: Sendable {
         return pushing
     }
 
-    // MARK: Administration
+    // MARK: =
 
-    private func makeRings(
+    private func makeKeyRings(
         _ node: RocksNode,
         _ files: NodeFiles,
         _ cluster: ClusterLinks
-    ) -> ClusterRings {
+    ) -> ClusterKeyRingService {
         let logger = self.logger
-        let rings = ClusterRings(node, files, noteRemoval: { try cluster.noteRemoval() }) { error in
-            logger.record(
+        let keyRings = ClusterKeyRingService(
+            node,
+            files,
+            noteRemoval: { try cluster.noteRemoval() }
+        ) { error in
+            logger.log(
                 .error,
                 "key erasure is incomplete",
                 [.code: "E-KEY-ERASURE-PENDING", .reason: LogValue("\(error)")]
             )
         }
-        _ = rings.thread.follow { step in
+        _ = keyRings.thread.addObserver { step in
             switch step {
             case .epochsDropped(let epoch):
-                logger.record(
+                logger.log(
                     .notice,
                     "key erasure completed on this node",
                     [.status: LogValue("deleted the wrap keys of all epochs before \(epoch)")]
                 )
-            case .ringsDestroyed:
-                logger.record(
+            case .keyRingsDestroyed:
+                logger.log(
                     .critical,
                     "node removed from the cluster; key rings destroyed",
                     [.code: "E-NODE-REMOVED"]
                 )
-                // The others wait to hear of it. Then what is under way is finished, and nothing here can be
-                // opened any more.
+                // The other nodes wait for the confirmation. The node then stops after completing
+                // requests in flight, because it can no longer decrypt anything.
                 DispatchQueue.global().async {
-                    cluster.awaitLastWord()
+                    cluster.awaitDestructionAck()
                     kill(getpid(), SIGTERM)
                 }
             default: break
             }
         }
-        return rings
+        return keyRings
     }
 
-    private var adminDoor: AdminDoor {
-        AdminDoor(
+    private var adminDispatcher: AdminDispatcher {
+        AdminDispatcher(
             configuration: configuration,
             health: health,
             view: clusterView,
@@ -558,8 +566,8 @@ final class Service: Sendable {
     private func adminSocket() throws -> AdminSocketServer {
         do {
             let socket = try AdminSocketServer(path: configuration.adminSocketPath) {
-                [adminDoor] (request, progress) throws(AdminFailure) in
-                try adminDoor.answer(request, progress)
+                [adminDispatcher] (request, progress) throws(AdminFailure) in
+                try adminDispatcher.dispatch(request, progress)
             }
             socket.start()
             return socket

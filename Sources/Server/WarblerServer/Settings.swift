@@ -10,23 +10,23 @@ import MultiRaft
 import Partitions
 import Primitives
 import Providers
-import Pushing
-import Reading
+import PushDelivery
+import Queries
 
-// How the configuration's words become the settings of each module.
+// Conversions from the configuration to the settings of each module.
 
 extension GatewaySettings {
     init(_ configuration: Configuration, isBench: Bool) {
         self.init(
             serverName: configuration.server.name,
-            rates: isBench ? .lifted : Rates(configuration)
+            rates: isBench ? .unlimited : Rates(configuration)
         )
         publicBaseURL = configuration.server.publicBaseURL
-        isOAuthTold = configuration.oauthObstacle == nil
+        isOAuthAdvertised = configuration.oauthDisabledReason == nil
         defaultRoomVersion =
             RoomVersion(rawValue: configuration.server.defaultRoomVersion.rawValue) ?? .v11
         openIDProviders = configuration.openIDProviders.map { OpenIDProvider($0) }
-        directory = LDAPSettings(configuration.ldap)
+        ldap = LDAPSettings(configuration.ldap)
         switch configuration.server.registration {
         case .closed: registration = .closed
         case .open: registration = .open
@@ -37,23 +37,23 @@ extension GatewaySettings {
         isTokenInQueryAccepted = configuration.network.tokenInQuery
         isDirectoryOpen = configuration.server.directoryWithoutLogin
         areProfilesPublic = configuration.server.publicProfiles
-        tellsPeople = configuration.server.notices
+        sendsServerNotices = configuration.server.notices
         if let secret = configuration.calls.turnSecret, !configuration.calls.turnURIs.isEmpty {
-            relay = Relay(
+            turnServer = TURNServer(
                 addresses: configuration.calls.turnURIs,
                 secret: secret.revealed,
                 seconds: configuration.calls.turnCredentialSeconds
             )
         }
         callsURL = configuration.calls.livekitServiceURL
-        hasGatewaysInside = !configuration.push.gatewaysInside.isEmpty
+        allowsPrivatePushGateways = !configuration.push.allowedPrivateNetworks.isEmpty
         secondFactorFor =
             switch configuration.effectiveSecondFactorPolicy {
-            case .nobody: .nobody
+            case .noUsers: .nobody
             case .administrators: .administrators
-            case .everybody, .auto: .everybody
+            case .allUsers, .auto: .everybody
             }
-        renewedTokenMilliseconds = UInt64(configuration.server.accessTokenSeconds) * 1_000
+        accessTokenLifetimeMilliseconds = UInt64(configuration.server.accessTokenSeconds) * 1_000
         passwordCharactersMin = configuration.passwords.charactersMin
         passwordCost = PasswordCost(
             passes: UInt32(configuration.passwords.passes),
@@ -77,7 +77,8 @@ extension GatewaySettings {
         limits.uploadBytes = configuration.media.uploadBytes
         mediaBytesPerUser = UInt64(configuration.media.bytesPerUser)
         limits.pushPatternCharacters = configuration.limits.pushGlobCharacters
-        accountContact.lostMilliseconds = UInt64(configuration.cluster.outOfTouchSeconds) * 1_000
+        accountContact.lostMilliseconds =
+            UInt64(configuration.cluster.authStalenessSecondsMax) * 1_000
         longPolls.perDevice = configuration.limits.longPollsPerDevice
         longPolls.perUser = configuration.limits.longPollsPerUser
     }
@@ -92,15 +93,15 @@ extension OpenIDProvider {
             clientID: provider.clientID,
             clientSecret: provider.clientSecret?.revealed ?? ""
         )
-        secondFactors = provider.secondFactors
-        isInside = provider.inside
-        roles = provider.roles.compactMap { RoleOfGroup($0) }
-        makesAccounts = provider.newAccounts
-        endsChats = provider.logoutEndsChats
+        secondFactors = provider.mfaClaimValues
+        allowsPrivateAddress = provider.allowsPrivateAddress
+        roles = provider.roles.compactMap { GroupRoleMapping($0) }
+        createsAccounts = provider.autoCreatesUsers
+        logoutEndsSessions = provider.logoutRevokesDevices
     }
 }
 
-extension RoleOfGroup {
+extension GroupRoleMapping {
     fileprivate init?(_ text: String) {
         guard let one = Configuration.GroupRole(text) else { return nil }
         self.init(role: one.role, group: one.group)
@@ -108,41 +109,41 @@ extension RoleOfGroup {
 }
 
 extension LDAPSettings {
-    /// Nil where there is no directory.
+    /// Returns nil if LDAP is not configured.
     init?(_ configuration: Configuration.LDAP) {
-        guard let base = configuration.base, !configuration.places.isEmpty else { return nil }
+        guard let base = configuration.base, !configuration.servers.isEmpty else { return nil }
         self.init(
-            addresses: configuration.places.map {
+            addresses: configuration.servers.map {
                 LDAPAddress(host: $0.host, port: $0.port, isTLS: $0.isTLS)
             },
             base: base
         )
-        if let file = configuration.authorityFile { authorityFile = file }
-        isPlain = configuration.withoutTLS
-        searcher = configuration.bindDN.map {
-            Searcher(name: $0, password: configuration.bindPassword?.revealed ?? "")
+        if let file = configuration.authorityFile { caFile = file }
+        isPlaintext = configuration.withoutTLS
+        serviceAccount = configuration.bindDN.map {
+            ServiceAccount(name: $0, password: configuration.bindPassword?.revealed ?? "")
         }
         filter = configuration.filter
         nameAttribute = configuration.nameAttribute
         displayNameAttribute = configuration.displayNameAttribute
         idAttribute = configuration.idAttribute
         title = configuration.title
-        roles = configuration.roles.compactMap { RoleOfGroup($0) }
+        roles = configuration.roles.compactMap { GroupRoleMapping($0) }
     }
 }
 
 extension PushService.Settings {
     init(_ configuration: Configuration) {
         self.init()
-        tellsContent = configuration.push.tellsContent
+        includesContent = configuration.push.includesContent
     }
 }
 
 extension EgressClient.Settings {
     init(_ configuration: Configuration) {
         self.init()
-        let inside = configuration.push.gatewaysInside
-        isAllowedInside = { address in inside.contains { $0.contains(address) } }
+        let inside = configuration.push.allowedPrivateNetworks
+        isAllowedPrivateAddress = { address in inside.contains { $0.contains(address) } }
     }
 }
 
@@ -174,7 +175,7 @@ extension GatewaySettings.Rates {
             case .invitesPerDay: .init(perDay: configuration.limits.invitesPerUserPerDay)
             case .bytesPerDay: .init(perDay: configuration.limits.megabytesPerUserPerDay << 20)
             case .strangerLoginsPerDay:
-                .init(perDay: configuration.limits.strangerLoginsPerUserPerDay)
+                .init(perDay: configuration.limits.unknownNetworkLoginsPerUserPerDay)
             // The raw value is sent between nodes, so it differs from the name of the setting.
             case .strangerLogin: .init(configuration.rateLimits["unknown_network_login"])
             case .refused: .init(perSecond: 5, burst: 20)

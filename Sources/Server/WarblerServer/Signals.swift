@@ -7,13 +7,14 @@ import NodeRuntime
 import Observability
 import Synchronization
 
-/// SIGTERM and SIGINT stop the node, SIGHUP lets it read files again; from before the start on.
-/// It lives as long as the process: a signal may come again while the node stops.
+/// The process's signal handlers. SIGTERM and SIGINT stop the node, and SIGHUP reloads files. They
+/// are installed before startup and last as long as the process, because a signal may arrive again
+/// during shutdown.
 ///
-/// `@unchecked Sendable`: the sources are made once, before anybody else has this object.
+/// `@unchecked Sendable`: the sources are created once, before the object is shared.
 final class Signals: @unchecked Sendable {
     private enum Phase: Sendable {
-        /// What a start did so far is on the disk; it may end at any moment.
+        /// Startup work is already durable, so the process may exit at any time.
         case starting(@Sendable () -> Never)
         case serving
     }
@@ -24,7 +25,9 @@ final class Signals: @unchecked Sendable {
     private let queue = DispatchQueue(label: "wbl-signals")
     private var sources: [any DispatchSourceSignal] = []
 
-    /// - Parameter abandon: Ends the process while it is still starting.
+    /// Installs the handlers.
+    ///
+    /// - Parameter abandon: Exits the process if a stop signal arrives during startup.
     init(abandon: @escaping @Sendable () -> Never) {
         phase = Mutex(.starting(abandon))
         watch(SIGTERM) { [self] in stop() }
@@ -47,17 +50,17 @@ final class Signals: @unchecked Sendable {
         }
     }
 
-    /// What SIGHUP does from now on.
+    /// Sets the SIGHUP handler.
     func onHangUp(_ body: @escaping @Sendable () -> Void) { hangUp.withLock { $0 = body } }
 
-    /// From here on a stop is an orderly one.
+    /// Makes later stop signals trigger a graceful shutdown.
     func serve() { phase.withLock { $0 = .serving } }
 
     func waitForStop() { stopped.wait() }
 }
 
-/// What SIGHUP reads again: the level of the log and its file, the certificate and its key. What
-/// is wrong with the new ones is logged, and the old ones stay.
+/// The SIGHUP action. It reloads the log level, the log file, and the TLS certificate and key. If a
+/// new value is invalid, it logs the error and keeps the old value.
 struct Reload: Sendable {
     /// The configuration that the node started with.
     let running: Configuration
@@ -71,21 +74,21 @@ struct Reload: Sendable {
         do {
             let fresh = try read()
             log.reload(fresh)
-            logger.record(
+            logger.log(
                 .notice,
                 "logging settings reloaded",
                 [.level: LogValue(fresh.logging.level.rawValue)]
             )
             let pending = fresh.keysRequiringRestart(since: running)
             if !pending.isEmpty {
-                logger.record(
+                logger.log(
                     .warning,
                     "changed settings are not in effect; restart the node",
                     [.name: LogValue(pending.joined(separator: ", "))]
                 )
             }
         } catch {
-            logger.record(
+            logger.log(
                 .error,
                 "configuration reload failed; keeping the previous configuration",
                 [.code: "E-CONFIG", .reason: LogValue("\(error)")]
@@ -94,9 +97,9 @@ struct Reload: Sendable {
         guard usesTLS else { return }
         do {
             try server.reloadTLS()
-            logger.record(.notice, "TLS certificate reloaded")
+            logger.log(.notice, "TLS certificate reloaded")
         } catch {
-            logger.record(
+            logger.log(
                 .error,
                 "TLS certificate reload failed; keeping the previous certificate",
                 [.code: "E-TLS", .reason: LogValue("\(error)")]

@@ -169,7 +169,7 @@ struct Warblerd: ParsableCommand {
                 var cluster = JoinCluster(
                     configuration: loaded,
                     mode: mode,
-                    line: join,
+                    token: join,
                     host: advertiseAddress
                 )
                 if let from {
@@ -184,8 +184,8 @@ struct Warblerd: ParsableCommand {
                     configuration: loaded,
                     mode: mode,
                     recoveryFile: restore,
-                    place: from,
-                    moment: to,
+                    location: from,
+                    restorePoint: to,
                     keysOf: restoreKeysAsOf
                 ).run()
             } else if let offline {
@@ -193,7 +193,7 @@ struct Warblerd: ParsableCommand {
             } else {
                 let again = self
                 try Service(loaded, mode) { try again.read() }.run()
-                RecoveredFolder.startAnewIfPending(in: loaded.data.directory)
+                RecoveredDirectory.restartIfPending(in: loaded.data.directory)
             }
         } catch let failure as StartFailure {
             writeError(failure.description)
@@ -269,7 +269,8 @@ struct Warblerd: ParsableCommand {
     }
 }
 
-/// Nothing of this process may reach a core file: it holds keys.
+/// Disables core dumps, which could contain keys. Also raises the open file limit and ignores
+/// SIGPIPE.
 private func hardenProcess() {
     if !ProcessMemory.forbidDumps() {
         writeError(

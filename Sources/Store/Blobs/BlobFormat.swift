@@ -1,13 +1,17 @@
 import Encryption
 import Primitives
 
-/// `Specs/Reference/Formats/Blob.md`: a beginning, then frames that one key seals, which seals nothing else.
+/// The blob file format: a magic header followed by frames encrypted with a key that is used for
+/// nothing else.
+///
+/// See `Specs/Reference/Formats/Blob.md`.
 enum BlobFormat {
-    static let beginning = Array("WBLBLOB1".utf8)
+    static let magic = Array("WBLBLOB1".utf8)
     static let frameBytes = 64 * 1024
     static let sealedFrameBytes = frameBytes + Cipher.tagCount
 
-    /// The number of the frame, and whether it is the last: a file that was cut off does not open.
+    /// Returns a nonce that encodes the frame number and whether the frame is the last, so that a
+    /// truncated file fails to decrypt.
     static func nonce(_ frame: Int, isLast: Bool) -> [UInt8] {
         var writer = ByteWriter(reserving: Cipher.nonceCount)
         writer.u32(isLast ? 1 : 0)
@@ -15,9 +19,10 @@ enum BlobFormat {
         return writer.bytes
     }
 
-    /// How many bytes went into a file of so many; nil where none has that size.
+    /// Returns the plaintext size for a file of `count` bytes, or nil if no valid file has that
+    /// size.
     static func size(ofFile count: Int) -> Int? {
-        let sealed = count - beginning.count
+        let sealed = count - magic.count
         guard sealed >= Cipher.tagCount else { return nil }
         let frames = (sealed + sealedFrameBytes - 1) / sealedFrameBytes
         let last = sealed - (frames - 1) * sealedFrameBytes
@@ -25,20 +30,21 @@ enum BlobFormat {
         return sealed - frames * Cipher.tagCount
     }
 
-    /// How many bytes a file has that so many went into.
+    /// Returns the file size for `size` bytes of plaintext.
     static func fileSize(of size: Int) -> Int {
         let frames = max(1, (size + frameBytes - 1) / frameBytes)
-        return beginning.count + size + frames * Cipher.tagCount
+        return magic.count + size + frames * Cipher.tagCount
     }
 }
 
-/// Why a blob cannot be written or read.
+/// An error from reading or writing a blob.
 package struct BlobError: Error, Sendable, CustomStringConvertible {
+    /// The category of a blob error.
     package enum Cause: Sendable, Equatable {
-        /// It is not on this node.
+        /// The blob is not on this node.
         case missing
-        /// It is not what was written.
-        case damaged
+        /// The blob differs from what was written.
+        case corrupt
         case noSpace
         case system
     }
@@ -46,10 +52,10 @@ package struct BlobError: Error, Sendable, CustomStringConvertible {
     package let cause: Cause
     package let description: String
 
-    /// The disk is needed for other things.
+    /// The remaining disk space is reserved for other data.
     package static let full = BlobError(.noSpace, "the disk is nearly full")
-    /// No other node can be asked for it.
-    package static let nobody = BlobError(.missing, "no other node has the file")
+    /// No other node can supply the blob.
+    package static let noSource = BlobError(.missing, "no other node has the file")
 
     package init(_ cause: Cause, _ description: String) {
         self.cause = cause

@@ -1,7 +1,7 @@
 package import Encryption
 import Glibc
 
-/// A file as it lies on the disk.
+/// A blob file in its encrypted form.
 package final class BlobFile: Sendable {
     private let handle: BlobHandle
     package let count: Int
@@ -16,7 +16,7 @@ package final class BlobFile: Sendable {
         count = Int(status.st_size)
     }
 
-    /// So many bytes from there on, or fewer where the file ends.
+    /// Reads `limit` bytes at `offset`, or fewer at the end of the file.
     package func read(_ limit: Int, at offset: Int) throws(BlobError) -> [UInt8] {
         let wanted = max(0, min(limit, count - offset))
         var failure: BlobError?
@@ -43,16 +43,16 @@ package final class BlobFile: Sendable {
 }
 
 extension BlobFile {
-    private static let pieceBytes = 1 << 20
+    private static let chunkBytes = 1 << 20
 
-    /// What its bytes come to: its name, where they are those that were written.
+    /// Returns the digest of the file, which equals its name if the file is intact.
     ///
-    /// - Parameter body: is given them on the way, piece by piece.
+    /// - Parameter body: Receives each chunk as it is read.
     package func digest(_ body: ([UInt8]) throws -> Void = { _ in }) throws -> Digest {
         var digest = DigestBuilder()
         var offset = 0
         while offset < count {
-            let bytes = try read(Self.pieceBytes, at: offset)
+            let bytes = try read(Self.chunkBytes, at: offset)
             guard !bytes.isEmpty else { break }
             digest.update(bytes)
             try body(bytes)
@@ -62,23 +62,23 @@ extension BlobFile {
     }
 }
 
-/// Decrypts any part of a file.
+/// A random-access decryptor for a blob.
 package final class BlobReader: Sendable {
     private let file: BlobFile
     private let key: SecretKey
-    /// Bytes that went into it.
+    /// The plaintext size in bytes.
     package let size: Int
 
     init(_ file: BlobFile, _ key: SecretKey) throws(BlobError) {
         guard let size = BlobFormat.size(ofFile: file.count),
-            try file.read(BlobFormat.beginning.count, at: 0) == BlobFormat.beginning
-        else { throw BlobError(.damaged, "the media file has an invalid header or length") }
+            try file.read(BlobFormat.magic.count, at: 0) == BlobFormat.magic
+        else { throw BlobError(.corrupt, "the media file has an invalid header or length") }
         self.file = file
         self.key = key
         self.size = size
     }
 
-    /// These bytes, which must be there.
+    /// Returns the plaintext in `range`, which must be within the blob.
     package func read(_ range: Range<Int>) throws(BlobError) -> [UInt8] {
         precondition(0 <= range.lowerBound && range.upperBound <= size, "a range is of the file")
         guard !range.isEmpty else { return [] }
@@ -88,7 +88,7 @@ package final class BlobReader: Sendable {
         let final = max(0, size - 1) / frameBytes
         let sealed = try file.read(
             (last - first + 1) * BlobFormat.sealedFrameBytes,
-            at: BlobFormat.beginning.count + first * BlobFormat.sealedFrameBytes
+            at: BlobFormat.magic.count + first * BlobFormat.sealedFrameBytes
         )
         var opened: [UInt8] = []
         opened.reserveCapacity((last - first + 1) * frameBytes)
@@ -100,16 +100,16 @@ package final class BlobReader: Sendable {
                 opened += try Cipher.openGCM(
                     key: key,
                     nonce: BlobFormat.nonce(frame, isLast: frame == final),
-                    aad: BlobFormat.beginning,
+                    aad: BlobFormat.magic,
                     sealed[start..<end]
                 )
             } catch {
-                throw BlobError(.damaged, "frame \(frame) of the media file is corrupt: \(error)")
+                throw BlobError(.corrupt, "frame \(frame) of the media file is corrupt: \(error)")
             }
         }
         let start = range.lowerBound - first * frameBytes
         guard opened.count >= start + range.count else {
-            throw BlobError(.damaged, "the media file is truncated")
+            throw BlobError(.corrupt, "the media file is truncated")
         }
         if start == 0, opened.count == range.count { return opened }
         return Array(opened[start..<(start + range.count)])

@@ -3,22 +3,24 @@ package import Encryption
 import Glibc
 import Synchronization
 
-/// A file that is written from front to back and has no name yet. What is given up leaves nothing.
+/// A temporary file that is written sequentially and has no final name yet. It is deleted unless it
+/// is published.
 struct BlobDraft: ~Copyable {
-    /// The disk begins early with what is large, so that the end does not wait for all of it.
-    private static let syncedTogether = 8 << 20
+    /// The number of bytes after which a background sync starts, so that the final sync of a large
+    /// file has little left to write.
+    private static let syncIntervalBytes = 8 << 20
 
     private let handle: BlobHandle
-    private let folder: BlobFolder
+    private let directory: BlobDirectory
     private var digest = DigestBuilder()
     private(set) var count = 0
     private var synced = 0
     private let early = EarlySync()
     private var isPublished = false
 
-    init(_ handle: BlobHandle, in folder: BlobFolder) {
+    init(_ handle: BlobHandle, in directory: BlobDirectory) {
         self.handle = handle
-        self.folder = folder
+        self.directory = directory
     }
 
     deinit { if !isPublished { unlink(handle.path) } }
@@ -37,39 +39,40 @@ struct BlobDraft: ~Copyable {
             written += result
         }
         count += bytes.count
-        guard count - synced >= Self.syncedTogether else { return }
+        guard count - synced >= Self.syncIntervalBytes else { return }
         synced = count
         early.begin(handle)
     }
 
-    /// On disk, under its name, when this returns.
+    /// Syncs the file and durably renames it to its digest.
     ///
-    /// - Parameter name: what it must be; nil for whatever it is.
+    /// - Parameter name: The expected digest, or nil to accept any.
     mutating func publish(as name: Digest? = nil) throws(BlobError) -> Digest {
         var whole = DigestBuilder()
         swap(&whole, &digest)
         let found = whole.finish()
         guard name == nil || name == found else {
-            throw BlobError(.damaged, "the copy of media file \(name!) does not match its digest")
+            throw BlobError(.corrupt, "the copy of media file \(name!) does not match its digest")
         }
         guard fsync(handle.descriptor) == 0, !early.hasFailed else {
             throw .system("fsync", handle.path)
         }
-        try folder.publish(handle.path, as: found)
+        try directory.publish(handle.path, as: found)
         isPublished = true
         return found
     }
 }
 
-/// Brings a file to the disk while more of it is written.
+/// A background `fdatasync` that runs while more of the file is written.
 private final class EarlySync: Sendable {
     private let isBusy = Atomic(false)
-    /// The kernel tells of a lost write once: whoever is told has to remember.
+    /// Whether a sync failed. The kernel reports a lost write only once, so the failure must be
+    /// remembered.
     private let failed = Atomic(false)
 
     private let running = DispatchGroup()
 
-    /// Waits for the one under way.
+    /// Whether any sync has failed. It waits for the sync in flight.
     var hasFailed: Bool {
         running.wait()
         return failed.load(ordering: .acquiring)
@@ -84,13 +87,13 @@ private final class EarlySync: Sendable {
     }
 }
 
-/// Encrypts one file and writes it.
+/// A streaming writer that encrypts one blob.
 package struct BlobWriter: ~Copyable {
     private var draft: BlobDraft
     private let key: SecretKey
     private var pending: [UInt8] = []
     private var frames = 0
-    /// Bytes that went into it.
+    /// The number of plaintext bytes appended.
     package private(set) var size = 0
 
     init(_ draft: consuming BlobDraft, _ key: SecretKey) {
@@ -101,9 +104,9 @@ package struct BlobWriter: ~Copyable {
     package mutating func append(_ bytes: [UInt8]) throws(BlobError) {
         size += bytes.count
         if pending.isEmpty { pending = bytes } else { pending += bytes }
-        // Of a whole frame it is not known whether it is the last.
+        // Hold back a full frame, because it may turn out to be the last.
         guard pending.count > BlobFormat.frameBytes else { return }
-        var sealed = frames == 0 ? BlobFormat.beginning : []
+        var sealed = frames == 0 ? BlobFormat.magic : []
         sealed.reserveCapacity(pending.count + pending.count / 1_024 + 64)
         var start = 0
         while pending.count - start > BlobFormat.frameBytes {
@@ -118,19 +121,19 @@ package struct BlobWriter: ~Copyable {
     private mutating func seal(_ frame: ArraySlice<UInt8>, isLast: Bool) -> [UInt8] {
         defer { frames += 1 }
         let nonce = BlobFormat.nonce(frames, isLast: isLast)
-        return Cipher.sealGCM(key: key, nonce: nonce, aad: BlobFormat.beginning, frame)
+        return Cipher.sealGCM(key: key, nonce: nonce, aad: BlobFormat.magic, frame)
     }
 
-    /// On disk when this returns, under the name that is returned.
+    /// Writes the last frame and returns the blob's name. The blob is durable when this returns.
     package mutating func finish() throws(BlobError) -> Digest {
-        let beginning = frames == 0 ? BlobFormat.beginning : []
-        try draft.append(beginning + seal(pending[...], isLast: true))
+        let header = frames == 0 ? BlobFormat.magic : []
+        try draft.append(header + seal(pending[...], isLast: true))
         pending = []
         return try draft.publish()
     }
 }
 
-/// Writes a file that is encrypted already, as another node or a backup has it.
+/// A writer for a blob that is already encrypted, as received from another node or a backup.
 package struct BlobCopy: ~Copyable {
     package let name: Digest
     private var draft: BlobDraft
@@ -144,6 +147,6 @@ package struct BlobCopy: ~Copyable {
 
     package mutating func append(_ bytes: [UInt8]) throws(BlobError) { try draft.append(bytes) }
 
-    /// On disk when this returns. Throws where it is not what its name says.
+    /// Makes the blob durable. Throws if its contents do not match its name.
     package mutating func finish() throws(BlobError) { _ = try draft.publish(as: name) }
 }

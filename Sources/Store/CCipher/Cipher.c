@@ -23,15 +23,15 @@ typedef struct {
     EVP_CIPHER_CTX *open;
 } contexts;
 
-static _Thread_local contexts *mine;
+static _Thread_local contexts *thread_contexts;
 
 static void free_contexts(void *value) {
-    contexts *those = value;
-    EVP_MD_CTX_free(those->digest);
-    EVP_CIPHER_CTX_free(those->seal);
-    EVP_CIPHER_CTX_free(those->open);
-    free(those);
-    mine = NULL;
+    contexts *ctx = value;
+    EVP_MD_CTX_free(ctx->digest);
+    EVP_CIPHER_CTX_free(ctx->seal);
+    EVP_CIPHER_CTX_free(ctx->open);
+    free(ctx);
+    thread_contexts = NULL;
 }
 
 static void fetch_algorithms(void) {
@@ -43,23 +43,25 @@ static void fetch_algorithms(void) {
 static contexts *make_contexts(void) {
     pthread_once(&once, fetch_algorithms);
     if (!sha256_algorithm || !gcm_algorithm) return NULL;
-    contexts *made = calloc(1, sizeof *made);
-    if (!made) return NULL;
-    made->digest = EVP_MD_CTX_new();
-    made->seal = EVP_CIPHER_CTX_new();
-    made->open = EVP_CIPHER_CTX_new();
-    if (!made->digest || !made->seal || !made->open
-        || !EVP_EncryptInit_ex2(made->seal, gcm_algorithm, NULL, NULL, NULL)
-        || !EVP_DecryptInit_ex2(made->open, gcm_algorithm, NULL, NULL, NULL)) {
-        free_contexts(made);
+    contexts *ctx = calloc(1, sizeof *ctx);
+    if (!ctx) return NULL;
+    ctx->digest = EVP_MD_CTX_new();
+    ctx->seal = EVP_CIPHER_CTX_new();
+    ctx->open = EVP_CIPHER_CTX_new();
+    if (!ctx->digest || !ctx->seal || !ctx->open
+        || !EVP_EncryptInit_ex2(ctx->seal, gcm_algorithm, NULL, NULL, NULL)
+        || !EVP_DecryptInit_ex2(ctx->open, gcm_algorithm, NULL, NULL, NULL)) {
+        free_contexts(ctx);
         return NULL;
     }
-    pthread_setspecific(contexts_key, made);
-    mine = made;
-    return made;
+    pthread_setspecific(contexts_key, ctx);
+    thread_contexts = ctx;
+    return ctx;
 }
 
-static inline contexts *current(void) { return mine ? mine : make_contexts(); }
+static inline contexts *current(void) {
+    return thread_contexts ? thread_contexts : make_contexts();
+}
 
 static int sha256_parts(EVP_MD_CTX *digest, const void *block, size_t block_count,
                         const void *first, size_t first_count, const void *second,
@@ -75,16 +77,16 @@ static int sha256_parts(EVP_MD_CTX *digest, const void *block, size_t block_coun
 
 void warbler_forget_keys(void) {
     static const uint8_t zeros[32];
-    if (!mine) return;
-    EVP_EncryptInit_ex2(mine->seal, NULL, zeros, zeros, NULL);
-    EVP_DecryptInit_ex2(mine->open, NULL, zeros, zeros, NULL);
+    if (!thread_contexts) return;
+    EVP_EncryptInit_ex2(thread_contexts->seal, NULL, zeros, zeros, NULL);
+    EVP_DecryptInit_ex2(thread_contexts->open, NULL, zeros, zeros, NULL);
 }
 
 int warbler_sha256(const void *first, size_t first_count, const void *second,
                    size_t second_count, uint8_t *digest) {
-    contexts *own = current();
-    return own
-        && sha256_parts(own->digest, NULL, 0, first, first_count, second, second_count, NULL, 0,
+    contexts *ctx = current();
+    return ctx
+        && sha256_parts(ctx->digest, NULL, 0, first, first_count, second, second_count, NULL, 0,
                         digest);
 }
 
@@ -124,22 +126,22 @@ enum { hmac_block_count = 64 };
 static int hmac_parts(const void *key, size_t key_count, const void *first, size_t first_count,
                       const void *second, size_t second_count, const void *third,
                       size_t third_count, uint8_t *mac) {
-    contexts *own = current();
-    if (!own) return 0;
+    contexts *ctx = current();
+    if (!ctx) return 0;
     uint8_t padded[hmac_block_count] = {0};
     uint8_t inner[warbler_digest_count];
     if (key_count > hmac_block_count) {
-        if (!sha256_parts(own->digest, NULL, 0, key, key_count, NULL, 0, NULL, 0, padded))
+        if (!sha256_parts(ctx->digest, NULL, 0, key, key_count, NULL, 0, NULL, 0, padded))
             return 0;
     } else if (key_count) {
         memcpy(padded, key, key_count);
     }
     for (int i = 0; i < hmac_block_count; i++) padded[i] ^= 0x36;
-    int done = sha256_parts(own->digest, padded, hmac_block_count, first, first_count, second,
+    int done = sha256_parts(ctx->digest, padded, hmac_block_count, first, first_count, second,
                             second_count, third, third_count, inner);
     for (int i = 0; i < hmac_block_count; i++) padded[i] ^= 0x36 ^ 0x5c;
     done = done
-        && sha256_parts(own->digest, padded, hmac_block_count, inner, sizeof inner, NULL, 0, NULL, 0,
+        && sha256_parts(ctx->digest, padded, hmac_block_count, inner, sizeof inner, NULL, 0, NULL, 0,
                         mac);
     OPENSSL_cleanse(padded, sizeof padded);
     OPENSSL_cleanse(inner, sizeof inner);
@@ -158,8 +160,8 @@ int warbler_hmac_sha1(const void *key, size_t key_count, const void *bytes, size
     return HMAC(EVP_sha1(), key, (int)key_count, bytes, count, mac, NULL) != NULL;
 }
 
-// Joins previous block, info and counter through the three pieces of one HMAC. The info comes
-// in two pieces, so a block after the first hashes previous ‖ first as one piece.
+// Each HMAC takes three inputs. The first block uses them for the two parts of the info and the
+// counter. Later blocks also need the previous block, so they concatenate the info first.
 int warbler_hkdf_expand(const uint8_t *prk, const void *first, size_t first_count,
                         const void *second, size_t second_count, uint8_t *out,
                         size_t out_count) {
@@ -194,31 +196,31 @@ int warbler_hkdf_expand(const uint8_t *prk, const void *first, size_t first_coun
 
 int warbler_gcm_seal(const uint8_t *key, const uint8_t *nonce, const void *aad,
                      size_t aad_count, const void *plaintext, size_t count, uint8_t *out) {
-    contexts *own = current();
+    contexts *ctx = current();
     int written = 0;
-    if (!own || count > INT_MAX - 32 || aad_count > INT_MAX) return 0;
-    if (!EVP_EncryptInit_ex2(own->seal, NULL, key, nonce, NULL)) return 0;
-    if (aad_count && !EVP_EncryptUpdate(own->seal, NULL, &written, aad, (int)aad_count)) return 0;
-    if (count && !EVP_EncryptUpdate(own->seal, out, &written, plaintext, (int)count)) return 0;
-    return EVP_EncryptFinal_ex(own->seal, out + count, &written)
-        && EVP_CIPHER_CTX_ctrl(own->seal, EVP_CTRL_AEAD_GET_TAG, warbler_tag_count, out + count);
+    if (!ctx || count > INT_MAX - 32 || aad_count > INT_MAX) return 0;
+    if (!EVP_EncryptInit_ex2(ctx->seal, NULL, key, nonce, NULL)) return 0;
+    if (aad_count && !EVP_EncryptUpdate(ctx->seal, NULL, &written, aad, (int)aad_count)) return 0;
+    if (count && !EVP_EncryptUpdate(ctx->seal, out, &written, plaintext, (int)count)) return 0;
+    return EVP_EncryptFinal_ex(ctx->seal, out + count, &written)
+        && EVP_CIPHER_CTX_ctrl(ctx->seal, EVP_CTRL_AEAD_GET_TAG, warbler_tag_count, out + count);
 }
 
 int warbler_gcm_open(const uint8_t *key, const uint8_t *nonce, const void *aad,
                      size_t aad_count, const void *sealed, size_t count, uint8_t *out) {
-    contexts *own = current();
+    contexts *ctx = current();
     int written = 0;
-    if (!own || count > INT_MAX - 32 || aad_count > INT_MAX) return -1;
+    if (!ctx || count > INT_MAX - 32 || aad_count > INT_MAX) return -1;
     if (count < warbler_tag_count) return 0;
     size_t body = count - warbler_tag_count;
-    if (!EVP_DecryptInit_ex2(own->open, NULL, key, nonce, NULL)) return -1;
-    if (aad_count && !EVP_DecryptUpdate(own->open, NULL, &written, aad, (int)aad_count)) return -1;
-    if (body && !EVP_DecryptUpdate(own->open, out, &written, sealed, (int)body)) return -1;
+    if (!EVP_DecryptInit_ex2(ctx->open, NULL, key, nonce, NULL)) return -1;
+    if (aad_count && !EVP_DecryptUpdate(ctx->open, NULL, &written, aad, (int)aad_count)) return -1;
+    if (body && !EVP_DecryptUpdate(ctx->open, out, &written, sealed, (int)body)) return -1;
     uint8_t tag[warbler_tag_count];
     memcpy(tag, (const uint8_t *)sealed + body, sizeof tag);
-    if (!EVP_CIPHER_CTX_ctrl(own->open, EVP_CTRL_AEAD_SET_TAG, sizeof tag, tag)) return -1;
-    if (EVP_DecryptFinal_ex(own->open, tag, &written) > 0) return 1;
-    // Bytes whose tag does not fit must not reach the caller, not even by accident.
+    if (!EVP_CIPHER_CTX_ctrl(ctx->open, EVP_CTRL_AEAD_SET_TAG, sizeof tag, tag)) return -1;
+    if (EVP_DecryptFinal_ex(ctx->open, tag, &written) > 0) return 1;
+    // Unauthenticated plaintext must never reach the caller.
     OPENSSL_cleanse(out, body);
     return 0;
 }

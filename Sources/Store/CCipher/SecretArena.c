@@ -10,9 +10,9 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-// Slots come from chunks with a page without access on either side, so that running past the
-// end of a neighbour stops the process instead of reading keys. A free slot holds the address
-// of the next free one.
+// Slots are allocated from chunks with a guard page on each side, so that an overrun of a
+// neighboring buffer crashes the process instead of reading keys. A free slot stores the address of
+// the next free slot.
 enum { chunk_count = 64 * 1024 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -28,7 +28,7 @@ static void add_chunk(void) {
         abort();
     }
     uint8_t *chunk = whole + page;
-    // Best effort: the limit on locked memory may be small. `doctor` reports what is not.
+    // Best effort: the locked-memory limit may be low. `doctor` reports unlocked memory.
     if (mlock(chunk, chunk_count) == 0)
         locked_count += chunk_count;
     else
@@ -37,7 +37,7 @@ static void add_chunk(void) {
     madvise(chunk, chunk_count, MADV_DONTDUMP);
 #endif
 #ifdef MADV_WIPEONFORK
-    // A child process has no use for keys.
+    // Child processes must not inherit keys.
     madvise(chunk, chunk_count, MADV_WIPEONFORK);
 #endif
     for (size_t at = chunk_count; at >= warbler_secret_slot_count;

@@ -6,7 +6,7 @@
 #include <openssl/evp.h>
 #include <openssl/param_build.h>
 
-// A public key of the named type; NULL where the parameters are none.
+// Returns a public key of the named type, or NULL if the parameters are invalid.
 static EVP_PKEY *public_key(const char *type, OSSL_PARAM_BLD *builder) {
     EVP_PKEY *key = NULL;
     OSSL_PARAM *parameters = OSSL_PARAM_BLD_to_param(builder);
@@ -22,11 +22,11 @@ static EVP_PKEY *public_key(const char *type, OSSL_PARAM_BLD *builder) {
 static int verify(EVP_PKEY *key, const void *message, size_t message_count,
                   const uint8_t *signature, size_t signature_count) {
     EVP_MD_CTX *context = EVP_MD_CTX_new();
-    int fits = key && context
+    int valid = key && context
         && EVP_DigestVerifyInit_ex(context, NULL, "SHA256", NULL, NULL, key, NULL) > 0
         && EVP_DigestVerify(context, signature, signature_count, message, message_count) == 1;
     EVP_MD_CTX_free(context);
-    return fits;
+    return valid;
 }
 
 int warbler_verify_rsa(const uint8_t *modulus, size_t modulus_count, const uint8_t *exponent,
@@ -39,17 +39,17 @@ int warbler_verify_rsa(const uint8_t *modulus, size_t modulus_count, const uint8
     if (n && e && builder && OSSL_PARAM_BLD_push_BN(builder, OSSL_PKEY_PARAM_RSA_N, n)
         && OSSL_PARAM_BLD_push_BN(builder, OSSL_PKEY_PARAM_RSA_E, e))
         key = public_key("RSA", builder);
-    int fits = verify(key, message, message_count, signature, signature_count);
+    int valid = verify(key, message, message_count, signature, signature_count);
     EVP_PKEY_free(key);
     OSSL_PARAM_BLD_free(builder);
     BN_free(n);
     BN_free(e);
-    return fits;
+    return valid;
 }
 
 int warbler_verify_p256(const uint8_t *point, const void *message, size_t message_count,
                         const uint8_t *signature) {
-    // What others write as two numbers, libcrypto wants as a sequence of them.
+    // The signature is the raw concatenation of r and s, but libcrypto expects a DER sequence.
     ECDSA_SIG *numbers = ECDSA_SIG_new();
     BIGNUM *r = BN_bin2bn(signature, 32, NULL), *s = BN_bin2bn(signature + 32, 32, NULL);
     if (!numbers || !r || !s || !ECDSA_SIG_set0(numbers, r, s)) {
@@ -66,10 +66,10 @@ int warbler_verify_p256(const uint8_t *point, const void *message, size_t messag
         && OSSL_PARAM_BLD_push_utf8_string(builder, OSSL_PKEY_PARAM_GROUP_NAME, "prime256v1", 0)
         && OSSL_PARAM_BLD_push_octet_string(builder, OSSL_PKEY_PARAM_PUB_KEY, point, 65))
         key = public_key("EC", builder);
-    int fits = count > 0 && verify(key, message, message_count, sequence, (size_t)count);
+    int valid = count > 0 && verify(key, message, message_count, sequence, (size_t)count);
     EVP_PKEY_free(key);
     OSSL_PARAM_BLD_free(builder);
     OPENSSL_free(sequence);
     ECDSA_SIG_free(numbers);
-    return fits;
+    return valid;
 }

@@ -48,13 +48,13 @@ using Header = std::array<uint8_t, kHeaderBytes>;
 Status ReadStart(const std::string& path, StoredFile* file, Header* header) {
     const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
     if (fd < 0) return SystemError(path);
-    struct stat facts;
-    if (fstat(fd, &facts) != 0) {
+    struct stat metadata;
+    if (fstat(fd, &metadata) != 0) {
         Status status = SystemError(path);
         close(fd);
         return status;
     }
-    file->bytes = static_cast<uint64_t>(facts.st_size);
+    file->bytes = static_cast<uint64_t>(metadata.st_size);
     uint8_t* const start = header->data();
     size_t filled = 0;
     while (filled < kHeaderBytes) {
@@ -81,21 +81,21 @@ bool ReadHeader(const std::string& path, Header* header) {
     return ReadStart(path, &file, header).ok() && file.header_bytes == kHeaderBytes;
 }
 
-bool Opens(const Header& header, const Keyring& keyring) {
+bool Authenticates(const Header& header, const Keyring& keyring) {
     FileKey key;
     return keyring.OpenDatabaseFile(header.data(), &key, nullptr) == HeaderState::kValid;
 }
 
 Status Quarantine(const std::string& directory, const std::string& name) {
-    const std::string place = directory + "/quarantine";
-    if (mkdir(place.c_str(), 0700) != 0 && errno != EEXIST) return SystemError(place);
+    const std::string quarantine = directory + "/quarantine";
+    if (mkdir(quarantine.c_str(), 0700) != 0 && errno != EEXIST) return SystemError(quarantine);
     for (int copy = 0; copy < 10000; copy++) {
-        const std::string to = place + "/" + name + "." + std::to_string(copy);
+        const std::string to = quarantine + "/" + name + "." + std::to_string(copy);
         if (access(to.c_str(), F_OK) == 0) continue;
         if (rename((directory + "/" + name).c_str(), to.c_str()) != 0) return SystemError(to);
         return Status::OK();
     }
-    return Status::IOError("too many files in the quarantine directory: " + place);
+    return Status::IOError("too many files in the quarantine directory: " + quarantine);
 }
 
 }  // namespace
@@ -128,24 +128,26 @@ Status ListDatabaseFiles(const std::string& directory, std::vector<StoredFile>* 
     return Status::OK();
 }
 
-bool HasDamagedHeader(const std::string& path, const Keyring& keyring) {
-    // Magic, version, suite, epoch and store ID: the same in all files under one key.
+bool HasCorruptHeader(const std::string& path, const Keyring& keyring) {
+    // The magic, version, suite, epoch and store ID are identical in all files that use one key.
     constexpr size_t kSharedBytes = 32;
     const size_t slash = path.rfind('/');
     const std::string directory = slash == std::string::npos ? "." : path.substr(0, slash);
     Header header;
     std::vector<StoredFile> files;
-    if (!ReadHeader(path, &header) || Opens(header, keyring)) return false;
+    if (!ReadHeader(path, &header) || Authenticates(header, keyring)) return false;
     if (!ListDatabaseFiles(directory, &files).ok()) return false;
     std::set<uint32_t> tried;
     for (const StoredFile& file : files) {
         if (!file.encrypted || tried.count(file.header.epoch) > 0) continue;
-        Header sound;
-        if (!ReadHeader(directory + "/" + file.name, &sound) || !Opens(sound, keyring)) continue;
+        Header intact;
+        if (!ReadHeader(directory + "/" + file.name, &intact) || !Authenticates(intact, keyring)) {
+            continue;
+        }
         tried.insert(file.header.epoch);
-        Header mended = header;
-        std::copy_n(sound.begin(), kSharedBytes, mended.begin());
-        if (mended == header || Opens(mended, keyring)) return true;
+        Header repaired = header;
+        std::copy_n(intact.begin(), kSharedBytes, repaired.begin());
+        if (repaired == header || Authenticates(repaired, keyring)) return true;
     }
     return false;
 }
@@ -155,20 +157,20 @@ Status PrepareEncryptedDirectory(const std::string& directory, const Keyring& ke
     std::vector<StoredFile> files;
     Status status = ListDatabaseFiles(directory, &files);
     if (!status.ok()) return status;
-    // Look at everything before touching anything: a store that is not ours stays as it is.
+    // Check every file before changing any, so that another store's directory is left untouched.
     for (const StoredFile& file : files) {
         if (file.bytes == 0) continue;
         const std::string path = directory + "/" + file.name;
-        // Damage is told where the file is read, if it ever is.
+        // Corruption is reported later, if and when the file is read.
         if (file.encrypted) {
             if (file.header_bytes == kHeaderBytes && !keyring.Holds(file.header.epoch) &&
-                !HasDamagedHeader(path, keyring)) {
-                return Status::IOError(std::string(kTroubleUnknownEpoch) +
+                !HasCorruptHeader(path, keyring)) {
+                return Status::IOError(std::string(kUnknownEpochMessage) +
                                        " the key ring has no data key for epoch " +
                                        std::to_string(file.header.epoch) + ": " + path);
             }
-        } else if (!file.is_zero && !file.has_magic_so_far && !HasDamagedHeader(path, keyring)) {
-            return Status::IOError(std::string(kTroublePlaintext) +
+        } else if (!file.is_zero && !file.has_magic_so_far && !HasCorruptHeader(path, keyring)) {
+            return Status::IOError(std::string(kPlaintextMessage) +
                                    " unencrypted file in an encrypted database: " + path);
         }
         if (file.name == "CURRENT" && (file.bytes < kHeaderBytes || file.is_zero)) {
@@ -182,8 +184,8 @@ Status PrepareEncryptedDirectory(const std::string& directory, const Keyring& ke
             if (!status.ok()) return status;
         } else if ((file.name == "IDENTITY" || HasPrefix(file.name, "OPTIONS-")) &&
                    file.encrypted && file.header.epoch != keyring.Current()) {
-            // RocksDB writes new ones (the identity is in the MANIFEST too) and reads neither;
-            // left alone, they would need their old key for ever.
+            // RocksDB reads neither file and writes new ones (the MANIFEST also stores the
+            // identity). If the old files stayed, their old key could never be removed.
             if (unlink((directory + "/" + file.name).c_str()) != 0) {
                 return SystemError(directory + "/" + file.name);
             }

@@ -1,4 +1,4 @@
-// A database directory looked at file by file, without RocksDB.
+// Inspection of the files in a database directory, without RocksDB.
 #pragma once
 
 #include <rocksdb/status.h>
@@ -14,23 +14,24 @@ namespace warbler {
 struct StoredFile {
     std::string name;
     uint64_t bytes = 0;
-    size_t header_bytes = 0;      // how much of a header there was to read
+    size_t header_bytes = 0;      // the number of header bytes that could be read
     bool encrypted = false;
-    bool is_zero = false;         // what there was of a header is all zero
+    bool is_zero = false;         // all header bytes that were read are zero
     bool has_magic_so_far = false;
     FileHeader header;
 };
 
-// The files whose names RocksDB could have given, sorted. An absent directory has none.
+// Lists the files with RocksDB file names, sorted by name. A missing directory yields no files.
 rocksdb::Status ListDatabaseFiles(const std::string& directory, std::vector<StoredFile>* out);
 
-// Whether a file's header does not open although the key is right. Another file of its directory is
-// the witness: that one opens, and names the same key, or one under which this header opens too.
-bool HasDamagedHeader(const std::string& path, const Keyring& keyring);
+// Returns whether a file's header fails authentication although the key is correct. The evidence is
+// another file in the directory that authenticates, and that names either the same key or a key
+// under which this header also authenticates.
+bool HasCorruptHeader(const std::string& path, const Keyring& keyring);
 
-// Makes a directory safe to open: RocksDB aborts on a file shorter than its header, and takes a
-// missing CURRENT for a new database. Torn files go to `quarantine/`; a plaintext file, an
-// unknown epoch or a torn CURRENT is an error. With `read_only` nothing is moved.
+// Makes a directory safe to open. RocksDB aborts on a file that is shorter than its header, and
+// treats a missing CURRENT as a new database. Torn files are moved to `quarantine/`. A plaintext
+// file, an unknown epoch or a torn CURRENT is an error. With `read_only`, nothing is moved.
 rocksdb::Status PrepareEncryptedDirectory(const std::string& directory, const Keyring& keyring,
                                           bool read_only);
 

@@ -18,9 +18,9 @@ using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 using rocksdb::Slice;
 
-const char* const kTroubleWrongKey = "header authentication failed";
-const char* const kTroubleUnknownEpoch = "E-KEY-UNKNOWN-EPOCH";
-const char* const kTroublePlaintext = "E-KEY-PLAINTEXT-FILE";
+const char* const kWrongKeyMessage = "header authentication failed";
+const char* const kUnknownEpochMessage = "E-KEY-UNKNOWN-EPOCH";
+const char* const kPlaintextMessage = "E-KEY-PLAINTEXT-FILE";
 
 namespace {
 
@@ -36,8 +36,8 @@ bool EndsWith(const std::string& text, const std::string& end) {
 
 bool IsWriteAhead(const std::string& path) { return ClassOfFile(path) == WDB_CLASS_LOG; }
 
-// Pages read without going through a buffer could not be decrypted in place.
-IOStatus RefuseMapped(const FileOptions& options) {
+// Memory-mapped and direct I/O bypass the buffer in which pages are decrypted in place.
+IOStatus RejectUnbufferedIO(const FileOptions& options) {
     if (options.use_mmap_reads || options.use_mmap_writes || options.use_direct_reads ||
         options.use_direct_writes) {
         return IOStatus::InvalidArgument("an encrypted database does not support memory-mapped or direct I/O");
@@ -47,7 +47,7 @@ IOStatus RefuseMapped(const FileOptions& options) {
 
 FileOptions Buffered(const FileOptions& options) {
     FileOptions buffered(options);
-    // The struct's own default; RocksDB's database options set it to false before any file.
+    // The struct defaults to true. RocksDB's database options clear it before any file is opened.
     buffered.use_mmap_writes = false;
     return buffered;
 }
@@ -64,15 +64,15 @@ EncryptedFileSystem::EncryptedFileSystem(const std::shared_ptr<rocksdb::FileSyst
                                          std::shared_ptr<Keyring> keyring)
     : FileSystemWrapper(base), keyring_(std::move(keyring)) {}
 
-std::string EncryptedFileSystem::KeyTrouble() const {
+std::string EncryptedFileSystem::FirstKeyError() const {
     std::lock_guard lock(mutex_);
-    return trouble_;
+    return key_error_;
 }
 
-IOStatus EncryptedFileSystem::Trouble(const std::string& message) {
+IOStatus EncryptedFileSystem::RecordKeyError(const std::string& message) {
     {
         std::lock_guard lock(mutex_);
-        if (trouble_.empty()) trouble_ = message;
+        if (key_error_.empty()) key_error_ = message;
     }
     return IOStatus::IOError(message);
 }
@@ -102,7 +102,7 @@ IOStatus EncryptedFileSystem::OpenHeader(const std::string& path,
     if (filled == 0) return IOStatus::OK();
     const bool is_log = IsWriteAhead(path);
     if (filled < kHeaderBytes) {
-        // A log torn while it was being created holds no record anybody was promised.
+        // A write-ahead file that was torn during creation contains no acknowledged write.
         if (is_log) return IOStatus::OK();
         return IOStatus::Corruption("the file header is truncated: " + path);
     }
@@ -111,9 +111,9 @@ IOStatus EncryptedFileSystem::OpenHeader(const std::string& path,
     FileHeader fields;
     const HeaderState state =
         keyring_->OpenDatabaseFile(reinterpret_cast<const uint8_t*>(header.data()), &key, &fields);
-    const bool blames_key = state == HeaderState::kPlaintext ||
+    const bool is_key_error = state == HeaderState::kPlaintext ||
                             state == HeaderState::kUnknownEpoch || state == HeaderState::kWrongKey;
-    if (blames_key && HasDamagedHeader(path, *keyring_)) {
+    if (is_key_error && HasCorruptHeader(path, *keyring_)) {
         return IOStatus::Corruption("the file header is corrupt: " + path);
     }
     switch (state) {
@@ -125,13 +125,15 @@ IOStatus EncryptedFileSystem::OpenHeader(const std::string& path,
             if (is_log) return IOStatus::OK();
             return IOStatus::Corruption("the file header contains only zeros: " + path);
         case HeaderState::kPlaintext:
-            return Trouble(std::string(kTroublePlaintext) +
-                           " unencrypted file in an encrypted database: " + path);
+            return RecordKeyError(std::string(kPlaintextMessage) +
+                                  " unencrypted file in an encrypted database: " + path);
         case HeaderState::kUnknownEpoch:
-            return Trouble(std::string(kTroubleUnknownEpoch) + " the key ring has no data key for epoch " +
-                           std::to_string(fields.epoch) + ": " + path);
+            return RecordKeyError(std::string(kUnknownEpochMessage) +
+                                  " the key ring has no data key for epoch " +
+                                  std::to_string(fields.epoch) + ": " + path);
         case HeaderState::kWrongKey:
-            return Trouble(std::string(kTroubleWrongKey) + " (wrong key or modified file): " + path);
+            return RecordKeyError(std::string(kWrongKeyMessage) +
+                                  " (wrong key or modified file): " + path);
         case HeaderState::kUnsupported:
             return IOStatus::NotSupported("the file was written by a newer release: " + path);
     }
@@ -143,11 +145,11 @@ IOStatus EncryptedFileSystem::NewSequentialFile(const std::string& path,
                                                 std::unique_ptr<FSSequentialFile>* result,
                                                 IODebugContext* debug) {
     result->reset();
-    if (IOStatus refused = RefuseMapped(Buffered(options)); !refused.ok()) return refused;
+    if (IOStatus refused = RejectUnbufferedIO(Buffered(options)); !refused.ok()) return refused;
     std::unique_ptr<CTRStream> stream;
     IOStatus status = OpenHeader(path, &stream);
-    // The MANIFEST has the same. RocksDB writes this file anew if it is missing, and aborts if it
-    // is called corrupt.
+    // The MANIFEST also stores the identity. RocksDB recreates this file if it is missing, but
+    // aborts if it is reported as corrupt.
     if (status.IsCorruption() && BaseName(path) == "IDENTITY") return IOStatus::NotFound(path);
     if (!status.ok()) return status;
     std::unique_ptr<FSSequentialFile> file;
@@ -168,7 +170,7 @@ IOStatus EncryptedFileSystem::NewRandomAccessFile(const std::string& path,
                                                   std::unique_ptr<FSRandomAccessFile>* result,
                                                   IODebugContext* debug) {
     result->reset();
-    if (IOStatus refused = RefuseMapped(Buffered(options)); !refused.ok()) return refused;
+    if (IOStatus refused = RejectUnbufferedIO(Buffered(options)); !refused.ok()) return refused;
     std::unique_ptr<CTRStream> stream;
     IOStatus status = OpenHeader(path, &stream);
     if (!status.ok()) return status;
@@ -183,7 +185,7 @@ IOStatus EncryptedFileSystem::NewWritableFile(const std::string& path, const Fil
                                               std::unique_ptr<FSWritableFile>* result,
                                               IODebugContext* debug) {
     result->reset();
-    if (IOStatus refused = RefuseMapped(Buffered(options)); !refused.ok()) return refused;
+    if (IOStatus refused = RejectUnbufferedIO(Buffered(options)); !refused.ok()) return refused;
     std::string header(kHeaderBytes, '\0');
     FileKey key;
     if (!keyring_->NewFile(ClassOfFile(path), reinterpret_cast<uint8_t*>(&header[0]), &key,
@@ -194,10 +196,10 @@ IOStatus EncryptedFileSystem::NewWritableFile(const std::string& path, const Fil
     IOStatus status = target()->NewWritableFile(path, Buffered(options), &file, debug);
     if (!status.ok()) return status;
     if (IsWriteAhead(path)) {
-        std::unique_ptr<rocksdb::FSRandomRWFile> places;
-        status = target()->NewRandomRWFile(path, Buffered(options), &places, debug);
+        std::unique_ptr<rocksdb::FSRandomRWFile> random_access;
+        status = target()->NewRandomRWFile(path, Buffered(options), &random_access, debug);
         if (!status.ok()) return status;
-        file = std::make_unique<WriteAheadFile>(std::move(file), std::move(places));
+        file = std::make_unique<WriteAheadFile>(std::move(file), std::move(random_access));
     }
     result->reset(new EncryptedWritableFile(std::move(file), key, std::move(header)));
     return IOStatus::OK();

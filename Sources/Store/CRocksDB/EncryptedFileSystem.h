@@ -10,16 +10,16 @@
 
 namespace warbler {
 
-// What a database file is, by the name RocksDB gives it. `kManifest` also stands for its small
-// companions (CURRENT, IDENTITY, OPTIONS and their temporary names).
+// Returns the class of a database file from its RocksDB name. The manifest class also covers the
+// small metadata files (CURRENT, IDENTITY, OPTIONS and their temporary names).
 uint8_t ClassOfFile(const std::string& path);
 
-// Every file RocksDB reads or writes passes through here and is encrypted.
+// A file system that encrypts every file that RocksDB reads or writes.
 //
-// A file is written once, from its beginning, by one opener: whatever would write the same
-// position twice under one key (reuse, append after reopening, random writes, truncation
-// followed by an append) is refused. A missing or foreign header is an error that names the
-// file, never a guess.
+// A file is written once, sequentially, through one handle. Any operation that could write the same
+// position twice under one key is rejected: reuse, appending after reopening, random writes, and
+// appending after truncation. A missing header, or one from another store, is always an error that
+// names the file.
 class EncryptedFileSystem : public rocksdb::FileSystemWrapper {
  public:
     EncryptedFileSystem(const std::shared_ptr<rocksdb::FileSystem>& base,
@@ -39,7 +39,7 @@ class EncryptedFileSystem : public rocksdb::FileSystemWrapper {
                                       const rocksdb::FileOptions& options,
                                       std::unique_ptr<rocksdb::FSWritableFile>* result,
                                       rocksdb::IODebugContext* debug) override;
-    // The file as it is, for a sync only: appending to it is refused.
+    // Opens an existing file only so that it can be synced. Appending to it is rejected.
     rocksdb::IOStatus ReopenWritableFile(const std::string& path,
                                          const rocksdb::FileOptions& options,
                                          std::unique_ptr<rocksdb::FSWritableFile>* result,
@@ -62,22 +62,24 @@ class EncryptedFileSystem : public rocksdb::FileSystemWrapper {
                                                 std::vector<rocksdb::FileAttributes>* result,
                                                 rocksdb::IODebugContext* debug) override;
 
-    // The first key trouble met, or empty. RocksDB rewraps errors; the cause must survive that.
-    std::string KeyTrouble() const;
+    // Returns the first key error, or an empty string. It is stored here because RocksDB wraps
+    // errors and can lose the cause.
+    std::string FirstKeyError() const;
 
  private:
-    // Reads and authenticates a header. A null stream in an OK answer: the file reads as empty.
+    // Reads and authenticates a header. An OK status with a null stream means that the file reads
+    // as empty.
     rocksdb::IOStatus OpenHeader(const std::string& path, std::unique_ptr<CTRStream>* stream);
-    rocksdb::IOStatus Trouble(const std::string& message);
+    rocksdb::IOStatus RecordKeyError(const std::string& message);
 
     std::shared_ptr<Keyring> keyring_;
     mutable std::mutex mutex_;
-    std::string trouble_;
+    std::string key_error_;
 };
 
-// The words by which errors of this file system are told apart at the C face.
-extern const char* const kTroubleWrongKey;
-extern const char* const kTroubleUnknownEpoch;
-extern const char* const kTroublePlaintext;
+// The message fragments by which the C API distinguishes the errors of this file system.
+extern const char* const kWrongKeyMessage;
+extern const char* const kUnknownEpochMessage;
+extern const char* const kPlaintextMessage;
 
 }  // namespace warbler

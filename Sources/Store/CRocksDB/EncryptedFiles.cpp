@@ -15,8 +15,8 @@ using rocksdb::Slice;
 
 namespace {
 
-// Encrypted in pieces, so that a thread needs no more than this however large a write is.
-constexpr size_t kPieceBytes = 64 * 1024;
+// Writes are encrypted in chunks of this size, which bounds the buffer of each thread.
+constexpr size_t kChunkBytes = 64 * 1024;
 
 IOStatus CipherFailed() { return IOStatus::IOError("an OpenSSL operation failed"); }
 
@@ -104,36 +104,37 @@ EncryptedWritableFile::EncryptedWritableFile(std::unique_ptr<FSWritableFile> fil
       header_(std::move(header)) {}
 
 EncryptedWritableFile::EncryptedWritableFile(std::unique_ptr<FSWritableFile> file)
-    : file_(std::move(file)), refusal_("an existing encrypted file cannot be reopened for writing") {}
+    : file_(std::move(file)),
+      append_error_("an existing encrypted file cannot be reopened for writing") {}
 
 IOStatus EncryptedWritableFile::Append(const Slice& data, const IOOptions& options,
                                        IODebugContext* debug) {
     if (data.empty()) return IOStatus::OK();
-    if (!refusal_.empty()) return IOStatus::NotSupported(refusal_);
+    if (!append_error_.empty()) return IOStatus::NotSupported(append_error_);
     if (!header_.empty()) {
         IOStatus status = file_->Append(header_, options, debug);
         if (!status.ok()) {
-            // Part of it may be out; a second try would put it behind that part.
-            refusal_ = "cannot write the file header";
+            // Part of the header may have been written, and a retry would append after that part.
+            append_error_ = "cannot write the file header";
             return status;
         }
         header_.clear();
     }
-    thread_local std::vector<uint8_t> piece(kPieceBytes);
+    thread_local std::vector<uint8_t> chunk(kChunkBytes);
     const uint8_t* next = reinterpret_cast<const uint8_t*>(data.data());
     size_t left = data.size();
     while (left > 0) {
-        const size_t step = std::min(left, kPieceBytes);
-        if (!stream_->Apply(offset_, next, piece.data(), step)) {
-            refusal_ = "an OpenSSL operation failed";
+        const size_t step = std::min(left, kChunkBytes);
+        if (!stream_->Apply(offset_, next, chunk.data(), step)) {
+            append_error_ = "an OpenSSL operation failed";
             return CipherFailed();
         }
-        // Counted before the write: after a failed one, those positions have seen key stream.
+        // Advance before writing: even a failed write consumes the key stream at these positions.
         offset_ += step;
         IOStatus status =
-            file_->Append(Slice(reinterpret_cast<char*>(piece.data()), step), options, debug);
+            file_->Append(Slice(reinterpret_cast<char*>(chunk.data()), step), options, debug);
         if (!status.ok()) {
-            refusal_ = "an earlier write failed";
+            append_error_ = "an earlier write failed";
             return status;
         }
         next += step;
@@ -147,8 +148,11 @@ IOStatus EncryptedWritableFile::Truncate(uint64_t size, const IOOptions& options
     if (!header_.empty()) {
         return size == 0 ? IOStatus::OK() : IOStatus::InvalidArgument("an encrypted file cannot be extended by truncation");
     }
-    if (size + kHeaderBytes < offset_) refusal_ = "an encrypted file cannot be written after truncation";
-    // RocksDB cuts an empty write-ahead file to its size, too: that must not grow a header of zeros.
+    if (size + kHeaderBytes < offset_) {
+        append_error_ = "an encrypted file cannot be written after truncation";
+    }
+    // RocksDB also truncates an empty write-ahead file to its size. That must not create a header
+    // of zeros.
     return file_->Truncate(size == 0 ? 0 : size + kHeaderBytes, options, debug);
 }
 
@@ -196,7 +200,7 @@ IOStatus EncryptedWritableFile::InvalidateCache(size_t offset, size_t length) {
 }
 IOStatus EncryptedWritableFile::RangeSync(uint64_t offset, uint64_t count,
                                           const IOOptions& options, IODebugContext* debug) {
-    // The header goes with the first range.
+    // The first range includes the header.
     return offset == 0 ? file_->RangeSync(0, count + kHeaderBytes, options, debug)
                        : file_->RangeSync(offset + kHeaderBytes, count, options, debug);
 }

@@ -11,11 +11,11 @@
 
 namespace warbler {
 
-// A null stream in a reader: the file holds nothing, whatever bytes lie there.
+// A reader with a null stream treats its file as empty, regardless of the bytes on disk.
 
 class EncryptedSequentialFile : public rocksdb::FSSequentialFile {
  public:
-    // `file` stands right behind the header. What it holds from `end` on is no data.
+    // `file` must be positioned just after the header. Bytes from offset `end` on are not data.
     EncryptedSequentialFile(std::unique_ptr<rocksdb::FSSequentialFile> file,
                             std::unique_ptr<CTRStream> stream, uint64_t end);
     rocksdb::IOStatus Read(size_t count, const rocksdb::IOOptions& options, rocksdb::Slice* result,
@@ -50,11 +50,11 @@ class EncryptedRandomAccessFile : public rocksdb::FSRandomAccessFile {
 
 class EncryptedWritableFile : public rocksdb::FSWritableFile {
  public:
-    // A new file: the header goes out in front of the first byte, in the same breath, so a file
-    // that never got a byte stays empty.
+    // Wraps a new file. The header is written together with the first data, so a file that never
+    // receives data stays empty.
     EncryptedWritableFile(std::unique_ptr<rocksdb::FSWritableFile> file, const FileKey& key,
                           std::string header);
-    // A file that exists and may only be synced.
+    // Wraps an existing file, which may only be synced.
     explicit EncryptedWritableFile(std::unique_ptr<rocksdb::FSWritableFile> file);
 
     rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
@@ -97,9 +97,9 @@ class EncryptedWritableFile : public rocksdb::FSWritableFile {
  private:
     std::unique_ptr<rocksdb::FSWritableFile> file_;
     std::unique_ptr<CTRStream> stream_;
-    std::string header_;              // until it is written
-    uint64_t offset_ = kHeaderBytes;  // where the next byte goes; it only ever grows
-    std::string refusal_;             // why nothing may be appended any more
+    std::string header_;              // cleared once it is written
+    uint64_t offset_ = kHeaderBytes;  // the offset of the next byte; never decreases
+    std::string append_error_;        // if not empty, why appends are rejected
 };
 
 }  // namespace warbler

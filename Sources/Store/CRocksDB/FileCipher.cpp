@@ -47,7 +47,7 @@ Digest HeaderTag(const uint8_t* header_key, const uint8_t* header) {
     return HMACSHA256(header_key, kKeyBytes, covered.data(), covered.size());
 }
 
-// The machine's boot, so that a restored memory image alone cannot repeat an ID.
+// Returns the kernel's boot ID, so that a restored memory image alone cannot repeat a file ID.
 const std::string& BootID() {
     static const std::string id = [] {
         char text[64] = {0};
@@ -60,8 +60,9 @@ const std::string& BootID() {
     return id;
 }
 
-// 256 bits that no other file of any store carries. The kernel's generator alone would do on
-// sound machines; the rest guards against a machine resumed twice from one memory image.
+// Generates a 256-bit ID that is unique across all stores. The kernel's generator is normally
+// sufficient. The other inputs protect against a machine that is resumed twice from one memory
+// image.
 bool NewFileID(std::array<uint8_t, kFileIDBytes>* out) {
     static std::atomic<uint64_t> counter{0};
     struct {
@@ -94,7 +95,7 @@ Digest HMACSHA256(const uint8_t* key, size_t key_count, const uint8_t* data, siz
     const uint8_t none = 0;
     if (HMAC(EVP_sha256(), key_count ? key : &none, static_cast<int>(key_count), data, count,
              digest.data(), &written) == nullptr) {
-        abort();  // out of memory inside OpenSSL: no answer would be a safe one
+        abort();  // OpenSSL is out of memory, and no return value would be safe
     }
     return digest;
 }
@@ -152,7 +153,7 @@ Keyring::Keyring(const uint8_t* store_id) {
     void* memory =
         mmap(nullptr, mapped_bytes_, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (memory == MAP_FAILED) throw std::bad_alloc();
-    // Best effort: a container may forbid locking, and the host's own limits then decide.
+    // Best effort: a container may forbid locking, in which case the host's limits apply.
     (void)mlock(memory, mapped_bytes_);
     (void)madvise(memory, mapped_bytes_, MADV_DONTDUMP);
     slots_ = static_cast<Slot*>(memory);
@@ -261,11 +262,12 @@ HeaderState Keyring::OpenFile(const uint8_t* header, FileKey* key, FileHeader* f
     if (CRYPTO_memcmp(tag.data(), header + kTagOffset, kTagBytes) != 0) {
         return HeaderState::kWrongKey;
     }
-    // Only now is the version worth believing.
+    // The version can be trusted only after the header is authenticated.
     if (Load(header + 8, 2) != kVersion || Load(header + 10, 2) != kSuite) {
         return HeaderState::kUnsupported;
     }
-    // Two stores never share data keys by intent, yet a file carried over must not open.
+    // Stores should never share data keys. Even if they do, a file from another store must not
+    // open.
     if (found.store_id != store_id_) return HeaderState::kWrongKey;
     DeriveFileKey(*slot, found, key);
     return HeaderState::kValid;
@@ -308,7 +310,7 @@ const EVP_CIPHER* AES256CTR() {
     return cipher;
 }
 
-// The thread's only cipher context, and which stream's key it holds.
+// The thread's only cipher context, and the number of the stream whose key it holds.
 struct ThreadContext {
     EVP_CIPHER_CTX* context = EVP_CIPHER_CTX_new();
     uint64_t stream = 0;
@@ -336,7 +338,7 @@ bool CTRStream::Apply(uint64_t offset, const uint8_t* in, uint8_t* out, size_t c
         carry >>= 8;
     }
     const bool keyed = thread.stream == number_;
-    // Until both steps succeed the context belongs to nobody.
+    // The context is not associated with any stream until both steps succeed.
     thread.stream = 0;
     if (EVP_EncryptInit_ex2(thread.context, keyed ? nullptr : AES256CTR(),
                             keyed ? nullptr : key_.key.data(), counter, nullptr) != 1) {

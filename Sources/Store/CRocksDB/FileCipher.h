@@ -1,4 +1,5 @@
-// Keys, headers and the key stream of encrypted files. Layout: Specs/Reference/Formats/EncryptedFile.md.
+// Keys, headers and the key stream of encrypted files. See Specs/Reference/Formats/EncryptedFile.md
+// for the layout.
 #pragma once
 
 #include <openssl/evp.h>
@@ -20,11 +21,11 @@ constexpr size_t kStoreIDBytes = 16;
 using Digest = std::array<uint8_t, 32>;
 
 Digest HMACSHA256(const uint8_t* key, size_t key_count, const uint8_t* data, size_t count);
-// RFC 5869. `count` at most 255 * 32.
+// HKDF (RFC 5869). `count` must be at most 255 * 32.
 void HKDF(const uint8_t* ikm, size_t ikm_count, const uint8_t* salt, size_t salt_count,
           const std::string& info, uint8_t* out, size_t count);
 
-// The key and counter block one file is encrypted with. Wiped when it goes.
+// The key and initial counter block of one file. The destructor wipes both.
 struct FileKey {
     std::array<uint8_t, kKeyBytes> key{};
     std::array<uint8_t, 16> iv{};
@@ -34,14 +35,14 @@ struct FileKey {
     ~FileKey();
 };
 
-// What a file's first 4,096 bytes turned out to be.
+// The result of checking a file's first 4,096 bytes.
 enum class HeaderState {
     kValid,
-    kZero,          // never reached the disk: the file holds nothing
-    kPlaintext,     // no magic
+    kZero,          // the header never reached the disk, so the file has no data
+    kPlaintext,     // the magic number is missing
     kUnsupported,   // a version or suite from a later release
     kUnknownEpoch,
-    kWrongKey,      // does not authenticate
+    kWrongKey,      // authentication failed
 };
 
 struct FileHeader {
@@ -51,7 +52,7 @@ struct FileHeader {
     std::array<uint8_t, kFileIDBytes> file_id{};
 };
 
-// Reads the fields without a key. False when there is no magic.
+// Reads the header fields without a key. Returns false if the magic number is missing.
 bool PeekHeader(const uint8_t* bytes, size_t count, FileHeader* out);
 
 class Keyring {
@@ -61,7 +62,7 @@ class Keyring {
     Keyring(const Keyring&) = delete;
     Keyring& operator=(const Keyring&) = delete;
 
-    // False: another key under this epoch, or the ring is full.
+    // Returns false if the epoch already has a different key or the key ring is full.
     bool Add(uint32_t epoch, const uint8_t* key);
     bool SetCurrent(uint32_t epoch);
     bool Remove(uint32_t epoch);
@@ -69,14 +70,15 @@ class Keyring {
     bool HasCurrent() const;
     uint32_t Current() const;
 
-    // Writes a fresh header under the current epoch; its file ID was never used before.
-    // False when there is no current key or no randomness.
+    // Writes a new header with the current epoch and a unique file ID. Returns false if there is no
+    // current key or no randomness.
     bool NewFile(uint8_t file_class, uint8_t* header, FileKey* key, FileHeader* fields) const;
     // Authenticates a header before anything is derived from it.
     HeaderState OpenFile(const uint8_t* header, FileKey* key, FileHeader* fields) const;
-    // The same, but no file of a database is given up for a bit in the padding, which says nothing.
+    // Like OpenFile, but ignores corruption in the padding. The padding carries no information, so
+    // a flipped bit there must not make a database file unreadable.
     HeaderState OpenDatabaseFile(const uint8_t* header, FileKey* key, FileHeader* fields) const;
-    // The key of the tables' checksums in this epoch.
+    // Derives the key for the table checksums of this epoch.
     bool TableMACKey(uint32_t epoch, Digest* key) const;
 
  private:
@@ -86,18 +88,18 @@ class Keyring {
 
     mutable std::shared_mutex mutex_;
     std::array<uint8_t, kStoreIDBytes> store_id_;
-    Slot* slots_ = nullptr;      // WDB_EPOCHS_MAX of them, locked in memory
+    Slot* slots_ = nullptr;      // WDB_EPOCHS_MAX slots, locked in memory
     size_t mapped_bytes_ = 0;
     uint32_t current_ = 0;
     bool has_current_ = false;
 };
 
-// AES-256-CTR over one file, addressed by absolute offset (the header counts). Any thread may
-// use it at any time: each keeps one cipher context and re-keys it when the file changes.
+// An AES-256-CTR stream for one file, addressed by absolute offset (including the header). It is
+// thread-safe: each thread has one cipher context and re-keys it when the file changes.
 class CTRStream {
  public:
     explicit CTRStream(const FileKey& key);
-    // Encrypts or decrypts, which is the same; `out` may equal `in`.
+    // Encrypts or decrypts; in CTR mode these are the same operation. `out` may equal `in`.
     bool Apply(uint64_t offset, const uint8_t* in, uint8_t* out, size_t count) const;
 
  private:

@@ -15,7 +15,7 @@ bool IsHex(char c) {
 
 }  // namespace
 
-std::string WithoutKeys(const std::string& text) {
+std::string RedactKeys(const std::string& text) {
     constexpr size_t kHexRunMax = 7;
     constexpr size_t kNameDigits = 6;  // 000123.sst: RocksDB pads file numbers to six digits
     std::string out;
@@ -36,7 +36,7 @@ std::string WithoutKeys(const std::string& text) {
                 has_letter = has_letter || text[end] > '9';
                 end++;
             }
-            // Decimal numbers stay unless they are longer than any 64-bit one.
+            // Decimal numbers are kept unless they have more digits than a 64-bit integer.
             const size_t limit = has_letter ? kHexRunMax : 20;
             if (end - i > limit && end - i > kNameDigits) {
                 out += "…";
@@ -56,9 +56,9 @@ std::string WithoutKeys(const std::string& text) {
 int32_t CodeOf(const rocksdb::Status& status) {
     if (status.ok()) return WDB_OK;
     const std::string text = status.ToString();
-    if (text.find(kTroubleWrongKey) != std::string::npos) return WDB_WRONG_KEY;
-    if (text.find(kTroubleUnknownEpoch) != std::string::npos) return WDB_UNKNOWN_EPOCH;
-    if (text.find(kTroublePlaintext) != std::string::npos) return WDB_PLAINTEXT;
+    if (text.find(kWrongKeyMessage) != std::string::npos) return WDB_WRONG_KEY;
+    if (text.find(kUnknownEpochMessage) != std::string::npos) return WDB_UNKNOWN_EPOCH;
+    if (text.find(kPlaintextMessage) != std::string::npos) return WDB_PLAINTEXT;
     if (status.IsNoSpace() || status.subcode() == rocksdb::Status::kSpaceLimit) {
         return WDB_NO_SPACE;
     }
@@ -70,7 +70,7 @@ int32_t CodeOf(const rocksdb::Status& status) {
         return WDB_BUSY;
     }
     if (status.IsShutdownInProgress()) return WDB_CLOSED;
-    // A database another process holds says so only in words.
+    // Only the message text shows that another process has locked the database.
     if (status.IsIOError() && text.find("lock ") != std::string::npos &&
         text.find("LOCK") != std::string::npos) {
         return WDB_BUSY;
@@ -87,7 +87,7 @@ void InfoLog::Logv(const char* format, va_list arguments) {
     Logv(rocksdb::InfoLogLevel::INFO_LEVEL, format, arguments);
 }
 
-// Headers are the option dump of every start: known, long, and full of paths.
+// Discards header lines. They are the long option dump of every start and contain many paths.
 void InfoLog::LogHeader(const char*, va_list) {}
 
 void InfoLog::Logv(rocksdb::InfoLogLevel level, const char* format, va_list arguments) {
@@ -100,26 +100,26 @@ void InfoLog::Logv(rocksdb::InfoLogLevel level, const char* format, va_list argu
     if (length < 0) return;
     std::string text(buffer, std::min(static_cast<size_t>(length), sizeof buffer - 1));
     while (!text.empty() && text.back() == '\n') text.pop_back();
-    text = WithoutKeys(text);
+    text = RedactKeys(text);
     // RocksDB: debug 0, info 1, warn 2, error 3, fatal 4.
-    const uint8_t face_level = std::min<uint8_t>(static_cast<uint8_t>(level), 3);
-    callbacks_->log(callbacks_->context, face_level, text.data(), text.size());
+    const uint8_t api_level = std::min<uint8_t>(static_cast<uint8_t>(level), 3);
+    callbacks_->log(callbacks_->context, api_level, text.data(), text.size());
 }
 
-BackgroundWatch::BackgroundWatch(std::shared_ptr<Callbacks> callbacks)
+BackgroundErrorListener::BackgroundErrorListener(std::shared_ptr<Callbacks> callbacks)
     : callbacks_(std::move(callbacks)) {}
 
-void BackgroundWatch::OnBackgroundError(rocksdb::BackgroundErrorReason,
+void BackgroundErrorListener::OnBackgroundError(rocksdb::BackgroundErrorReason,
                                         rocksdb::Status* status) {
     errors_.fetch_add(1);
     if (callbacks_->background_error && status != nullptr) {
-        const std::string text = WithoutKeys(status->ToString());
+        const std::string text = RedactKeys(status->ToString());
         callbacks_->background_error(callbacks_->context, CodeOf(*status), text.c_str());
     }
 }
 
-// A failed write may have left the page cache lying: never carry on as if nothing happened.
-void BackgroundWatch::OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason, rocksdb::Status,
+// Disables automatic recovery: after a failed write, the page cache may not match the disk.
+void BackgroundErrorListener::OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason, rocksdb::Status,
                                            bool* auto_recovery) {
     if (auto_recovery != nullptr) *auto_recovery = false;
 }

@@ -11,14 +11,14 @@
 
 namespace warbler {
 
-// Cuts whatever may be a key or a value: quoted text and long runs of hex digits. File names,
-// sizes and counts stay.
-std::string WithoutKeys(const std::string& text);
+// Redacts anything that may be a key or a value: quoted text and long runs of hex digits. File
+// names, sizes and counts are kept.
+std::string RedactKeys(const std::string& text);
 
-// Which of the face's codes a status is.
+// Maps a RocksDB status to a result code of the C API.
 int32_t CodeOf(const rocksdb::Status& status);
 
-// The caller's closures, alive as long as RocksDB may call one of them.
+// The caller's callbacks, which stay alive as long as RocksDB may call one of them.
 struct Callbacks {
     void* context = nullptr;
     void (*log)(void*, uint8_t, const char*, size_t) = nullptr;
@@ -33,7 +33,8 @@ struct Callbacks {
     }
 };
 
-// Takes RocksDB's info log. RocksDB's own would be a plaintext file with keys in it.
+// A logger that receives RocksDB's info log. The default logger would write keys to a plaintext
+// file.
 class InfoLog : public rocksdb::Logger {
  public:
     InfoLog(std::shared_ptr<Callbacks> callbacks, rocksdb::InfoLogLevel level);
@@ -50,10 +51,10 @@ class InfoLog : public rocksdb::Logger {
     std::shared_ptr<Callbacks> callbacks_;
 };
 
-// Counts and reports what goes wrong behind the caller's back.
-class BackgroundWatch : public rocksdb::EventListener {
+// A listener that counts and reports RocksDB's background errors.
+class BackgroundErrorListener : public rocksdb::EventListener {
  public:
-    explicit BackgroundWatch(std::shared_ptr<Callbacks> callbacks);
+    explicit BackgroundErrorListener(std::shared_ptr<Callbacks> callbacks);
     void OnBackgroundError(rocksdb::BackgroundErrorReason reason,
                            rocksdb::Status* status) override;
     void OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason reason, rocksdb::Status status,

@@ -9,12 +9,13 @@
 
 namespace warbler {
 
-// Tells RocksDB which keys are written in rising order, so that an insert starts from where the
-// last one of that prefix ended.
+// A prefix extractor that identifies keys written in ascending order, so that an insert starts at
+// the position of the previous insert with the same prefix.
 //
-// RocksDB 7.8 keeps one table of hints per memtable and uses it for range deletions too, which
-// live in a skip list of their own: a hint of one list used in the other corrupts memory. So no
-// key is in the domain while a range deletion may be on its way, which includes recovery.
+// RocksDB 7.8 keeps one hint table per memtable and also uses it for range deletions, which are
+// stored in a separate skip list. Using a hint from one list in the other corrupts memory.
+// Therefore no key is in the domain while a range deletion may be in flight, including during
+// recovery.
 class InsertHint : public rocksdb::SliceTransform {
  public:
     InsertHint(size_t prefix_bytes, std::shared_ptr<std::atomic<int>> paused)
@@ -36,7 +37,7 @@ class InsertHint : public rocksdb::SliceTransform {
     const std::shared_ptr<std::atomic<int>> paused_;
 };
 
-// Keeps insert hints out of use for as long as it lives.
+// A scope guard that disables insert hints for its lifetime.
 class HintPause {
  public:
     explicit HintPause(std::atomic<int>* paused) : paused_(paused) {

@@ -1,4 +1,4 @@
-// How the C face answers.
+// Helpers that build the results of the C API.
 #pragma once
 
 #include <rocksdb/status.h>
@@ -27,18 +27,18 @@ inline wdb_result MakeResult(int32_t code, const std::string& message) {
 
 inline wdb_result MakeResult(const rocksdb::Status& status) {
     if (status.ok()) return {WDB_OK, nullptr};
-    return MakeResult(CodeOf(status), WithoutKeys(status.ToString()));
+    return MakeResult(CodeOf(status), RedactKeys(status.ToString()));
 }
 
 inline const Keyring* KeyringOf(const wdb_keyring* ring) { return ring->ring.get(); }
 
-// No exception crosses the C face.
+// Runs `body` and converts exceptions to results, because no exception may cross the C API.
 template <typename Body>
 wdb_result Guarded(Body body) {
     try {
         return body();
     } catch (const std::exception& error) {
-        return MakeResult(WDB_IO_ERROR, WithoutKeys(error.what()));
+        return MakeResult(WDB_IO_ERROR, RedactKeys(error.what()));
     } catch (...) {
         return MakeResult(WDB_IO_ERROR, "unknown storage engine error");
     }

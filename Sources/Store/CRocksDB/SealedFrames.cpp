@@ -1,5 +1,6 @@
-// Whole files outside RocksDB: the same header, then AES-256-GCM frames in order, so that
-// altering, dropping, reordering or cutting any of them is noticed.
+// Encryption of whole files outside RocksDB. A file has the same header as a database file,
+// followed by AES-256-GCM frames, so that modifying, dropping, reordering or truncating frames is
+// detected.
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 
@@ -40,7 +41,7 @@ const EVP_CIPHER* AES256GCM() {
 constexpr uint64_t kFrameBytes = WDB_FRAME_BYTES;
 constexpr uint64_t kTagBytes = WDB_FRAME_TAG_BYTES;
 
-// An empty file has one empty frame: its end is sealed like any other.
+// An empty file has one empty frame, so that its end is authenticated too.
 uint64_t FrameCount(uint64_t plain) {
     return plain == 0 ? 1 : (plain + kFrameBytes - 1) / kFrameBytes;
 }
@@ -73,7 +74,7 @@ bool Begin(wdb_frames* frames, uint64_t number, bool final, bool encrypt) {
            EVP_CipherUpdate(frames->context, nullptr, &written, associated, sizeof associated) == 1;
 }
 
-bool RightSize(uint64_t count, bool final) {
+bool IsValidFrameSize(uint64_t count, bool final) {
     return final ? count <= kFrameBytes : count == kFrameBytes;
 }
 
@@ -113,7 +114,7 @@ wdb_result wdb_frames_open(const wdb_keyring* ring, uint8_t file_class,
             case HeaderState::kUnsupported:
                 return MakeResult(WDB_INVALID, "the file was written by a newer release");
         }
-        // A file of one kind must not pass for another, whoever moved it.
+        // A file of one class must not be accepted as another, even if it was moved or renamed.
         if (fields.file_class != file_class) {
             return MakeResult(WDB_CORRUPTION, "the file has an unexpected type");
         }
@@ -129,7 +130,7 @@ wdb_result wdb_frames_seal(wdb_frames* frames, uint64_t number, bool final, cons
     if (!frames->writes || number < frames->next || number == UINT64_MAX) {
         return MakeResult(WDB_INVALID, "a frame cannot be encrypted twice");
     }
-    if (!RightSize(count, final)) return MakeResult(WDB_INVALID, "invalid frame size");
+    if (!IsValidFrameSize(count, final)) return MakeResult(WDB_INVALID, "invalid frame size");
     frames->next = final ? UINT64_MAX : number + 1;
     const uint8_t none = 0;
     int written = 0;
@@ -145,7 +146,7 @@ wdb_result wdb_frames_seal(wdb_frames* frames, uint64_t number, bool final, cons
 
 wdb_result wdb_frames_unseal(wdb_frames* frames, uint64_t number, bool final,
                              const uint8_t* sealed, size_t count, uint8_t* out) {
-    if (count < kTagBytes || !RightSize(count - kTagBytes, final)) {
+    if (count < kTagBytes || !IsValidFrameSize(count - kTagBytes, final)) {
         return MakeResult(WDB_CORRUPTION, "invalid frame size");
     }
     const size_t plain = count - kTagBytes;

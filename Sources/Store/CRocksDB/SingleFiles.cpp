@@ -1,4 +1,4 @@
-// The C face: one file of a database that nobody has open.
+// The C API for individual files of a database that is not open.
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
 #include <rocksdb/options.h>
@@ -18,7 +18,7 @@ using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 using rocksdb::Slice;
 using rocksdb::Status;
-using warbler::Entered;
+using warbler::WithOpenStore;
 using warbler::Guarded;
 using warbler::MakeResult;
 using warbler::SliceOf;
@@ -43,7 +43,7 @@ FileOptions Buffered() {
 }  // namespace
 
 wdb_result wdb_read_file(const wdb_keyring* ring, const char* path, void* context,
-                         void (*piece)(void* context, const uint8_t* bytes, size_t count)) {
+                         void (*chunk)(void* context, const uint8_t* bytes, size_t count)) {
     return Guarded([&] {
         const auto files = FileSystemOf(ring);
         std::unique_ptr<rocksdb::FSSequentialFile> file;
@@ -53,7 +53,7 @@ wdb_result wdb_read_file(const wdb_keyring* ring, const char* path, void* contex
             Slice read;
             status = file->Read(scratch.size(), IOOptions(), &read, &scratch[0], nullptr);
             if (!status.ok() || read.empty()) break;
-            piece(context, reinterpret_cast<const uint8_t*>(read.data()), read.size());
+            chunk(context, reinterpret_cast<const uint8_t*>(read.data()), read.size());
         }
         return MakeResult(status);
     });
@@ -79,9 +79,9 @@ wdb_result wdb_exchange(const char* path, const char* other) {
     return Guarded([&] {
         int failed = renameat2(AT_FDCWD, path, AT_FDCWD, other, RENAME_EXCHANGE);
         if (failed != 0 && (errno == EINVAL || errno == ENOSYS)) {
-            const std::string between = std::string(other) + ".exchange";
-            failed = rename(path, between.c_str()) != 0 || rename(other, path) != 0 ||
-                     rename(between.c_str(), other) != 0;
+            const std::string temporary = std::string(other) + ".exchange";
+            failed = rename(path, temporary.c_str()) != 0 || rename(other, path) != 0 ||
+                     rename(temporary.c_str(), other) != 0;
         }
         if (failed == 0) return MakeResult(WDB_OK, "");
         return MakeResult(WDB_IO_ERROR,
@@ -102,7 +102,7 @@ wdb_result wdb_check_table(const wdb_keyring* ring, const char* path) {
 
 wdb_result wdb_scan_table(wdb* store, uint32_t family, const char* path, const uint8_t* lower,
                           size_t lower_count, void* context, wdb_row_fn row) {
-    return Entered(store, [&] {
+    return WithOpenStore(store, [&] {
         rocksdb::ColumnFamilyHandle* handle = store->Family(family);
         if (handle == nullptr) {
             return Status::InvalidArgument("unknown column family " + std::to_string(family));
@@ -111,7 +111,7 @@ wdb_result wdb_scan_table(wdb* store, uint32_t family, const char* path, const u
         Status status = reader.Open(path);
         if (!status.ok()) return status;
         rocksdb::ReadOptions options;
-        // A damaged block must be met each time.
+        // Bypass the cache, so that every scan detects a corrupt block.
         options.fill_cache = false;
         std::unique_ptr<rocksdb::Iterator> rows(reader.NewIterator(options));
         for (rows->Seek(SliceOf(lower, lower_count)); rows->Valid(); rows->Next()) {

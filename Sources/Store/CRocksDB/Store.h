@@ -1,4 +1,4 @@
-// One open database behind the C face.
+// The state of one open database behind the C API.
 #pragma once
 
 #include <rocksdb/cache.h>
@@ -35,28 +35,28 @@ struct wdb {
     std::shared_ptr<warbler::Callbacks> callbacks;
     std::shared_ptr<warbler::Keyring> keyring;
     std::shared_ptr<warbler::EncryptedFileSystem> file_system;
-    // Outlives the database, as every file it opened came from here.
+    // Must outlive the database, because all of the database's files were opened through it.
     std::unique_ptr<rocksdb::Env> owned_env;
     rocksdb::Env* env = nullptr;
     std::shared_ptr<rocksdb::Cache> cache;
     std::shared_ptr<rocksdb::Statistics> statistics;
-    std::shared_ptr<warbler::BackgroundWatch> watch;
+    std::shared_ptr<warbler::BackgroundErrorListener> error_listener;
 
     std::unique_ptr<rocksdb::DB> db;
-    std::vector<rocksdb::ColumnFamilyHandle*> families;   // by number; null in a hole
-    // Asked for by a reader, and not made yet: they hold nothing.
+    std::vector<rocksdb::ColumnFamilyHandle*> families;   // by ID; null for an unused ID
+    // Families that a read-only open requested but that do not exist yet. They read as empty.
     std::unordered_set<uint32_t> absent;
     // Above zero while a range deletion may reach a memtable (InsertHint.h).
     std::shared_ptr<std::atomic<int>> hints_paused = std::make_shared<std::atomic<int>>(0);
 
-    // The first failed write, flush or sync. RocksDB aborts when a log that failed is written
-    // again, and what such a log holds is not to be trusted anyway.
+    // The first failed write, flush or sync. RocksDB aborts if a failed write-ahead log is written
+    // again, and the contents of such a log cannot be trusted anyway.
     std::atomic<bool> failed{false};
     std::mutex failure_mutex;
     rocksdb::Status failure;
 
-    // Every call holds the gate shared; closing holds it alone.
-    std::shared_mutex gate;
+    // Every call holds this lock in shared mode. Closing holds it exclusively.
+    std::shared_mutex close_mutex;
     std::atomic<bool> closed{false};
     std::mutex snapshot_mutex;
     std::unordered_set<wdb_snapshot*> snapshots;
@@ -76,9 +76,9 @@ rocksdb::Status CloseStore(wdb* store, bool flush);
 
 struct BatchRow;
 
-// Whether a batch parses, counts right, and names only families that are open. RocksDB checks
-// too, but after it has written the batch to its log. Says whether it deletes a range, and of
-// what rows it is made where `rows` is not NULL.
+// Checks that a batch parses, has the declared count and names only open families. RocksDB checks
+// this too, but only after writing the batch to its log. Sets `has_range` if the batch deletes a
+// range, and collects the batch's rows if `rows` is not NULL.
 rocksdb::Status CheckBatch(const uint8_t* rep, size_t count, const wdb& store, bool* has_range,
                            std::vector<BatchRow>* rows);
 
@@ -87,26 +87,26 @@ inline rocksdb::Slice SliceOf(const uint8_t* bytes, size_t count) {
                       : rocksdb::Slice(reinterpret_cast<const char*>(bytes), count);
 }
 
-// Keeps the first failure, and hands back what it was given.
-rocksdb::Status Remember(wdb* store, const rocksdb::Status& status);
+// Stores `status` if it is the first failure, and returns it unchanged.
+rocksdb::Status RecordFailure(wdb* store, const rocksdb::Status& status);
 
-// Runs a call against an open store, or answers that it is closed.
+// Runs `body` if the store is open, and returns WDB_CLOSED otherwise.
 template <typename Body>
-wdb_result Entered(wdb* store, Body body) {
+wdb_result WithOpenStore(wdb* store, Body body) {
     return Guarded([&]() -> wdb_result {
         if (store->closed.load(std::memory_order_acquire)) {
             return MakeResult(WDB_CLOSED, "the store is closed");
         }
-        std::shared_lock lock(store->gate);
+        std::shared_lock lock(store->close_mutex);
         if (store->db == nullptr) return MakeResult(WDB_CLOSED, "the store is closed");
         return MakeResult(body());
     });
 }
 
-// The same for a call that may write: not after one that failed.
+// Like WithOpenStore, for a call that may write. After a failed write, it returns that failure.
 template <typename Body>
-wdb_result EnteredToWrite(wdb* store, Body body) {
-    return Entered(store, [&]() -> rocksdb::Status {
+wdb_result WithWritableStore(wdb* store, Body body) {
+    return WithOpenStore(store, [&]() -> rocksdb::Status {
         if (store->failed.load(std::memory_order_acquire)) {
             std::lock_guard lock(store->failure_mutex);
             return store->failure;

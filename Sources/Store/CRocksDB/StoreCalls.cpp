@@ -1,4 +1,4 @@
-// The C face: opening, reading, writing.
+// The C API for opening, reading and writing.
 #include <malloc.h>
 
 #include <algorithm>
@@ -11,8 +11,8 @@ using rocksdb::PinnableSlice;
 using rocksdb::ReadOptions;
 using rocksdb::Slice;
 using rocksdb::Status;
-using warbler::Entered;
-using warbler::EnteredToWrite;
+using warbler::WithOpenStore;
+using warbler::WithWritableStore;
 using warbler::Guarded;
 using warbler::MakeResult;
 using warbler::SliceOf;
@@ -61,15 +61,15 @@ struct Cursor {
 
 }  // namespace
 
-// One operation of a batch: its key, and all of its bytes.
+// One operation of a batch, with its key and its complete encoding.
 struct BatchRow {
     uint32_t family;
     Slice key;
     Slice bytes;
 };
 
-// The same batch with its rows in the order of their keys; rows of one key keep theirs. A row that
-// goes in next to the one before it is found a place for with fewer comparisons.
+// Returns the batch with its rows sorted by key. Rows with equal keys keep their order. Inserting a
+// row next to the previous one needs fewer comparisons.
 std::string InKeyOrder(const uint8_t* rep, size_t count, std::vector<BatchRow>* rows) {
     std::sort(rows->begin(), rows->end(), [](const BatchRow& a, const BatchRow& b) {
         if (a.family != b.family) return a.family < b.family;
@@ -86,8 +86,8 @@ std::string InKeyOrder(const uint8_t* rep, size_t count, std::vector<BatchRow>* 
 Status CheckBatch(const uint8_t* rep, size_t count, const wdb& store, bool* has_range,
                   std::vector<BatchRow>* rows) {
     *has_range = false;
-    const Status broken = Status::InvalidArgument("malformed write batch");
-    if (count < kBatchHeaderBytes) return broken;
+    const Status malformed = Status::InvalidArgument("malformed write batch");
+    if (count < kBatchHeaderBytes) return malformed;
     uint32_t declared = 0;
     for (int i = 3; i >= 0; i--) declared = declared << 8 | rep[8 + i];
     uint32_t found = 0;
@@ -97,41 +97,42 @@ Status CheckBatch(const uint8_t* rep, size_t count, const wdb& store, bool* has_
         const uint8_t tag = *cursor.next++;
         uint32_t family = 0;
         if (tag == kFamilyPut || tag == kFamilyDelete || tag == kFamilyDeleteRange) {
-            if (!cursor.Varint(&family)) return broken;
+            if (!cursor.Varint(&family)) return malformed;
         }
         if (store.Family(family) == nullptr) {
             return Status::InvalidArgument("unknown column family " + std::to_string(family));
         }
         Slice key, value;
-        if (!cursor.Blob(&key)) return broken;
+        if (!cursor.Blob(&key)) return malformed;
         if (key.size() > kBatchKeyMax) return Status::InvalidArgument("a key is larger than 1 MiB");
         switch (tag) {
             case kPut:
             case kFamilyPut:
-                if (!cursor.Blob(&value)) return broken;
+                if (!cursor.Blob(&value)) return malformed;
                 break;
             case kDelete:
             case kFamilyDelete: break;
             case kDeleteRange:
             case kFamilyDeleteRange:
-                if (!cursor.Blob(&value)) return broken;
+                if (!cursor.Blob(&value)) return malformed;
                 *has_range = true;
                 if (key.compare(value) >= 0) return Status::InvalidArgument("the key range is empty");
                 break;
-            default: return broken;
+            default: return malformed;
         }
         if (rows != nullptr) {
             rows->push_back({family, key, SliceOf(begin, cursor.next - begin)});
         }
         found++;
     }
-    return found == declared ? Status::OK() : broken;
+    return found == declared ? Status::OK() : malformed;
 }
 
 namespace {
 
-// What a read starts from; a closed view answers like a closed store. Without a handle there is
-// nothing to read, which is fine where the family is not made yet.
+// Prepares the options and family handle for a read. A closed snapshot behaves like a closed store.
+// A null handle means that there is nothing to read, which is not an error if the family does not
+// exist yet.
 Status Prepare(const wdb& store, const wdb_snapshot* snapshot, uint32_t family,
                ReadOptions* options, ColumnFamilyHandle** handle) {
     *handle = store.Family(family);
@@ -218,21 +219,21 @@ void wdb_release(wdb* store) { delete store; }
 // MARK: writing
 
 wdb_result wdb_write(wdb* store, const uint8_t* rep, size_t count, bool sync) {
-    return EnteredToWrite(store, [&] {
+    return WithWritableStore(store, [&] {
         bool has_range = false;
         std::vector<warbler::BatchRow> rows;
         Status status = warbler::CheckBatch(rep, count, *store, &has_range,
                                             store->use_wal ? nullptr : &rows);
         if (!status.ok()) return status;
         const warbler::HintPause pause(has_range ? store->hints_paused.get() : nullptr);
-        // A log's rows come in the order of their keys, but for the family.
+        // The rows of a Raft log already arrive in key order within each family.
         rocksdb::WriteBatch batch(store->use_wal || has_range
                                       ? std::string(reinterpret_cast<const char*>(rep), count)
                                       : warbler::InKeyOrder(rep, count, &rows));
         rocksdb::WriteOptions options;
         options.disableWAL = !store->use_wal;
         options.sync = sync && store->use_wal;
-        return warbler::Remember(store, store->db->Write(options, &batch));
+        return warbler::RecordFailure(store, store->db->Write(options, &batch));
     });
 }
 
@@ -240,7 +241,7 @@ wdb_result wdb_write(wdb* store, const uint8_t* rep, size_t count, bool sync) {
 
 wdb_snapshot* wdb_snapshot_new(wdb* store) {
     if (store->closed.load(std::memory_order_acquire)) return nullptr;
-    std::shared_lock lock(store->gate);
+    std::shared_lock lock(store->close_mutex);
     if (store->db == nullptr) return nullptr;
     auto* snapshot = new wdb_snapshot{store->db->GetSnapshot()};
     std::lock_guard guard(store->snapshot_mutex);
@@ -250,7 +251,7 @@ wdb_snapshot* wdb_snapshot_new(wdb* store) {
 
 void wdb_snapshot_free(wdb* store, wdb_snapshot* snapshot) {
     if (snapshot == nullptr) return;
-    std::shared_lock lock(store->gate);
+    std::shared_lock lock(store->close_mutex);
     {
         std::lock_guard guard(store->snapshot_mutex);
         store->snapshots.erase(snapshot);
@@ -263,7 +264,7 @@ void wdb_snapshot_free(wdb* store, wdb_snapshot* snapshot) {
 
 wdb_result wdb_get(wdb* store, const wdb_snapshot* snapshot, uint32_t family, const uint8_t* key,
                    size_t count, void* context, wdb_value_fn found) {
-    return Entered(store, [&] {
+    return WithOpenStore(store, [&] {
         ReadOptions options;
         ColumnFamilyHandle* handle = nullptr;
         Status status = warbler::Prepare(*store, snapshot, family, &options, &handle);
@@ -278,7 +279,7 @@ wdb_result wdb_get(wdb* store, const wdb_snapshot* snapshot, uint32_t family, co
 wdb_result wdb_multi_get(wdb* store, const wdb_snapshot* snapshot, uint32_t family,
                          const uint8_t* keys, const size_t* counts, size_t key_count,
                          void* context, wdb_value_fn found) {
-    return Entered(store, [&] {
+    return WithOpenStore(store, [&] {
         if (key_count == 0) return Status::OK();
         ReadOptions options;
         ColumnFamilyHandle* handle = nullptr;
@@ -308,7 +309,7 @@ wdb_result wdb_multi_get(wdb* store, const wdb_snapshot* snapshot, uint32_t fami
 wdb_result wdb_scan(wdb* store, const wdb_snapshot* snapshot, uint32_t family,
                     const uint8_t* lower, size_t lower_count, const uint8_t* upper,
                     size_t upper_count, bool reverse, void* context, wdb_row_fn row) {
-    return Entered(store, [&] {
+    return WithOpenStore(store, [&] {
         ReadOptions options;
         ColumnFamilyHandle* handle = nullptr;
         Status status = warbler::Prepare(*store, snapshot, family, &options, &handle);

@@ -1,4 +1,4 @@
-// The C face: maintenance and looking around.
+// The C API for maintenance and inspection.
 #include <rocksdb/sst_file_writer.h>
 #include <rocksdb/utilities/checkpoint.h>
 
@@ -11,8 +11,8 @@
 using rocksdb::ColumnFamilyHandle;
 using rocksdb::Slice;
 using rocksdb::Status;
-using warbler::Entered;
-using warbler::EnteredToWrite;
+using warbler::WithOpenStore;
+using warbler::WithWritableStore;
 using warbler::Guarded;
 using warbler::MakeResult;
 using warbler::SliceOf;
@@ -28,7 +28,7 @@ Status Compact(wdb* store, ColumnFamilyHandle* family, const Slice* from, const 
     rocksdb::CompactRangeOptions options;
     options.allow_write_stall = true;
     options.exclusive_manual_compaction = false;
-    // Closing waits for calls under way; this one would keep it waiting for minutes.
+    // Closing waits for calls in flight, and a compaction could block it for minutes.
     options.canceled = &store->closed;
     options.bottommost_level_compaction =
         bottommost ? rocksdb::BottommostLevelCompaction::kForce
@@ -39,20 +39,22 @@ Status Compact(wdb* store, ColumnFamilyHandle* family, const Slice* from, const 
 }  // namespace
 
 wdb_result wdb_flush(wdb* store, bool wait) {
-    return EnteredToWrite(store, [&] { return warbler::Remember(store, store->Flush(wait)); });
+    return WithWritableStore(store, [&] {
+        return warbler::RecordFailure(store, store->Flush(wait));
+    });
 }
 
 wdb_result wdb_sync_wal(wdb* store) {
-    return EnteredToWrite(store, [&] {
+    return WithWritableStore(store, [&] {
         if (!store->use_wal) return Status::OK();
-        return warbler::Remember(store, store->db->FlushWAL(true));
+        return warbler::RecordFailure(store, store->db->FlushWAL(true));
     });
 }
 
 wdb_result wdb_compact_range(wdb* store, uint32_t family, const uint8_t* lower,
                              size_t lower_count, const uint8_t* upper, size_t upper_count,
                              bool bottommost) {
-    return EnteredToWrite(store, [&] {
+    return WithWritableStore(store, [&] {
         ColumnFamilyHandle* handle = store->Family(family);
         if (handle == nullptr) return NoFamily(family);
         const Slice from = SliceOf(lower, lower_count);
@@ -64,7 +66,7 @@ wdb_result wdb_compact_range(wdb* store, uint32_t family, const uint8_t* lower,
 }
 
 wdb_result wdb_checkpoint(wdb* store, const char* path) {
-    return EnteredToWrite(store, [&] {
+    return WithWritableStore(store, [&] {
         if (path == nullptr || path[0] == 0) return Status::InvalidArgument("the path is empty");
         if (store->env->FileExists(path).ok()) {
             return Status::InvalidArgument(std::string("the path already exists: ") + path);
@@ -73,13 +75,13 @@ wdb_result wdb_checkpoint(wdb* store, const char* path) {
         Status status = rocksdb::Checkpoint::Create(store->db.get(), &raw);
         if (!status.ok()) return status;
         std::unique_ptr<rocksdb::Checkpoint> checkpoint(raw);
-        // Flushed first: a checkpoint then needs no log of its own, and has one atomic cut.
+        // Flush first, so that the checkpoint needs no write-ahead log and is one atomic cut.
         return checkpoint->CreateCheckpoint(path, 0);
     });
 }
 
 wdb_result wdb_verify_checksums(wdb* store) {
-    return Entered(store, [&] {
+    return WithOpenStore(store, [&] {
         // The keyed checksum covers every byte of a table, block checksums included.
         if (store->keyring) return store->db->VerifyFileChecksums(rocksdb::ReadOptions());
         return store->db->VerifyChecksum();
@@ -87,7 +89,7 @@ wdb_result wdb_verify_checksums(wdb* store) {
 }
 
 wdb_result wdb_ingest(wdb* store, uint32_t family, const char* const* paths, size_t count) {
-    return EnteredToWrite(store, [&] {
+    return WithWritableStore(store, [&] {
         ColumnFamilyHandle* handle = store->Family(family);
         if (handle == nullptr) return NoFamily(family);
         if (count == 0) return Status::OK();
@@ -98,8 +100,8 @@ wdb_result wdb_ingest(wdb* store, uint32_t family, const char* const* paths, siz
             if (!found.ok()) return Status::NotFound("table file not found: " + files.back());
         }
         rocksdb::IngestExternalFileOptions options;
-        // A copy gets a file ID of its own, and a number in the database without a write in
-        // place, which an encrypted file could not take.
+        // Copy the files, so that each gets its own file ID. Assign the sequence number without an
+        // in-place write, which encrypted files do not support.
         options.move_files = false;
         options.write_global_seqno = false;
         options.verify_checksums_before_ingest = true;
@@ -109,7 +111,7 @@ wdb_result wdb_ingest(wdb* store, uint32_t family, const char* const* paths, siz
 
 namespace {
 
-// The live tables that are not under the current epoch.
+// Lists the live tables that are not encrypted under the current epoch.
 Status OldTables(wdb* store, std::vector<rocksdb::LiveFileMetaData>* out) {
     std::vector<warbler::StoredFile> files;
     Status status = warbler::ListDatabaseFiles(store->path, &files);
@@ -134,15 +136,15 @@ Status OldTables(wdb* store, std::vector<rocksdb::LiveFileMetaData>* out) {
 }  // namespace
 
 wdb_result wdb_rewrite_old_epochs(wdb* store) {
-    return EnteredToWrite(store, [&] {
+    return WithWritableStore(store, [&] {
         if (!store->keyring) return Status::InvalidArgument("the store is not encrypted");
-        Status status = warbler::Remember(store, store->Flush(true));
+        Status status = warbler::RecordFailure(store, store->Flush(true));
         std::map<std::string, ColumnFamilyHandle*> families;
         for (ColumnFamilyHandle* family : store->LiveFamilies()) {
             families[family->GetName()] = family;
         }
-        // A compaction RocksDB started by itself may move a file to another level, unread, just
-        // as this looks for it in the first; so look again.
+        // An automatic compaction may move a file to another level without rewriting it, just as
+        // this code looks for it in the original level. Therefore, repeat the search.
         constexpr int kRoundsMax = 10;
         for (int round = 0; status.ok() && round < kRoundsMax; round++) {
             std::vector<rocksdb::LiveFileMetaData> old;
@@ -173,7 +175,7 @@ struct wdb_table {
 
 wdb_result wdb_table_new(wdb* store, uint32_t family, const char* path, wdb_table** out) {
     *out = nullptr;
-    return Entered(store, [&] {
+    return WithOpenStore(store, [&] {
         ColumnFamilyHandle* handle = store->Family(family);
         if (handle == nullptr) return NoFamily(family);
         if (path == nullptr || path[0] == 0) return Status::InvalidArgument("the path is empty");
@@ -193,7 +195,7 @@ wdb_result wdb_table_new(wdb* store, uint32_t family, const char* path, wdb_tabl
 
 wdb_result wdb_table_put(wdb_table* table, const uint8_t* key, size_t key_count,
                          const uint8_t* value, size_t value_count) {
-    return Entered(table->store, [&] {
+    return WithOpenStore(table->store, [&] {
         const Slice next = SliceOf(key, key_count);
         if (table->rows > 0 && Slice(table->last).compare(next) >= 0) {
             return Status::InvalidArgument("the keys of a table file must be in ascending order");
@@ -206,7 +208,7 @@ wdb_result wdb_table_put(wdb_table* table, const uint8_t* key, size_t key_count,
 
 wdb_result wdb_table_finish(wdb_table* table, bool keep) {
     std::unique_ptr<wdb_table> owned(table);
-    return Entered(table->store, [&] {
+    return WithOpenStore(table->store, [&] {
         Status status;
         if (keep && table->rows == 0) {
             status = Status::InvalidArgument("a table file must contain at least one row");
@@ -222,11 +224,11 @@ wdb_result wdb_table_finish(wdb_table* table, bool keep) {
     });
 }
 
-// MARK: looking
+// MARK: inspection
 
 wdb_result wdb_live_files(wdb* store, void* context,
                           void (*report)(void* context, const wdb_live_file* file)) {
-    return Entered(store, [&] {
+    return WithOpenStore(store, [&] {
         std::map<std::string, uint32_t> numbers;
         for (ColumnFamilyHandle* family : store->LiveFamilies()) {
             numbers[family->GetName()] = family->GetID();
@@ -254,18 +256,18 @@ wdb_result wdb_live_files(wdb* store, void* context,
 
 wdb_result wdb_read_statistics(wdb* store, wdb_statistics* out) {
     *out = {};
-    return Entered(store, [&] {
-        const rocksdb::Statistics& counted = *store->statistics;
-        out->wal_syncs = counted.getTickerCount(rocksdb::WAL_FILE_SYNCED);
-        out->wal_bytes = counted.getTickerCount(rocksdb::WAL_FILE_BYTES);
-        out->bytes_written = counted.getTickerCount(rocksdb::BYTES_WRITTEN);
-        out->flushed_bytes = counted.getTickerCount(rocksdb::FLUSH_WRITE_BYTES);
-        out->compacted_bytes = counted.getTickerCount(rocksdb::COMPACT_WRITE_BYTES);
-        out->block_cache_hits = counted.getTickerCount(rocksdb::BLOCK_CACHE_HIT);
-        out->block_cache_misses = counted.getTickerCount(rocksdb::BLOCK_CACHE_MISS);
-        out->bloom_useful = counted.getTickerCount(rocksdb::BLOOM_FILTER_USEFUL);
-        out->stall_micros = counted.getTickerCount(rocksdb::STALL_MICROS);
-        out->background_errors = store->watch->errors();
+    return WithOpenStore(store, [&] {
+        const rocksdb::Statistics& statistics = *store->statistics;
+        out->wal_syncs = statistics.getTickerCount(rocksdb::WAL_FILE_SYNCED);
+        out->wal_bytes = statistics.getTickerCount(rocksdb::WAL_FILE_BYTES);
+        out->bytes_written = statistics.getTickerCount(rocksdb::BYTES_WRITTEN);
+        out->flushed_bytes = statistics.getTickerCount(rocksdb::FLUSH_WRITE_BYTES);
+        out->compacted_bytes = statistics.getTickerCount(rocksdb::COMPACT_WRITE_BYTES);
+        out->block_cache_hits = statistics.getTickerCount(rocksdb::BLOCK_CACHE_HIT);
+        out->block_cache_misses = statistics.getTickerCount(rocksdb::BLOCK_CACHE_MISS);
+        out->bloom_useful = statistics.getTickerCount(rocksdb::BLOOM_FILTER_USEFUL);
+        out->stall_micros = statistics.getTickerCount(rocksdb::STALL_MICROS);
+        out->background_errors = store->error_listener->errors();
         out->cache_bytes = store->cache->GetUsage();
         auto total = [&](const std::string& name) {
             uint64_t sum = 0;

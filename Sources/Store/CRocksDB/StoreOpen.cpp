@@ -1,4 +1,4 @@
-// Opening and closing: options, family numbers, the encrypting environment.
+// Opening and closing a store: options, column family IDs and the encrypting environment.
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/table.h>
 
@@ -16,7 +16,7 @@ using rocksdb::DB;
 using rocksdb::Status;
 
 wdb::~wdb() {
-    // Whoever drops an open store abandons it like a crash would; nothing may dangle.
+    // Destroying an open store abandons it as a crash would, but must leave no dangling pointers.
     warbler::CloseStore(this, false).PermitUncheckedError();
     for (wdb_snapshot* snapshot : snapshots) delete snapshot;
 }
@@ -40,16 +40,16 @@ namespace warbler {
 
 namespace {
 
-// A number nobody asked for is used up by a family of this name, which is then dropped.
-const char* const kBurnedPrefix = "warbler-unused-";
+// An unused ID is skipped by creating a family with this prefix and then dropping it.
+const char* const kPlaceholderPrefix = "warbler-unused-";
 constexpr uint32_t kFamilyNumberMax = 255;
 // RocksDB's own default.
 constexpr int kLevels = 7;
-// Of the write buffer: some 40 bits for each row of 250 bytes.
+// A fraction of the write buffer. It gives about 40 bits per 250-byte row.
 constexpr double kMemtableFilterShare = 0.02;
 
-bool IsBurned(const std::string& name) {
-    return name.compare(0, strlen(kBurnedPrefix), kBurnedPrefix) == 0;
+bool IsPlaceholder(const std::string& name) {
+    return name.compare(0, strlen(kPlaceholderPrefix), kPlaceholderPrefix) == 0;
 }
 
 Status CheckOptions(const wdb_options& options) {
@@ -62,7 +62,7 @@ Status CheckOptions(const wdb_options& options) {
     for (size_t i = 0; i < options.family_count; i++) {
         const wdb_family& family = options.families[i];
         const std::string name = family.name == nullptr ? "" : family.name;
-        if (name.empty() || IsBurned(name) || (family.id == 0) != (name == "default")) {
+        if (name.empty() || IsPlaceholder(name) || (family.id == 0) != (name == "default")) {
             return Status::InvalidArgument("invalid column family name: " + name);
         }
         if (family.id > kFamilyNumberMax) {
@@ -79,8 +79,8 @@ Status CheckOptions(const wdb_options& options) {
     return Status::OK();
 }
 
-rocksdb::CompressionType CompressionOf(uint8_t face) {
-    switch (face) {
+rocksdb::CompressionType CompressionOf(uint8_t compression) {
+    switch (compression) {
         case WDB_COMPRESS_LZ4: return rocksdb::kLZ4Compression;
         case WDB_COMPRESS_ZSTD: return rocksdb::kZSTD;
         default: return rocksdb::kNoCompression;
@@ -94,7 +94,7 @@ ColumnFamilyOptions FamilyOptions(const wdb_options& options, const wdb_family& 
     table.block_size =
         family.block_bytes == 0 ? 8 * 1024 : std::max<uint32_t>(family.block_bytes, 1024);
     table.format_version = 5;
-    // Counted against the cache, so that many files cannot grow the process.
+    // Charge index and filter blocks to the cache, so that memory stays bounded with many files.
     table.cache_index_and_filter_blocks = true;
     table.cache_index_and_filter_blocks_with_high_priority = true;
     table.pin_l0_filter_and_index_blocks_in_cache = true;
@@ -105,13 +105,13 @@ ColumnFamilyOptions FamilyOptions(const wdb_options& options, const wdb_family& 
     ColumnFamilyOptions result;
     result.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
     result.compression = CompressionOf(family.compression);
-    // What was just flushed is merged soon: packing it is for what stays.
+    // Level 0 files are compacted soon after a flush, so only the other levels are compressed.
     result.compression_per_level.assign(kLevels, result.compression);
     result.compression_per_level[0] = rocksdb::kNoCompression;
     result.write_buffer_size =
         family.write_buffer_bytes != 0 ? family.write_buffer_bytes : options.write_buffer_bytes;
     result.write_buffer_size = std::max<size_t>(result.write_buffer_size, 64 * 1024);
-    // A family that gets three rows must not hold a megabyte for them.
+    // A family with only a few rows must not allocate a megabyte for them.
     result.arena_block_size = 64 * 1024;
     result.max_write_buffer_number = 3;
     result.level_compaction_dynamic_level_bytes = true;
@@ -119,7 +119,8 @@ ColumnFamilyOptions FamilyOptions(const wdb_options& options, const wdb_family& 
         result.memtable_prefix_bloom_size_ratio = kMemtableFilterShare;
         result.memtable_whole_key_filtering = true;
     }
-    // A merge costs the files of level 0 and all of level 1: rare large ones write less in all.
+    // A compaction rewrites the level 0 files and all of level 1, so infrequent large compactions
+    // write less in total.
     const int files = static_cast<int>(
         family.level_zero_files == 0 ? 4 : std::min<uint32_t>(family.level_zero_files, 64));
     result.level0_file_num_compaction_trigger = files;
@@ -130,7 +131,7 @@ ColumnFamilyOptions FamilyOptions(const wdb_options& options, const wdb_family& 
     result.target_file_size_base = family.table_bytes == 0 ? 16 << 20 : family.table_bytes;
     result.disable_auto_compactions = family.disable_auto_compaction;
     if (family.disable_auto_compaction) {
-        // Ingested files pile up in such a family by intent.
+        // Ingested files are expected to accumulate in such a family.
         result.level0_slowdown_writes_trigger = 1 << 30;
         result.level0_stop_writes_trigger = 1 << 30;
         result.soft_pending_compaction_bytes_limit = 0;
@@ -153,8 +154,8 @@ rocksdb::DBOptions DatabaseOptions(const wdb_options& options, const wdb& store)
         static_cast<rocksdb::InfoLogLevel>(std::min<uint8_t>(options.log_level, 3)));
     result.info_log_level = result.info_log->GetInfoLogLevel();
     result.statistics = store.statistics;
-    result.listeners.push_back(store.watch);
-    // A failed sync or a full disk is the caller's to decide on, and the answer is to stop.
+    result.listeners.push_back(store.error_listener);
+    // Never resume automatically. The caller handles a failed sync or a full disk by stopping.
     result.max_bgerror_resume_count = 0;
     result.max_open_files = std::max<int32_t>(options.max_open_files, 32);
     result.max_background_jobs = std::max<int32_t>(options.background_jobs, 2);
@@ -169,10 +170,10 @@ rocksdb::DBOptions DatabaseOptions(const wdb_options& options, const wdb& store)
     result.use_direct_io_for_flush_and_compaction = false;
     result.write_dbid_to_manifest = true;
     if (store.keyring) result.file_checksum_gen_factory = NewTableMACFactory(store.keyring);
-    // CloseStore flushes itself when asked to; a close without must leave what a crash leaves.
+    // CloseStore flushes explicitly on request. Otherwise it must leave the same state as a crash.
     result.avoid_flush_during_shutdown = true;
     result.max_manifest_file_size = 8 << 20;
-    // Large files reach the disk bit by bit: else somebody's small sync waits behind all of one.
+    // Sync large files incrementally, so that a small sync does not wait for a whole large file.
     result.bytes_per_sync = 512 << 10;
     result.wal_bytes_per_sync = 512 << 10;
     result.stats_dump_period_sec = 0;
@@ -190,7 +191,7 @@ rocksdb::DBOptions DatabaseOptions(const wdb_options& options, const wdb& store)
     return result;
 }
 
-// Creates one family and puts it under its number.
+// Creates one family and stores its handle under its ID.
 Status CreateFamily(const ColumnFamilyOptions& options, const std::string& name, wdb* store,
                     uint32_t* id) {
     ColumnFamilyHandle* handle = nullptr;
@@ -210,8 +211,8 @@ Status DropFamily(uint32_t id, wdb* store) {
     return status;
 }
 
-// Creates what is missing in the order of the numbers, which RocksDB hands out one by one and
-// never twice; a hole in the numbers is used up by a family that goes at once.
+// Creates the missing families in ID order. RocksDB assigns IDs sequentially and never reuses them,
+// so a gap is skipped by creating a placeholder family and dropping it immediately.
 Status CreateMissing(const wdb_options& options, std::vector<const wdb_family*> missing,
                      wdb* store) {
     std::sort(missing.begin(), missing.end(),
@@ -222,7 +223,7 @@ Status CreateMissing(const wdb_options& options, std::vector<const wdb_family*> 
         uint32_t id = 0;
         while (next < family->id) {
             Status status =
-                CreateFamily(wanted, kBurnedPrefix + std::to_string(next), store, &id);
+                CreateFamily(wanted, kPlaceholderPrefix + std::to_string(next), store, &id);
             if (status.ok()) status = DropFamily(id, store);
             if (!status.ok()) return status;
             next = id + 1;
@@ -239,8 +240,8 @@ Status CreateMissing(const wdb_options& options, std::vector<const wdb_family*> 
     return Status::OK();
 }
 
-// Opens the database with exactly the families it holds, then mends the difference to the
-// families asked for.
+// Opens the database with exactly the families that it contains, then reconciles them with the
+// requested families.
 Status OpenFamilies(const wdb_options& options, const rocksdb::DBOptions& database, wdb* store) {
     std::vector<std::string> present;
     const bool exists = store->env->FileExists(store->path + "/CURRENT").ok();
@@ -256,7 +257,7 @@ Status OpenFamilies(const wdb_options& options, const rocksdb::DBOptions& databa
         }
     }
     std::vector<ColumnFamilyDescriptor> descriptors;
-    std::vector<const wdb_family*> asked;
+    std::vector<const wdb_family*> requested;
     std::vector<const wdb_family*> missing;
     for (size_t i = 0; i < options.family_count; i++) {
         const wdb_family* family = &options.families[i];
@@ -269,16 +270,16 @@ Status OpenFamilies(const wdb_options& options, const rocksdb::DBOptions& databa
         for (size_t i = 0; i < options.family_count; i++) {
             if (name == options.families[i].name) match = &options.families[i];
         }
-        if (match == nullptr && !IsBurned(name)) {
+        if (match == nullptr && !IsPlaceholder(name)) {
             return Status::InvalidArgument("the database contains an unexpected column family: " + name);
         }
-        asked.push_back(match);
+        requested.push_back(match);
         descriptors.emplace_back(name, match == nullptr
                                            ? ColumnFamilyOptions()
                                            : FamilyOptions(options, *match, *store));
     }
     if (options.read_only) {
-        // The making of such a database was interrupted, or the family is of a later release.
+        // Either the creation of the database was interrupted, or a later release added the family.
         for (const wdb_family* family : missing) store->absent.insert(family->id);
         missing.clear();
     }
@@ -300,9 +301,9 @@ Status OpenFamilies(const wdb_options& options, const rocksdb::DBOptions& databa
     }
     for (size_t i = 0; i < handles.size(); i++) {
         const uint32_t id = handles[i]->GetID();
-        if (asked[i] == nullptr) {
+        if (requested[i] == nullptr) {
             if (!options.read_only) status = DropFamily(id, store);
-        } else if (asked[i]->id != id) {
+        } else if (requested[i]->id != id) {
             status = Status::InvalidArgument("column family " + present[i] + " has the unexpected ID " +
                                              std::to_string(id));
         }
@@ -331,25 +332,25 @@ Status OpenStore(const wdb_options& options, wdb* store) {
     } else {
         store->env = rocksdb::Env::Default();
     }
-    // Two shards at 32 MiB: more of them would leave none large enough for one big block.
+    // Two shard bits at 32 MiB. With more shards, none would be large enough for one big block.
     store->cache = rocksdb::NewLRUCache(std::max<uint64_t>(options.cache_bytes, 1 << 20), 2);
     store->statistics = rocksdb::CreateDBStatistics();
     store->statistics->set_stats_level(rocksdb::StatsLevel::kExceptHistogramOrTimers);
-    store->watch = std::make_shared<BackgroundWatch>(store->callbacks);
+    store->error_listener = std::make_shared<BackgroundErrorListener>(store->callbacks);
 
     status = OpenFamilies(options, DatabaseOptions(options, *store), store);
     if (!status.ok()) {
         CloseStore(store, false).PermitUncheckedError();
-        // RocksDB may have wrapped the cause into something vaguer.
+        // RocksDB may have wrapped the cause in a less specific error.
         if (store->file_system) {
-            const std::string trouble = store->file_system->KeyTrouble();
-            if (!trouble.empty()) return Status::IOError(trouble);
+            const std::string key_error = store->file_system->FirstKeyError();
+            if (!key_error.empty()) return Status::IOError(key_error);
         }
     }
     return status;
 }
 
-Status Remember(wdb* store, const Status& status) {
+Status RecordFailure(wdb* store, const Status& status) {
     if (!status.ok()) {
         std::lock_guard lock(store->failure_mutex);
         if (!store->failed.load(std::memory_order_relaxed)) {
@@ -362,7 +363,7 @@ Status Remember(wdb* store, const Status& status) {
 
 Status CloseStore(wdb* store, bool flush) {
     store->closed.store(true, std::memory_order_release);
-    std::unique_lock lock(store->gate);
+    std::unique_lock lock(store->close_mutex);
     if (store->db == nullptr) return Status::OK();
     Status status;
     if (flush && store->failed.load()) {

@@ -13,7 +13,8 @@ namespace warbler {
 
 namespace {
 
-// The epoch is part of the name, which RocksDB stores beside the checksum and asks for again.
+// The name includes the epoch. RocksDB stores the name with the checksum and requests it again for
+// verification.
 const char* const kNamePrefix = "WarblerHMAC.";
 
 EVP_MAC* HMACAlgorithm() {
@@ -44,7 +45,8 @@ class TableMAC : public rocksdb::FileChecksumGenerator {
         if (ok_ && EVP_MAC_final(context_, tag, &written, sizeof tag) == 1) {
             tag_.assign(reinterpret_cast<char*>(tag), written);
         } else {
-            // Matches nothing: a table that could not be measured does not verify.
+            // This value matches no MAC, so a table whose MAC could not be computed fails
+            // verification.
             tag_ = "failed";
         }
     }
@@ -67,9 +69,9 @@ class TableMACFactory : public rocksdb::FileChecksumGenFactory {
     std::unique_ptr<rocksdb::FileChecksumGenerator> CreateFileChecksumGenerator(
         const rocksdb::FileChecksumGenContext& context) override {
         uint32_t epoch = keyring_->Current();
-        const std::string& asked = context.requested_checksum_func_name;
-        if (asked.compare(0, strlen(kNamePrefix), kNamePrefix) == 0) {
-            const char* number = asked.c_str() + strlen(kNamePrefix);
+        const std::string& requested = context.requested_checksum_func_name;
+        if (requested.compare(0, strlen(kNamePrefix), kNamePrefix) == 0) {
+            const char* number = requested.c_str() + strlen(kNamePrefix);
             epoch = static_cast<uint32_t>(strtoul(number, nullptr, 10));
         }
         Digest key;

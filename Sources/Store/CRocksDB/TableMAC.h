@@ -8,9 +8,9 @@
 
 namespace warbler {
 
-// A keyed checksum of every table, kept in the MANIFEST and checked in scrubs and at ingestion.
-// The block checksums inside a table are not keyed: whoever can write to the disk can change
-// bits of the stream and mend them too.
+// Creates a factory for keyed table checksums, which are stored in the MANIFEST and verified during
+// scrubs and ingestion. The block checksums inside a table are not keyed: an attacker who can write
+// to the disk can flip ciphertext bits and adjust those checksums to match.
 std::shared_ptr<rocksdb::FileChecksumGenFactory> NewTableMACFactory(
     std::shared_ptr<Keyring> keyring);
 

@@ -13,17 +13,19 @@ using rocksdb::Slice;
 
 namespace {
 
-// Between data and room: data may end in zeros.
-constexpr std::string_view kEndMark = "WBLEND1.";
-// Ciphertext never has so many in a row.
+// Separates the data from the zero padding, because the data itself may end in zeros.
+constexpr std::string_view kEndMarker = "WBLEND1.";
+// Ciphertext never contains this many consecutive zeros.
 constexpr size_t kZerosMin = 16;
-constexpr size_t kRoomBytes = 256 << 10;
-// Larger writes make no room: the inode is little beside them, and zeros would double them.
+constexpr size_t kPaddingBytes = 256 << 10;
+// Larger writes add no padding: the inode update is small in comparison, and the zeros would double
+// the bytes written.
 constexpr size_t kSmallWriteBytes = 32 << 10;
 constexpr size_t kReadBytes = 32 << 10;
 
-// Where the zeros begin that a file ends in.
-IOStatus BeginOfZeros(const rocksdb::FSRandomAccessFile& file, uint64_t size, uint64_t* begin) {
+// Finds the offset at which the file's trailing zeros begin.
+IOStatus FindTrailingZeros(const rocksdb::FSRandomAccessFile& file, uint64_t size,
+                           uint64_t* begin) {
     std::string scratch(kReadBytes, '\0');
     for (*begin = size; *begin > 0;) {
         const size_t count = std::min<uint64_t>(*begin, scratch.size());
@@ -42,24 +44,24 @@ IOStatus BeginOfZeros(const rocksdb::FSRandomAccessFile& file, uint64_t size, ui
 }  // namespace
 
 WriteAheadFile::WriteAheadFile(std::unique_ptr<rocksdb::FSWritableFile> file,
-                               std::unique_ptr<rocksdb::FSRandomRWFile> places)
-    : FSWritableFileOwnerWrapper(std::move(file)), places_(std::move(places)) {}
+                               std::unique_ptr<rocksdb::FSRandomRWFile> random_access)
+    : FSWritableFileOwnerWrapper(std::move(file)), random_access_(std::move(random_access)) {}
 
 IOStatus WriteAheadFile::Append(const Slice& data, const IOOptions& options,
                                 IODebugContext* debug) {
     const uint64_t end = end_ + data.size();
-    // A large write comes in pieces, of which the last may be small.
+    // A large write arrives in chunks, and its last chunk may be small.
     const bool is_large = data.size() > kSmallWriteBytes;
-    const bool wants_room = !std::exchange(was_large_, is_large) && !is_large;
+    const bool wants_padding = !std::exchange(was_large_, is_large) && !is_large;
     Slice written = data;
-    if (end < size_ || wants_room) {
-        bytes_.assign(data.data(), data.size()).append(kEndMark);
-        if (end + kEndMark.size() + kZerosMin > size_) bytes_.append(kRoomBytes, '\0');
+    if (end < size_ || wants_padding) {
+        bytes_.assign(data.data(), data.size()).append(kEndMarker);
+        if (end + kEndMarker.size() + kZerosMin > size_) bytes_.append(kPaddingBytes, '\0');
         written = bytes_;
     }
-    // Before the write: one that fails may have left a part.
+    // Update the size first, because a failed write may still have written some bytes.
     size_ = std::max(size_, end_ + written.size());
-    IOStatus status = places_->Write(end_, written, options, debug);
+    IOStatus status = random_access_->Write(end_, written, options, debug);
     if (status.ok()) end_ = end;
     return status;
 }
@@ -72,7 +74,7 @@ IOStatus WriteAheadFile::Truncate(uint64_t size, const IOOptions& options, IODeb
 
 IOStatus WriteAheadFile::Close(const IOOptions& options, IODebugContext* debug) {
     const IOStatus cut = end_ < size_ ? Truncate(end_, options, debug) : IOStatus::OK();
-    const IOStatus closed = places_->Close(options, debug);
+    const IOStatus closed = random_access_->Close(options, debug);
     const IOStatus last = target()->Close(options, debug);
     return !cut.ok() ? cut : !closed.ok() ? closed : last;
 }
@@ -84,14 +86,14 @@ IOStatus EndOfWriteAheadFile(rocksdb::FileSystem& files, const std::string& path
     status = files.NewRandomAccessFile(path, rocksdb::FileOptions(), &file, nullptr);
     if (!status.ok()) return status;
     uint64_t zeros = 0;
-    status = BeginOfZeros(*file, *end, &zeros);
-    if (!status.ok() || *end - zeros < kZerosMin || zeros < kEndMark.size()) return status;
-    char scratch[kEndMark.size()];
+    status = FindTrailingZeros(*file, *end, &zeros);
+    if (!status.ok() || *end - zeros < kZerosMin || zeros < kEndMarker.size()) return status;
+    char scratch[kEndMarker.size()];
     Slice read;
-    const uint64_t mark = zeros - sizeof scratch;
-    status = file->Read(mark, sizeof scratch, IOOptions(), &read, scratch, nullptr);
-    // Without the mark, the last write is torn or the mark damaged: some zeros may be data.
-    *end = read.ToStringView() == kEndMark ? mark : zeros + kZerosMin;
+    const uint64_t marker = zeros - sizeof scratch;
+    status = file->Read(marker, sizeof scratch, IOOptions(), &read, scratch, nullptr);
+    // Without the marker, the last write is torn or the marker is corrupt. Some zeros may be data.
+    *end = read.ToStringView() == kEndMarker ? marker : zeros + kZerosMin;
     return status;
 }
 

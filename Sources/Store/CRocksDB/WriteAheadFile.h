@@ -1,4 +1,4 @@
-// Write-ahead files, with room ahead of what is written (Specs/Reference/Formats/EncryptedFile.md).
+// Write-ahead files that are preallocated with zeros (Specs/Reference/Formats/EncryptedFile.md).
 #pragma once
 
 #include <rocksdb/file_system.h>
@@ -8,14 +8,16 @@
 
 namespace warbler {
 
-// To sync a file that has grown is to write its inode too, and the file system's journal. So zeros
-// are written ahead, many at once, and most syncs find their blocks there. Below the cipher: to
-// encrypt zeros would be to publish the key stream.
+// A write-ahead file that writes zero padding ahead of its data.
+//
+// Syncing a file that has grown also writes its inode and the file system's journal. With padding
+// written in bulk, most syncs find their blocks already allocated. This layer is below the cipher,
+// because encrypting zeros would reveal the key stream.
 class WriteAheadFile : public rocksdb::FSWritableFileOwnerWrapper {
  public:
-    // Both are the same file, new and empty.
+    // Both handles must refer to the same new, empty file.
     WriteAheadFile(std::unique_ptr<rocksdb::FSWritableFile> file,
-                   std::unique_ptr<rocksdb::FSRandomRWFile> places);
+                   std::unique_ptr<rocksdb::FSRandomRWFile> random_access);
 
     rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
                              rocksdb::IODebugContext* debug) override;
@@ -26,11 +28,11 @@ class WriteAheadFile : public rocksdb::FSWritableFileOwnerWrapper {
     }
     rocksdb::IOStatus Truncate(uint64_t size, const rocksdb::IOOptions& options,
                                rocksdb::IODebugContext* debug) override;
-    // Gives the room back.
+    // Truncates the padding and closes the file.
     rocksdb::IOStatus Close(const rocksdb::IOOptions& options,
                             rocksdb::IODebugContext* debug) override;
-    // The file below does not know what was written. Had it reserved blocks, it would cut the file
-    // to nothing when it is closed.
+    // Disables preallocation in the underlying file, which does not see the writes. If it had
+    // reserved blocks, it would truncate the file to zero length when it is closed.
     void PrepareWrite(size_t, size_t, const rocksdb::IOOptions&,
                       rocksdb::IODebugContext*) override {}
     uint64_t GetFileSize(const rocksdb::IOOptions&, rocksdb::IODebugContext*) override {
@@ -38,14 +40,14 @@ class WriteAheadFile : public rocksdb::FSWritableFileOwnerWrapper {
     }
 
  private:
-    std::unique_ptr<rocksdb::FSRandomRWFile> places_;
-    uint64_t end_ = 0;   // of what was appended
-    uint64_t size_ = 0;  // with the room
-    std::string bytes_;  // of one write
+    std::unique_ptr<rocksdb::FSRandomRWFile> random_access_;
+    uint64_t end_ = 0;   // the end of the appended data
+    uint64_t size_ = 0;  // the file size, including padding
+    std::string bytes_;  // the buffer for one write
     bool was_large_ = false;
 };
 
-// Where what was appended to a write-ahead file ends. It may be open, or what a crash left.
+// Finds the end of the data in a write-ahead file, which may be open or left over from a crash.
 rocksdb::IOStatus EndOfWriteAheadFile(rocksdb::FileSystem& files, const std::string& path,
                                       uint64_t* end);
 

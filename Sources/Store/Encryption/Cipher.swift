@@ -1,24 +1,25 @@
 internal import CCipher
 
-/// What sealed bytes have to say when they do not open.
+/// An error from decrypting or parsing a ciphertext.
 package enum SealError: Error, Equatable, Sendable, CustomStringConvertible {
-    /// The tag does not fit: another key, another binding, or altered bytes.
-    case doesNotOpen
-    /// Shorter than its own header and tag, or of a version this release does not know.
+    /// Authentication failed: the key or the associated data is wrong, or the bytes were modified.
+    case authenticationFailed
+    /// The data is shorter than its header and tag, or has an unknown version.
     case malformed(String)
 
     package var description: String {
         switch self {
-        case .doesNotOpen:
+        case .authenticationFailed:
             "decryption failed: the key or the context is wrong, or the data was modified"
         case .malformed(let why): "malformed ciphertext: \(why)"
         }
     }
 }
 
-/// The algorithms, each under one name. Keys are 32 bytes, nonces 12, tags 16.
+/// The cryptographic primitives that Warbler uses. Keys have 32 bytes, nonces 12 and tags 16.
 ///
-/// Nothing here chooses a nonce or a salt: randomness is the caller's, as a parameter.
+/// These functions never generate a nonce or a salt. The caller passes all randomness as
+/// parameters.
 package enum Cipher {
     package static let keyCount = 32
     package static let nonceCount = 12
@@ -32,7 +33,8 @@ package enum Cipher {
         key.withUnsafeBytes { hmac(key: $0, data[...]) }
     }
 
-    /// HMAC-SHA-1: 20 bytes. TURN servers know no other; nothing that is kept rests on it.
+    /// Returns the 20-byte HMAC-SHA-1. TURN servers support no other MAC. No stored data depends on
+    /// it.
     package static func hmacSHA1(key: [UInt8], _ data: [UInt8]) -> [UInt8] {
         [UInt8](unsafeUninitializedCapacity: 20) { mac, count in
             precondition(
@@ -43,7 +45,8 @@ package enum Cipher {
         }
     }
 
-    /// The same under a key that stays in its slot, for tokens and pepper.
+    /// Returns the HMAC-SHA-256 without copying the key out of protected memory. Used for tokens
+    /// and the pepper.
     package static func hmacSHA256(key: SecretKey, _ data: [UInt8]) -> [UInt8] {
         key.withUnsafeBytes { hmac(key: $0, data[...]) }
     }
@@ -123,7 +126,7 @@ package enum Cipher {
         }
     }
 
-    /// AES-256-GCM (SP 800-38D): ciphertext, then the tag.
+    /// Encrypts with AES-256-GCM (NIST SP 800-38D) and returns the ciphertext followed by the tag.
     package static func sealGCM(
         key: [UInt8],
         nonce: [UInt8],
@@ -161,7 +164,8 @@ package enum Cipher {
         _ sealed: ArraySlice<UInt8>
     ) throws(SealError) -> [UInt8] {
         precondition(key.count == keyCount, "an AES-256 key has 32 bytes")
-        // Array's own withUnsafeBytes rethrows untyped, so the error travels as a value.
+        // `Array.withUnsafeBytes` does not preserve typed errors, so the error is returned in a
+        // `Result`.
         let result = key.withUnsafeBytes { key in
             Result { () throws(SealError) in
                 try open(key: key, nonce: nonce, aad: aad, sealed)
@@ -181,7 +185,7 @@ package enum Cipher {
         }
     }
 
-    /// Equal bytes? Takes a time that depends on the lengths only.
+    /// Compares two byte arrays in a time that depends only on their lengths.
     package static func constantTimeEquals(_ a: [UInt8], _ b: [UInt8]) -> Bool {
         guard a.count == b.count else { return false }
         return a.withUnsafeBytes { a in
@@ -191,7 +195,7 @@ package enum Cipher {
         }
     }
 
-    /// Overwrites `bytes` in place and empties them. Copies made before are not reached.
+    /// Zeroes `bytes` in place and empties the array. Earlier copies are not affected.
     package static func wipe(_ bytes: inout [UInt8]) {
         bytes.withUnsafeMutableBytes {
             if let base = $0.baseAddress { warbler_zero(base, $0.count) }
@@ -199,11 +203,11 @@ package enum Cipher {
         bytes = []
     }
 
-    /// This thread holds on to the keys that it used last, until it uses others: to be called behind the use
-    /// of one whose end is told to people.
-    static func forgetKeys() { warbler_forget_keys() }
+    /// Clears the recently used keys that this thread caches. Call it after using a key whose
+    /// destruction is reported to users.
+    static func clearCachedKeys() { warbler_forget_keys() }
 
-    /// `header`, then ciphertext and tag, in one allocation.
+    /// Returns `header`, the ciphertext and the tag in one allocation.
     static func seal(
         key: UnsafeRawBufferPointer,
         nonce: [UInt8],
@@ -240,13 +244,13 @@ package enum Cipher {
         guard sealed.count >= tagCount else {
             throw .malformed("the data is shorter than an authentication tag")
         }
-        var verdict: Int32 = 0
+        var status: Int32 = 0
         let body = aad.withUnsafeBytes { aad in
             sealed.withUnsafeBytes { sealed in
                 [UInt8](unsafeUninitializedCapacity: max(1, sealed.count - tagCount)) {
                     out,
                     count in
-                    verdict = warbler_gcm_open(
+                    status = warbler_gcm_open(
                         key.baseAddress!.assumingMemoryBound(to: UInt8.self),
                         nonce,
                         aad.baseAddress,
@@ -255,12 +259,12 @@ package enum Cipher {
                         sealed.count,
                         out.baseAddress!
                     )
-                    count = verdict == 1 ? sealed.count - tagCount : 0
+                    count = status == 1 ? sealed.count - tagCount : 0
                 }
             }
         }
-        precondition(verdict >= 0, "AES-GCM needs no more than memory")
-        guard verdict == 1 else { throw .doesNotOpen }
+        precondition(status >= 0, "AES-GCM needs no more than memory")
+        guard status == 1 else { throw .authenticationFailed }
         return body
     }
 

@@ -1,24 +1,28 @@
 package import Primitives
 
-/// What the cluster's room, user and server keys are wrapped under, as one node holds it: the same
-/// epochs on every node of the key partition, each node's file under its own root key.
+/// One node's copy of the key ring of wrap keys, which encrypt the cluster's room, user and server
+/// keys.
 ///
-/// An epoch is *begun* by one node, held by a majority, and only then *in use* (`RingCensus` in
-/// `MultiRaft` decides that), so that whoever leads next can open what was wrapped under it.
+/// All nodes of the key partition hold the same epochs, and each node encrypts its file with its
+/// own root key. One node begins an epoch, which comes into use only after a majority has stored it
+/// (see `KeyEpochTracker`). The next leader can therefore always unwrap the keys.
 package struct ClusterRing: SealedRing {
     package static var kind: RingKind { .cluster }
     package var envelope: RingEnvelope
-    /// Epochs with a lower number were dropped here, and none of them is ever taken back.
+    /// The lowest epoch number that this key ring accepts. Lower epochs were deleted and are never
+    /// added again.
     package private(set) var floor: UInt32
-    /// In order.
+    /// The epochs in ascending order.
     package private(set) var epochs: [HeldEpoch]
 
-    /// The cluster's own ID: it founds both, and the record that founds the cluster names it too.
+    /// The cluster ID, which is also the key ring ID. The log entry that bootstraps the cluster
+    /// contains it too.
     package var clusterID: [UInt8] { ringID }
-    /// 32 hexadecimal digits.
+    /// The cluster ID as 32 hexadecimal digits.
     package var clusterName: String { hexadecimal(clusterID) }
 
-    /// The ring of a new cluster. Its one node is a majority, so the first epoch is in use.
+    /// Creates the key ring of a new cluster. Its only node is a majority, so the first epoch is in
+    /// use at once.
     package static func create(
         root: SecretKey,
         milliseconds: UInt64,
@@ -27,10 +31,10 @@ package struct ClusterRing: SealedRing {
         create(nil, epoch: 1, root: root, milliseconds: milliseconds, random: random)
     }
 
-    /// The ring of a cluster that goes on from a snapshot: nothing was wrapped under its one epoch before,
-    /// and no ring of the cluster as it was opens anything here.
+    /// Creates the key ring of a cluster that is restored from a snapshot. Its only epoch is new,
+    /// so key rings from before the restore cannot decrypt the restored keys.
     ///
-    /// - Parameter epoch: Its number, above all that the cluster had.
+    /// - Parameter epoch: An epoch number above all that the cluster has used.
     package static func create(
         _ clusterID: [UInt8]?,
         epoch: UInt32,
@@ -51,7 +55,8 @@ package struct ClusterRing: SealedRing {
         )
     }
 
-    /// The ring of a node that joins: what a member handed over, under the new node's root key.
+    /// Creates the key ring of a joining node from the keys that a member sent, encrypted with the
+    /// new node's root key.
     package init(joining handover: RingHandover, root: SecretKey, random: (Int) -> [UInt8]) {
         self.init(
             envelope: RingEnvelope(ringID: handover.clusterID, root: root, random: random),
@@ -66,17 +71,17 @@ package struct ClusterRing: SealedRing {
         self.epochs = epochs
     }
 
-    // MARK: Keys
+    // MARK: =
 
-    /// What new keys are wrapped under: the youngest epoch in use.
-    package var wrapper: WrapKey {
+    /// The key that wraps new keys: that of the newest epoch in use.
+    package var currentWrapKey: WrapKey {
         guard let held = epochs.last(where: { $0.state == .inUse }) else {
             preconditionFailure("a cluster's ring holds an epoch in use")
         }
         return WrapKey(epoch: held.epoch, key: held.secret)
     }
 
-    /// Nil when this ring does not hold it: not yet, or no more.
+    /// Returns the key of `epoch`, or nil if this key ring has not received it or has deleted it.
     package func key(of epoch: WrapEpoch) -> SecretKey? {
         epochs.first { $0.epoch == epoch }?.secret
     }
@@ -86,15 +91,15 @@ package struct ClusterRing: SealedRing {
         epochs.filter { $0.state == .begun && $0.epoch.number >= number }.map(\.epoch)
     }
 
-    package func holdsTheKeys(of other: ClusterRing) -> Bool {
+    package func hasSameKeys(of other: ClusterRing) -> Bool {
         floor == other.floor && epochs.map(\.epoch) == other.epochs.map(\.epoch)
             && epochs.map(\.state) == other.epochs.map(\.state)
     }
 
-    // MARK: Changes
+    // MARK: =
 
-    /// The next generation, with a new epoch whose number is above `number` and above all it holds.
-    /// It is not in use yet.
+    /// Returns the next generation with a new epoch that is not yet in use. The epoch's number is
+    /// above `number` and above all existing epochs.
     package func beginning(
         above number: UInt32,
         milliseconds: UInt64,
@@ -113,27 +118,27 @@ package struct ClusterRing: SealedRing {
         return next
     }
 
-    /// The next generation, in which `epoch` is in use; this very one where it is already. For an
-    /// epoch that a majority of the key partition's voters holds.
+    /// Returns the next generation with `epoch` in use, or `self` if it already is. A majority of
+    /// the key partition's voters must have stored the epoch.
     package func using(_ epoch: WrapEpoch) throws(KeyError) -> ClusterRing {
-        guard let place = epochs.firstIndex(where: { $0.epoch == epoch }) else {
+        guard let index = epochs.firstIndex(where: { $0.epoch == epoch }) else {
             throw KeyError(
                 .ringRefused,
                 "Wrap key epoch \(epoch) is not in the cluster key ring",
                 remedy: "No action is required, because another epoch replaces it"
             )
         }
-        guard epochs[place].state != .inUse else { return self }
+        guard epochs[index].state != .inUse else { return self }
         var next = self
         next.envelope.generation += 1
-        next.epochs[place].state = .inUse
+        next.epochs[index].state = .inUse
         return next
     }
 
-    /// The next generation without the epochs numbered below `number`; this very one when they went
-    /// before. Nothing wrapped under them opens any more.
+    /// Returns the next generation without the epochs below `number`, or `self` if they are already
+    /// deleted. Keys wrapped with them can no longer be decrypted.
     package func dropping(before number: UInt32) throws(KeyError) -> ClusterRing {
-        guard number <= wrapper.epoch.number else {
+        guard number <= currentWrapKey.epoch.number else {
             throw KeyError(
                 .ringRefused,
                 "Cannot delete older wrap keys, because the wrap key in use is older than "
@@ -149,10 +154,12 @@ package struct ClusterRing: SealedRing {
         return next
     }
 
-    /// The next generation, with what another node's ring holds besides; this very one when that is
-    /// nothing. What was dropped here is not taken back from a node that was away meanwhile, and
-    /// what that node dropped stays here until this node's own rows need it no more.
-    package func taking(_ handover: RingHandover) throws(KeyError) -> ClusterRing {
+    /// Returns the next generation with the epochs of another node's key ring merged in, or `self`
+    /// if nothing changes.
+    ///
+    /// Epochs deleted here are not accepted from a node that missed the deletion. Epochs that the
+    /// other node deleted remain until this node's state store no longer needs them.
+    package func merging(_ handover: RingHandover) throws(KeyError) -> ClusterRing {
         guard handover.clusterID == clusterID else {
             throw KeyError(
                 .ringRefused,
@@ -164,27 +171,29 @@ package struct ClusterRing: SealedRing {
         }
         var next = self
         for offered in handover.epochs where offered.epoch.number >= floor {
-            if let place = next.epochs.firstIndex(where: { $0.epoch == offered.epoch }) {
-                next.epochs[place].state = max(next.epochs[place].state, offered.state)
+            if let index = next.epochs.firstIndex(where: { $0.epoch == offered.epoch }) {
+                next.epochs[index].state = max(next.epochs[index].state, offered.state)
             } else {
                 next.epochs.append(offered)
             }
         }
         next.epochs.sort { $0.epoch < $1.epoch }
-        guard !next.holdsTheKeys(of: self) else { return self }
+        guard !next.hasSameKeys(of: self) else { return self }
         next.envelope.generation += 1
         return next
     }
 
-    /// The next generation above `number`, with the same keys. For a ring that others know by a
-    /// higher one: its files are an older copy, and of two reports only the higher counts.
-    package func surpassing(_ number: UInt64) -> ClusterRing {
+    /// Returns the same keys with a generation above `number`.
+    ///
+    /// This is needed when the files are an older copy and peers know a higher generation, because
+    /// peers keep only the report with the highest generation.
+    package func advancingGeneration(_ number: UInt64) -> ClusterRing {
         var next = self
         next.envelope.generation = max(generation, number) + 1
         return next
     }
 
-    // MARK: Bytes
+    // MARK: Encoding
 
     package var body: [UInt8] {
         var writer = ByteWriter(reserving: EpochList.bytesMax(epochs.count))
@@ -200,7 +209,7 @@ package struct ClusterRing: SealedRing {
     }
 }
 
-/// The epochs of a ring with their keys, as they stand in its file and in a hand-over.
+/// The encoding of a list of epochs and their keys, shared by the key ring file and `RingHandover`.
 enum EpochList {
     private static let epochsMax = 65_536
 

@@ -1,4 +1,5 @@
-/// Names one key in the key partition. Drawn ahead in blocks, never reused; 0 names none.
+/// The ID of a key in the key partition. IDs are allocated in blocks and never reused. Zero means
+/// no key.
 package struct KeyID: Hashable, Comparable, Sendable, CustomStringConvertible {
     package let raw: UInt64
     package init(_ raw: UInt64) { self.raw = raw }
@@ -10,7 +11,7 @@ package struct KeyID: Hashable, Comparable, Sendable, CustomStringConvertible {
 /// The key of one room for one key epoch. Destroying it makes the room unreadable.
 package struct RoomKey: Sendable, CustomStringConvertible, CustomReflectable {
     package let id: KeyID
-    /// Counts the room's keys from 1; bound into everything sealed with this one.
+    /// The number of this key among the room's keys, from 1. Every ciphertext is bound to it.
     package let epoch: UInt32
     package let secret: SecretKey
 
@@ -38,8 +39,9 @@ package struct UserKey: Sendable, CustomStringConvertible, CustomReflectable {
     package var customMirror: Mirror { Mirror(self, children: ["id": id]) }
 }
 
-/// What room key and user key together give: worth keeping per pair, for it spares the first of
-/// two HMACs of every event. Forget it when either key is destroyed.
+/// The pseudorandom key derived from a room key and a user key.
+///
+/// Caching it saves one of the two HMACs per event. Discard it when either key is destroyed.
 package struct ContentKey: Sendable, CustomStringConvertible, CustomReflectable {
     package let roomKey: KeyID
     package let userKey: KeyID

@@ -1,13 +1,13 @@
 internal import CCipher
 internal import Primitives
 
-/// The clear facts that a sealed body is tied to: moved to another event, room or type, it does
-/// not open.
+/// The associated data of an encrypted event body. A body that is moved to another event, room or
+/// type fails authentication.
 package struct ContentBinding: Sendable {
     package let room: String
     package let event: String
     package let type: String
-    /// The layout of what is sealed (content, salt, parts).
+    /// The version of the plaintext layout (content, salt, parts).
     package let schema: UInt16
 
     package init(room: String, event: String, type: String, schema: UInt16) {
@@ -18,7 +18,7 @@ package struct ContentBinding: Sendable {
     }
 }
 
-/// The clear beginning of a sealed body: which keys open it.
+/// The unencrypted header of an encrypted event body, which identifies its keys.
 package struct SealedHeader: Equatable, Sendable {
     package static let count = 23
     package let schema: UInt16
@@ -47,13 +47,13 @@ package struct SealedHeader: Equatable, Sendable {
     }
 }
 
-/// Seals what an event says, once, before it is replicated (architecture 2.6).
+/// The cipher for event content, which is encrypted once, before replication.
 ///
-/// The key is used for one message: it comes from the event ID, which commits to the content
-/// together with a random salt, so sealing the same event again gives the same bytes and a zero
-/// nonce is safe. Never seal two different plaintexts under one event ID, user and room key.
+/// Each event has a one-time key derived from its event ID, which commits to the content and a
+/// random salt. Encryption is therefore deterministic and a zero nonce is safe. Never encrypt two
+/// different plaintexts with the same event ID, user key and room key.
 package enum ContentSealer {
-    /// Bytes added to what is sealed.
+    /// The number of bytes that encryption adds.
     package static let overhead = SealedHeader.count + Cipher.tagCount
 
     package static func seal(
@@ -83,8 +83,10 @@ package enum ContentSealer {
         }
     }
 
-    /// The plaintext. Throws `SealError.doesNotOpen` when anything differs from the sealing:
-    /// keys, binding or a single bit.
+    /// Returns the plaintext.
+    ///
+    /// - Throws: `SealError.authenticationFailed` if the keys, the binding or any bit differs from
+    ///   the encryption.
     package static func open(
         _ sealed: ArraySlice<UInt8>,
         for binding: ContentBinding,
@@ -93,13 +95,13 @@ package enum ContentSealer {
         let header = try SealedHeader(of: sealed)
         guard header.roomKey == key.roomKey, header.userKey == key.userKey,
             header.epoch == key.epoch, header.schema == binding.schema
-        else { throw .doesNotOpen }
+        else { throw .authenticationFailed }
         let count = sealed.count - overhead
-        var verdict: Int32 = 0
+        var status: Int32 = 0
         let plaintext = sealed.withUnsafeBytes { sealed in
             [UInt8](unsafeUninitializedCapacity: max(1, count)) { out, initialized in
                 let header = UnsafeRawBufferPointer(rebasing: sealed[..<headerEnd])
-                verdict = withOneTimeKey(binding, key, header: header) { oneTime, aad in
+                status = withOneTimeKey(binding, key, header: header) { oneTime, aad in
                     warbler_gcm_open(
                         oneTime,
                         zeroNonce,
@@ -110,11 +112,11 @@ package enum ContentSealer {
                         out.baseAddress!
                     )
                 }
-                initialized = verdict == 1 ? count : 0
+                initialized = status == 1 ? count : 0
             }
         }
-        precondition(verdict >= 0, "AES-GCM needs no more than memory")
-        guard verdict == 1 else { throw .doesNotOpen }
+        precondition(status >= 0, "AES-GCM needs no more than memory")
+        guard status == 1 else { throw .authenticationFailed }
         return plaintext
     }
 
@@ -142,8 +144,10 @@ package enum ContentSealer {
         raw.storeBytes(of: key.userKey.raw.bigEndian, toByteOffset: 15, as: UInt64.self)
     }
 
-    /// Derives the event's key and lays out the associated data, both on the stack:
-    /// header ‖ (length ‖ bytes) of room, event and type. The header holds epoch and schema.
+    /// Derives the event's key and builds the associated data, both on the stack.
+    ///
+    /// The associated data is the header, which contains the epoch and the schema, followed by the
+    /// length-prefixed room ID, event ID and type.
     private static func withOneTimeKey(
         _ binding: ContentBinding,
         _ key: ContentKey,
@@ -183,7 +187,7 @@ package enum ContentSealer {
         }
     }
 
-    /// A 32-bit length and the UTF-8 bytes; returns the offset behind them.
+    /// Writes a 32-bit length and the UTF-8 bytes, and returns the offset after them.
     private static func appendText(
         _ text: String,
         to buffer: UnsafeMutableRawBufferPointer,
@@ -203,10 +207,10 @@ package enum ContentSealer {
     }
 }
 
-/// Safe only under a key that seals one message.
+/// An all-zero nonce. It is safe only with a key that encrypts a single message.
 let zeroNonce = [UInt8](repeating: 0, count: Cipher.nonceCount)
 
-/// HKDF-Extract from slot to slot.
+/// HKDF-Extract with a secret salt. The inputs and the result stay in protected memory.
 func extract(salt: SecretKey, from key: SecretKey) -> SecretKey {
     salt.withUnsafeBytes { salt in
         key.withUnsafeBytes { ikm in

@@ -1,7 +1,7 @@
 internal import CCipher
 internal import Primitives
 
-/// A SHA-256 value held in place: no allocation, fit to be a dictionary key or a field.
+/// A SHA-256 digest stored inline, without a heap allocation.
 package struct Digest: Hashable, Sendable, CustomStringConvertible {
     package static let count = 32
     private let words: InlineWords
@@ -15,10 +15,10 @@ package struct Digest: Hashable, Sendable, CustomStringConvertible {
 
     private init(words: InlineWords) { self.words = words }
 
-    /// 32 zero bytes: what stands before the first record of a chain.
+    /// The all-zero digest, which precedes the first record of a hash chain.
     package static let zero = Digest(words: InlineWords())
 
-    /// The first 32 bytes of `bytes`, which must hold that many.
+    /// Creates a digest from exactly 32 bytes, without hashing them.
     package init(_ bytes: ArraySlice<UInt8>) {
         precondition(bytes.count == Digest.count, "a digest has 32 bytes, not \(bytes.count)")
         var words = InlineWords()
@@ -82,7 +82,7 @@ package struct Digest: Hashable, Sendable, CustomStringConvertible {
     package var description: String { hexadecimal(bytes) }
 }
 
-/// SHA-256 piece by piece, for what does not fit in memory at once.
+/// An incremental SHA-256 hasher for data that does not fit in memory.
 package struct DigestBuilder: ~Copyable {
     private let state: OpaquePointer
 

@@ -1,7 +1,7 @@
 internal import Primitives
 
-/// What an account item is. Part of the key derivation, so a sealed profile never opens as a
-/// credential. Numbers are on disk: never reuse one.
+/// The kind of an account item. It is an input to the key derivation, so an encrypted profile
+/// cannot be decrypted as a credential. The raw values are stored on disk; never reuse one.
 package enum ItemKind: UInt8, Sendable, CaseIterable {
     case profile = 1
     case accountData = 2
@@ -20,11 +20,11 @@ package enum ItemKind: UInt8, Sendable, CaseIterable {
     case other = 255
 }
 
-/// The clear facts that a sealed account item is tied to.
+/// The associated data of an encrypted account item.
 package struct ItemBinding: Sendable {
     package let user: String
     package let kind: ItemKind
-    /// Which one of its kind: the account data type, the device ID, …
+    /// The item's name within its kind, such as the account data type or the device ID.
     package let name: String
 
     package init(user: String, kind: ItemKind, name: String) {
@@ -34,11 +34,11 @@ package struct ItemBinding: Sendable {
     }
 }
 
-/// Seals what belongs to one account under that user's key.
+/// The cipher for account items, which are encrypted with their user's key.
 ///
-/// An item may be sealed many times with different content, so every sealing takes a fresh
-/// 16-byte random salt into its key derivation; the nonce stays zero because no key is used
-/// twice. Layout: version, key ID, salt, ciphertext, tag (`Specs/Reference/Formats/SealedBody.md`).
+/// An item can be rewritten with different content, so each encryption derives a one-time key from
+/// a fresh 16-byte salt. This makes the zero nonce safe. The layout is version, key ID, salt,
+/// ciphertext and tag (`Specs/Reference/Formats/SealedBody.md`).
 package enum ItemSealer {
     package static let saltCount = 16
     package static let overhead = headerCount + Cipher.tagCount
@@ -73,7 +73,7 @@ package enum ItemSealer {
         for binding: ItemBinding,
         with key: UserKey
     ) throws(SealError) -> [UInt8] {
-        guard try keyID(of: sealed) == key.id else { throw .doesNotOpen }
+        guard try keyID(of: sealed) == key.id else { throw .authenticationFailed }
         let bodyStart = sealed.startIndex + headerCount
         let header = sealed[sealed.startIndex..<bodyStart]
         let aad = associatedData(header, binding)
@@ -91,7 +91,7 @@ package enum ItemSealer {
         try open(sealed[...], for: binding, with: key)
     }
 
-    /// Which user key opens this item.
+    /// Returns the ID of the user key that decrypts the item.
     package static func keyID(of sealed: ArraySlice<UInt8>) throws(SealError) -> KeyID {
         guard sealed.count >= overhead else {
             throw .malformed(

@@ -7,7 +7,7 @@
 /// No label may be a prefix of another, so that a parameter can follow a label without ambiguity.
 /// The labels for database files are in `CRocksDB/FileCipher.cpp`.
 package enum KeyDerivationLabel: String, CaseIterable, Sendable {
-    // MARK: Key rings and stored content
+    // MARK: =
 
     /// The key that encrypts a ring key, derived from a root key.
     case rootWrap = "warbler/root-wrap/1"
@@ -26,7 +26,7 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     /// The key that encrypts one cached thumbnail. A counter follows the label.
     case thumbnail = "warbler/thumbnail/1"
 
-    // MARK: Cluster, backups and audit log
+    // MARK: =
 
     /// The private key that authenticates a node to its peers.
     case peerKey = "warbler/peer-key/1"
@@ -43,7 +43,7 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     /// The seed of the key that signs audit checkpoints.
     case auditCheckpoint = "warbler/audit/checkpoint/1"
 
-    // MARK: Credentials and identifiers
+    // MARK: =
 
     /// The key that authenticates refresh tokens and expiring access tokens.
     case refreshTokenMAC = "warbler/refresh-token-mac/1"
@@ -68,7 +68,7 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     /// The key for the IDs of sync filters.
     case filterID = "warbler/filter-id/1"
 
-    // MARK: OAuth and web pages
+    // MARK: =
 
     /// The key that authenticates OAuth client IDs.
     case oauthClientID = "warbler/oauth-client-id/1"
@@ -89,7 +89,7 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     /// The MAC input for the nonce of a login at an OIDC provider.
     case oidcNonce = "warbler/oidc-nonce/1"
 
-    // MARK: Remote CLI login
+    // MARK: =
 
     /// The parent key of the other labels in this group. The timeline number follows the label.
     case cliLogin = "warbler/cli-login/1"

@@ -1,33 +1,34 @@
-/// Why keys are not at hand: a code an operator can look up, what happened, and the way out.
+/// An error in loading or changing keys, with a code, a message and a remedy for the administrator.
 ///
-/// The codes are listed in `Specs/Reference/Formats/Keyring.md` and are never given a second meaning.
+/// The codes are listed in `Specs/Reference/Formats/Keyring.md` and are never reused.
 package struct KeyError: Error, Equatable, Sendable, CustomStringConvertible {
+    /// The stable error codes.
     package enum Code: String, Sendable, CaseIterable {
         /// The root key is missing, unreadable or not a key.
         case rootUnavailable = "E-KEY-UNREADABLE"
-        /// The root key's file can be read by others.
+        /// Other users can read the root key file.
         case rootExposed = "E-KEY-PERMISSIONS"
-        /// The root key lies on the file system it protects.
-        case rootBesideData = "E-KEY-SAME-FILESYSTEM"
-        /// No slot of the key ring opens with this root key. The data is untouched.
+        /// The root key is on the same file system as the data that it protects.
+        case rootOnDataFileSystem = "E-KEY-SAME-FILESYSTEM"
+        /// The root key decrypts none of the key ring's slots. No data was changed.
         case wrongRoot = "E-KEY-MISMATCH"
-        /// Both generations of the key ring are damaged.
-        case ringDamaged = "E-KEYRING-CORRUPT"
+        /// Both generations of the key ring are corrupt.
+        case ringCorrupt = "E-KEYRING-CORRUPT"
         /// The key ring is older than one this node has already used.
         case ringRolledBack = "E-KEYRING-ROLLBACK"
-        /// There is no key ring where one is expected, or one where none may be.
+        /// The key ring is missing, or one already exists where a new one is to be created.
         case ringMissing = "E-KEYRING-MISSING"
-        /// A change of the key ring that its present state does not allow.
+        /// The key ring's current state does not allow the change.
         case ringRefused = "E-KEYRING-STATE"
         /// The files of the key ring cannot be read, written or locked.
         case ringUnusable = "E-KEYRING-IO"
-        /// The cluster's ring is not that of the cluster whose log lies beside it.
-        case foreignRing = "E-KEYRING-WRONG-CLUSTER"
-        /// A file or row names an epoch whose key is not in the ring.
+        /// The cluster key ring and the log belong to different clusters.
+        case wrongCluster = "E-KEYRING-WRONG-CLUSTER"
+        /// A file or row refers to an epoch that is not in the key ring.
         case unknownEpoch = "E-KEY-UNKNOWN-EPOCH"
-        /// A file without encryption in an encrypted store.
+        /// An encrypted store contains an unencrypted file.
         case plaintextFile = "E-KEY-PLAINTEXT-FILE"
-        /// The provider of the root key does not answer.
+        /// The root key provider does not respond.
         case providerUnreachable = "E-KEY-PROVIDER"
     }
 
@@ -41,8 +42,8 @@ package struct KeyError: Error, Equatable, Sendable, CustomStringConvertible {
         self.remedy = remedy
     }
 
-    /// What the process exits with: 75 (try again) when a provider is away, else 78
-    /// (configuration), as in sysexits.h.
+    /// The exit status from `sysexits.h`: 75 (temporary failure) if the provider is unreachable,
+    /// otherwise 78 (configuration error).
     package var exitStatus: Int32 { code == .providerUnreachable ? 75 : 78 }
 
     /// The message followed by the remedy, as complete sentences.

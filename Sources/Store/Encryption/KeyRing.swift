@@ -1,20 +1,20 @@
 package import Primitives
 
-/// The families of keys that a node's ring holds. Numbers are on disk: never reuse one (3 was for
-/// keys that the cluster's ring holds now).
+/// The kinds of key in a node's key ring. The raw values are stored on disk; never reuse one. Value
+/// 3 is retired: those keys moved to the cluster key ring.
 package enum KeyKind: UInt8, Sendable, CaseIterable {
-    /// Files of the store (layer 1); its epochs are rotated weekly.
+    /// The data key for file encryption. It is rotated weekly.
     case data = 1
-    /// Checksums of files that an attacker could otherwise recompute.
+    /// The key for file MACs, which an attacker cannot recompute as they could a checksum.
     case mac = 2
     /// This node's own secrets (session cookies, the transport's private key).
     case node = 4
 }
 
-/// One key of a node's ring.
+/// One key in a node's key ring.
 package struct RingKey: Sendable {
     package let kind: KeyKind
-    /// Counts the keys of one kind from 1.
+    /// The number of this key among the keys of its kind, from 1.
     package let epoch: UInt32
     /// Milliseconds since 1970.
     package let createdMilliseconds: UInt64
@@ -28,17 +28,18 @@ package struct RingKey: Sendable {
     }
 }
 
-/// The keys of one node's store, as they are once a root key has opened the file.
+/// The decrypted key ring that holds one node's own keys.
 package struct KeyRing: SealedRing {
     package static var kind: RingKind { .node }
     package var envelope: RingEnvelope
-    /// 16 random bytes that name the store; part of every file's key derivation.
+    /// The 16 random bytes that identify the store. They are an input to every file's key
+    /// derivation.
     package let storeID: [UInt8]
     /// In order of kind and epoch.
     package private(set) var keys: [RingKey]
     private static let keysMax = 100_000
 
-    /// A new ring with the first epoch of every kind and one slot for `root`.
+    /// Creates a key ring with the first epoch of every kind and one slot for `root`.
     package static func create(
         root: SecretKey,
         milliseconds: UInt64,
@@ -64,7 +65,7 @@ package struct KeyRing: SealedRing {
         self.keys = keys
     }
 
-    // MARK: Bytes
+    // MARK: Encoding
 
     package var body: [UInt8] {
         var writer = ByteWriter(reserving: 32 + keys.count * 45)
@@ -105,9 +106,9 @@ package struct KeyRing: SealedRing {
         self.init(envelope: envelope, storeID: storeID, keys: keys)
     }
 
-    // MARK: Epochs
+    // MARK: =
 
-    /// The key new things are sealed with: the highest epoch.
+    /// Returns the key with the highest epoch, which encrypts new data.
     package func current(_ kind: KeyKind) -> RingKey {
         guard let key = keys.last(where: { $0.kind == kind }) else {
             preconditionFailure("a ring holds a key of every kind")
@@ -130,11 +131,11 @@ package struct KeyRing: SealedRing {
         keys.filter { $0.kind == kind }.map(\.epoch)
     }
 
-    package func holdsTheKeys(of other: KeyRing) -> Bool {
+    package func hasSameKeys(of other: KeyRing) -> Bool {
         KeyKind.allCases.allSatisfy { epochs(of: $0) == other.epochs(of: $0) }
     }
 
-    /// The next generation, with a new epoch of `kind` that new things are sealed with.
+    /// Returns the next generation, with a new current epoch of `kind`.
     package func rotating(
         _ kind: KeyKind,
         milliseconds: UInt64,
@@ -148,13 +149,15 @@ package struct KeyRing: SealedRing {
             createdMilliseconds: milliseconds,
             secret: SecretKey(drawnBy: random)
         )
-        let place = next.keys.lastIndex { $0.kind == kind }! + 1
-        next.keys.insert(added, at: place)
+        let index = next.keys.lastIndex { $0.kind == kind }! + 1
+        next.keys.insert(added, at: index)
         return next
     }
 
-    /// The next generation without some old epochs. Nothing sealed with them opens any more: call
-    /// this once no file and no checkpoint names them, or to destroy what does.
+    /// Returns the next generation without the given epochs.
+    ///
+    /// Data encrypted with them becomes unreadable. Call this when no file or checkpoint refers to
+    /// them, or to destroy those that do.
     package func dropping(_ kind: KeyKind, epochs: [UInt32]) throws(KeyError) -> KeyRing {
         for epoch in epochs { _ = try key(kind, epoch: epoch) }
         let inUse = current(kind).epoch

@@ -1,6 +1,6 @@
 internal import Primitives
 
-/// What a wrapped key is for. Numbers are on disk: never reuse one.
+/// The purpose of a wrapped key. The raw values are stored on disk; never reuse one.
 package enum WrappedKind: UInt8, Sendable, CaseIterable {
     case room = 1
     case user = 2
@@ -9,15 +9,15 @@ package enum WrappedKind: UInt8, Sendable, CaseIterable {
     case server = 4
 }
 
-/// Names a wrapped key and what it was wrapped with: the clear beginning of its row.
+/// The unencrypted header of a wrapped key, which identifies the key and its wrap key.
 package struct WrappedHeader: Equatable, Sendable {
     private static let version: UInt8 = 2
     static let count = 1 + 1 + 8 + 4 + 4 + 8 + Cipher.nonceCount
     package let kind: WrappedKind
     package let id: KeyID
-    /// The key's own epoch: a room key's, 0 for the rest.
+    /// The key's own epoch if it is a room key, otherwise 0.
     package let keyEpoch: UInt32
-    /// The epoch of the wrap key, in the cluster's ring.
+    /// The epoch of the wrap key in the cluster key ring.
     package let wrapEpoch: WrapEpoch
 
     package init(kind: WrappedKind, id: KeyID, keyEpoch: UInt32, wrapEpoch: WrapEpoch) {
@@ -63,9 +63,9 @@ package struct WrappedHeader: Equatable, Sendable {
     }
 }
 
-/// Wraps keys for the rows and the log of the key partition (architecture 2.6): AES-256-GCM under
-/// the key of one of the cluster's wrap epochs. The row does not open under another key ID,
-/// kind or epoch than it was wrapped for.
+/// AES-256-GCM key wrapping for the keys in the key partition's log and state store.
+///
+/// A wrapped key is bound to its ID, kind and epoch, and fails authentication with any others.
 package enum KeyWrap {
     /// `nonce` must be 12 fresh random bytes; one epoch's key wraps at most 2³² keys.
     package static func wrap(
@@ -77,7 +77,7 @@ package enum KeyWrap {
         secret.withExposedBytes { wrap(bytes: $0, as: header, with: wrapKey, nonce: nonce) }
     }
 
-    /// For keys that are not 32 bytes long, such as a certificate authority's.
+    /// Wraps a key that is not 32 bytes long, such as that of a certificate authority.
     package static func wrap(
         bytes: [UInt8],
         as header: WrappedHeader,
@@ -85,7 +85,7 @@ package enum KeyWrap {
         nonce: [UInt8]
     ) -> [UInt8] {
         let clear = header.encoded(nonce: nonce)
-        defer { Cipher.forgetKeys() }
+        defer { Cipher.clearCachedKeys() }
         return wrapKey.withUnsafeBytes {
             Cipher.seal(key: $0, nonce: nonce, aad: label + clear, bytes[...], after: clear)
         }
@@ -104,17 +104,17 @@ package enum KeyWrap {
         return SecretKey(bytes)
     }
 
-    /// Compares the header with what the caller looked for before it opens anything.
+    /// Checks that the header equals `expected`, then decrypts the key.
     package static func unwrapBytes(
         _ wrapped: ArraySlice<UInt8>,
         as expected: WrappedHeader,
         with wrapKey: SecretKey
     ) throws(SealError) -> [UInt8] {
-        guard try WrappedHeader(of: wrapped) == expected else { throw .doesNotOpen }
+        guard try WrappedHeader(of: wrapped) == expected else { throw .authenticationFailed }
         let bodyStart = wrapped.startIndex + WrappedHeader.count
         let clear = Array(wrapped[..<bodyStart])
         let nonce = Array(clear.suffix(Cipher.nonceCount))
-        defer { Cipher.forgetKeys() }
+        defer { Cipher.clearCachedKeys() }
         return try wrapKey.withUnsafeBytes { key throws(SealError) in
             try Cipher.open(key: key, nonce: nonce, aad: label + clear, wrapped[bodyStart...])
         }

@@ -18,14 +18,15 @@ package struct PasswordCost: Equatable, Sendable {
     /// 3 passes over 64 MiB, one lane, for owners and administrators.
     package static let administrator = PasswordCost(passes: 3, memoryKiB: 65_536, lanes: 1)
 
-    /// What a stored hash may ask for; more would let a tampered row stop the server.
+    /// Whether the cost is within the limits for a stored hash. Without limits, a tampered row
+    /// could stall the server.
     var isSane: Bool {
         (1...16).contains(passes) && (8...1_048_576).contains(memoryKiB)
             && (1...16).contains(lanes) && memoryKiB >= 8 * lanes
     }
 }
 
-/// A server-wide secret that a stolen table of hashes is worthless without.
+/// A server-wide secret without which stolen password hashes cannot be attacked.
 package struct Pepper: Sendable {
     package let id: UInt32
     package let secret: SecretKey
@@ -35,16 +36,16 @@ package struct Pepper: Sendable {
     }
 }
 
-/// Hashes and checks passwords with Argon2id.
+/// Password hashing and verification with Argon2id.
 ///
-/// Text form: `$argon2id$v=19$m=19456,t=2,p=1[,keyid=7]$salt$tag`, salt and tag in base64
-/// without padding; with a `keyid` the tag is HMAC-SHA-256(pepper, tag). Each call holds
-/// `memoryKiB` and one core for tens of milliseconds: never on an event loop.
+/// The text form is `$argon2id$v=19$m=19456,t=2,p=1[,keyid=7]$salt$tag`, with salt and tag in
+/// unpadded Base64. With a `keyid`, the tag is HMAC-SHA-256(pepper, tag). Each call uses
+/// `memoryKiB` and one core for tens of milliseconds, so never call it on an event loop.
 package enum PasswordHash {
     package static let saltCount = 16
     package static let tagCount = 32
 
-    /// The raw 32-byte tag, or nil where libargon2 refuses (no memory left).
+    /// Returns the raw 32-byte tag, or nil if libargon2 runs out of memory.
     package static func rawTag(
         _ password: [UInt8],
         salt: [UInt8],
@@ -65,7 +66,8 @@ package enum PasswordHash {
         return code == 0 ? out : nil
     }
 
-    /// `salt` must be 16 fresh random bytes. Nil where there is no memory left.
+    /// Returns the hash in text form, or nil if memory runs out. `salt` must be 16 fresh random
+    /// bytes.
     package static func hash(
         _ password: [UInt8],
         salt: [UInt8],
@@ -80,11 +82,13 @@ package enum PasswordHash {
             + "$\(Base64.encode(salt))$\(Base64.encode(tag))"
     }
 
-    package enum Verdict: Equatable, Sendable {
-        /// Right. `stale`: the cost or pepper is not today's, so hash again and store that.
-        case right(stale: Bool)
-        case wrong
-        /// The stored text is not one of ours, or it names a pepper that is not at hand.
+    /// The result of checking a password against a stored hash.
+    package enum PasswordMatch: Equatable, Sendable {
+        /// The password is correct. If `stale` is true, the cost or pepper is outdated and the
+        /// caller should store a new hash.
+        case correct(stale: Bool)
+        case incorrect
+        /// The stored hash is malformed or refers to an unavailable pepper.
         case unreadable(String)
         /// No memory left for the computation.
         case failed
@@ -95,7 +99,7 @@ package enum PasswordHash {
         against text: String,
         cost: PasswordCost = .user,
         peppers: [Pepper] = []
-    ) -> Verdict {
+    ) -> PasswordMatch {
         guard let stored = StoredHash(text) else { return .unreadable("not an Argon2id hash") }
         guard var tag = rawTag(password, salt: stored.salt, cost: stored.cost) else {
             return .failed
@@ -106,12 +110,12 @@ package enum PasswordHash {
             }
             tag = Cipher.hmacSHA256(key: pepper.secret, tag)
         }
-        guard Cipher.constantTimeEquals(tag, stored.tag) else { return .wrong }
-        return .right(stale: stored.cost != cost || stored.pepper != peppers.last?.id)
+        guard Cipher.constantTimeEquals(tag, stored.tag) else { return .incorrect }
+        return .correct(stale: stored.cost != cost || stored.pepper != peppers.last?.id)
     }
 }
 
-/// The parsed text form.
+/// A password hash parsed from its text form.
 private struct StoredHash {
     var cost: PasswordCost
     var pepper: UInt32?

@@ -1,18 +1,18 @@
 internal import CCipher
 
-/// Somebody else's key, by which their signatures with SHA-256 are checked.
+/// A third party's public key for verifying signatures that use SHA-256.
 package enum PublicKey: Hashable, Sendable {
-    /// Signs by RSASSA-PKCS1-v1_5. Both numbers big-endian.
+    /// An RSASSA-PKCS1-v1_5 key. Both numbers are big-endian.
     case rsa(modulus: [UInt8], exponent: [UInt8])
-    /// Signs by ECDSA: the point's coordinates, 32 bytes each.
+    /// An ECDSA key. Each coordinate has 32 bytes.
     case p256(x: [UInt8], y: [UInt8])
 
-    /// 2,048 bits are the least that anybody should trust; more than 8,192 cost time and tell nothing.
+    /// Moduli below 2,048 bits are insecure, and those above 8,192 bits only cost time.
     private static let modulusBytes = 256...1_024
     private static let exponentBytesMax = 8
     private static let coordinateBytes = 32
 
-    /// False too for a key that is none.
+    /// Returns whether the signature is valid. A malformed key gives false.
     package func isValid(_ signature: [UInt8], of message: [UInt8]) -> Bool {
         switch self {
         case .rsa(let modulus, let exponent):

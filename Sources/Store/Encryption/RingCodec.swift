@@ -1,6 +1,7 @@
 internal import Primitives
 
-/// What a ring's file tells without any key: enough to name it in an error.
+/// The part of a key ring file that can be read without a key. It identifies the key ring in error
+/// messages.
 package struct RingPreamble: Sendable, Equatable {
     package let ringID: [UInt8]
     package let generation: UInt64
@@ -9,7 +10,7 @@ package struct RingPreamble: Sendable, Equatable {
     fileprivate let nonce: [UInt8]
     fileprivate let body: [UInt8]
 
-    /// `ring 0a1b…, generation 4; slots current 11aa…, next 22bb…`
+    /// A description such as `key ring 0a1b…, generation 4; slots current 11aa…, next 22bb…`.
     package var summary: String {
         let slots = slots.map { "\($0.kind) \($0.fingerprint)" }.joined(separator: ", ")
         return "key ring \(hexadecimal(ringID.prefix(8))), generation \(generation); slots \(slots)"
@@ -24,9 +25,9 @@ private enum RingFormat {
     static let slotsMax = 8
 }
 
-/// The bytes of a ring's file (`Specs/Reference/Formats/Keyring.md`).
+/// The key ring file format (`Specs/Reference/Formats/Keyring.md`).
 extension SealedRing {
-    /// One file's bytes. `nonce` must be 12 fresh random bytes.
+    /// Returns the contents of the key ring file. `nonce` must be 12 fresh random bytes.
     package func encoded(nonce: [UInt8]) -> [UInt8] {
         var body = body
         defer { Cipher.wipe(&body) }
@@ -56,28 +57,30 @@ extension SealedRing {
         return file.bytes
     }
 
-    /// Checks what can be checked without a key. Throws `E-KEYRING-CORRUPT` for anything but whole bytes.
+    /// Validates and parses the file as far as possible without a key.
+    ///
+    /// - Throws: `E-KEYRING-CORRUPT` if the file is not intact.
     package static func preamble(of bytes: [UInt8]) throws(KeyError) -> RingPreamble {
         guard bytes.count > RingFormat.magic.count + Digest.count,
             bytes.starts(with: RingFormat.magic)
         else {
-            throw damaged("the file has no key ring header")
+            throw corruptionError("the file has no key ring header")
         }
         let end = bytes.count - Digest.count
         guard Digest(of: bytes[..<end]) == Digest(bytes[end...]) else {
-            throw damaged("checksum mismatch")
+            throw corruptionError("checksum mismatch")
         }
         do throws(DecodeError) {
             return try parse(bytes[..<end])
         } catch {
-            throw damaged(error.description)
+            throw corruptionError(error.description)
         }
     }
 
-    /// Opens a ring with a root key.
+    /// Decrypts a key ring with a root key.
     ///
-    /// Throws `E-KEYRING-CORRUPT` when the bytes are damaged and `E-KEY-MISMATCH`, with the fingerprints of
-    /// the slots, when `root` opens none of them.
+    /// - Throws: `E-KEYRING-CORRUPT` if the file is corrupt, or `E-KEY-MISMATCH`, with the slots'
+    ///   fingerprints, if `root` decrypts no slot.
     package init(opening bytes: [UInt8], root: SecretKey) throws(KeyError) {
         let preamble = try Self.preamble(of: bytes)
         let ringKey = preamble.slots.lazy.compactMap {
@@ -100,7 +103,7 @@ extension SealedRing {
                 preamble.body[...]
             )
         } catch {
-            throw Self.damaged("the encrypted keys failed authentication")
+            throw Self.corruptionError("the encrypted keys failed authentication")
         }
         defer { Cipher.wipe(&body) }
         let envelope = RingEnvelope(
@@ -112,7 +115,7 @@ extension SealedRing {
         do throws(DecodeError) {
             self = try Self(envelope: envelope, body: body)
         } catch {
-            throw Self.damaged(error.description)
+            throw Self.corruptionError(error.description)
         }
     }
 
@@ -166,9 +169,9 @@ extension SealedRing {
         Cipher.derive(from: ringKey, salt: ringID, for: .ringBody)
     }
 
-    private static func damaged(_ why: String) -> KeyError {
+    private static func corruptionError(_ why: String) -> KeyError {
         KeyError(
-            .ringDamaged,
+            .ringCorrupt,
             "\(kind.fileName) is corrupt: \(why)",
             remedy: "Restore the file from a copy. The data cannot be decrypted without it"
         )
@@ -176,7 +179,7 @@ extension SealedRing {
 }
 
 extension ByteWriter {
-    /// The 32 bytes of a key. Whoever owns this writer wipes what it holds.
+    /// Appends the 32 bytes of a key. The owner of the writer must wipe its buffer.
     package mutating func secret(_ key: SecretKey) {
         key.withUnsafeBytes { bytes.append(contentsOf: $0) }
     }

@@ -1,18 +1,20 @@
-/// One way into a key ring: the ring key, wrapped under one root key.
+/// A key slot of a key ring: the ring key, wrapped with one root key.
 package struct RootSlot: Sendable, Equatable {
-    /// Numbers are on disk: never reuse one.
+    /// The role of a slot. The raw values are stored on disk; never reuse one.
     package enum Kind: UInt8, Sendable {
-        /// Opens the ring today. Can be dropped once a next one was promoted.
+        /// The slot of the current root key. It can be removed after the next root key is promoted.
         case current = 1
-        /// Written ahead of a change of root; opens the ring too. Can become current.
+        /// The slot that is added before a root key rotation. It also decrypts the key ring and can
+        /// be promoted.
         case next = 2
-        /// For the owner's offline key (HPKE). Reserved: written and kept, not yet opened here.
+        /// The slot for the owner's offline key (HPKE). It is reserved: stored and preserved, but
+        /// not yet decrypted.
         case recovery = 3
     }
 
     package let kind: Kind
     package let fingerprint: KeyFingerprint
-    /// For a root slot: 12 bytes nonce, 32 bytes wrapped key, 16 bytes tag.
+    /// For a root key: the 12-byte nonce, the 32-byte wrapped key and the 16-byte tag.
     let wrapped: [UInt8]
     static let wrappedCount = Cipher.nonceCount + SecretKey.count + Cipher.tagCount
 
@@ -41,7 +43,7 @@ package struct RootSlot: Sendable, Equatable {
         self.init(kind: kind, fingerprint: fingerprint, wrapped: nonce + sealed)
     }
 
-    /// The ring key, or nil when `root` is not this slot's.
+    /// Returns the ring key, or nil if `root` does not belong to this slot.
     func open(with root: SecretKey, ringID: [UInt8]) -> SecretKey? {
         guard kind != .recovery, wrapped.count == RootSlot.wrappedCount else { return nil }
         let opened = try? Cipher.openGCM(
@@ -55,7 +57,7 @@ package struct RootSlot: Sendable, Equatable {
         return SecretKey(bytes)
     }
 
-    /// The same slot under another kind: what it wraps stays.
+    /// Returns a copy with another kind and the same wrapped key.
     func becoming(_ kind: Kind) -> RootSlot {
         RootSlot(kind: kind, fingerprint: fingerprint, wrapped: wrapped)
     }
@@ -64,8 +66,8 @@ package struct RootSlot: Sendable, Equatable {
         Cipher.derive(from: root, salt: ringID, for: .rootWrap)
     }
 
-    // The kind is left out: promotion changes it without the root key at hand. The ring's body
-    // authenticates it.
+    // The kind is omitted because promotion changes it without access to the root key. The key
+    // ring's body authenticates the kind.
     private static func associatedData(_ fingerprint: KeyFingerprint, _ ringID: [UInt8]) -> [UInt8]
     {
         KeyDerivationLabel.rootSlot.bytes + ringID + fingerprint.bytes
@@ -75,7 +77,8 @@ package struct RootSlot: Sendable, Equatable {
 extension SealedRing {
     package func slot(_ kind: RootSlot.Kind) -> RootSlot? { slots.first { $0.kind == kind } }
 
-    /// First step of a change of root: the next generation opens with `root` too.
+    /// Returns the next generation, which `root` also decrypts. This is the first step of a root
+    /// key rotation.
     package func addingNextRoot(
         _ root: SecretKey,
         random: (Int) -> [UInt8]
@@ -108,7 +111,8 @@ extension SealedRing {
         return changed
     }
 
-    /// Second step: next becomes current; the old one still opens the ring, as next.
+    /// Promotes the next root key, which is the second step of a rotation. The old root key moves
+    /// to the `next` slot and still works.
     package func promotingRoot() throws(KeyError) -> Self {
         guard let next = slot(.next), let current = slot(.current) else {
             throw KeyError(
@@ -127,8 +131,8 @@ extension SealedRing {
         return changed
     }
 
-    /// Last step: the slot beside the current one goes away, and with it the ring key it could
-    /// open: what the old root key has seen opens no later generation.
+    /// Removes the old root key's slot, which is the last step of a rotation. The ring key is
+    /// replaced too, so the old root key gives no access to later generations.
     package func droppingOldRoot(
         current root: SecretKey,
         random: (Int) -> [UInt8]
@@ -150,8 +154,8 @@ extension SealedRing {
         var changed = self
         changed.envelope.generation += 1
         changed.envelope.ringKey = SecretKey(drawnBy: random)
-        // A recovery slot wraps the old ring key and must be written anew by whoever holds the
-        // recipient's public key.
+        // A recovery slot wraps the old ring key, so a holder of the recipient's public key must
+        // write it again.
         changed.envelope.slots = [
             RootSlot(
                 .current,

@@ -1,13 +1,13 @@
 package import Primitives
 
-/// The rings there are. Numbers are on disk: never reuse one.
+/// The kinds of key ring. The raw values are stored on disk; never reuse one.
 package enum RingKind: UInt8, Sendable, CaseIterable {
     /// A node's own keys (`KeyRing`).
     case node = 1
-    /// What replicated keys are wrapped under, the same on every node (`ClusterRing`).
+    /// The wrap keys, which are the same on every node (`ClusterRing`).
     case cluster = 2
 
-    /// Its file; the generation before lies beside it with `.prev`.
+    /// The file name. The previous generation has the additional suffix `.prev`.
     package var fileName: String {
         switch self {
         case .node: "KEYRING"
@@ -16,14 +16,14 @@ package enum RingKind: UInt8, Sendable, CaseIterable {
     }
 }
 
-/// What every ring's file has around its keys: who may open it, and how often it was written.
+/// The metadata that all key ring files share: ID, generation, key slots and ring key.
 package struct RingEnvelope: Sendable {
-    /// 16 random bytes that name the ring for ever.
+    /// The 16 random bytes that permanently identify the key ring.
     package let ringID: [UInt8]
-    /// Counts the written states of this node's file from 1.
+    /// The version of this node's file, counted from 1.
     package internal(set) var generation: UInt64
     package internal(set) var slots: [RootSlot]
-    /// What the slots wrap and the keys lie under.
+    /// The key that the slots wrap and that protects the body.
     var ringKey: SecretKey
 
     init(ringID: [UInt8], generation: UInt64, slots: [RootSlot], ringKey: SecretKey) {
@@ -47,26 +47,29 @@ package struct RingEnvelope: Sendable {
     }
 }
 
-/// Keys that are kept in a file which a root key opens (Specs/Reference/Formats/Keyring.md). A value: every
-/// change gives the next generation, which becomes true when the shell has written it.
+/// A set of keys stored in a file that a root key decrypts (`Specs/Reference/Formats/Keyring.md`).
+///
+/// A key ring is a value. Each change returns the next generation, which takes effect once the
+/// caller has written it to disk.
 package protocol SealedRing: Sendable {
     static var kind: RingKind { get }
     var envelope: RingEnvelope { get set }
-    /// What lies sealed in the file. There are keys in it: wipe it.
+    /// The plaintext of the file's encrypted part. It contains keys, so wipe it after use.
     var body: [UInt8] { get }
 
-    /// Reads back what `body` gave.
+    /// Decodes the bytes that `body` returned.
     init(envelope: RingEnvelope, body: [UInt8]) throws(DecodeError)
 
-    /// A new ring that `root` opens. `random` gives that many bytes fit for keys.
+    /// Creates a key ring that `root` decrypts. `random` must return the given number of
+    /// cryptographically secure bytes.
     static func create(
         root: SecretKey,
         milliseconds: UInt64,
         random: (Int) -> [UInt8]
     ) -> Self
 
-    /// Whether what one opens the other opens too.
-    func holdsTheKeys(of other: Self) -> Bool
+    /// Returns whether both key rings contain the same keys.
+    func hasSameKeys(of other: Self) -> Bool
 }
 
 extension SealedRing {

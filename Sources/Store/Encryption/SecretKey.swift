@@ -1,16 +1,16 @@
 internal import CCipher
 internal import Primitives
 
-/// 32 secret bytes in a slot outside the Swift heap: kept out of core dumps, locked in memory
-/// where the limit allows it, zeroed when the last holder lets go.
+/// A 32-byte secret in a slot outside the Swift heap. The slot is excluded from core dumps, locked
+/// in memory if the limit allows, and zeroed with its last reference.
 ///
-/// It cannot be printed, reflected, hashed or encoded; who needs the bytes asks for them in the
-/// open, with `withUnsafeBytes` or `exposedBytes`. Copies share the slot.
+/// The key cannot be printed, reflected, hashed or encoded. Access is explicit, through
+/// `withUnsafeBytes` or `exposedBytes`. Copies share the slot.
 package struct SecretKey: Sendable, CustomStringConvertible, CustomReflectable {
     package static let count = 32
     private let slot: SecretSlot
 
-    /// Copies 32 bytes in. Wipe the source when it is yours.
+    /// Copies 32 bytes into a new slot. The owner of the source should wipe it.
     package init(_ bytes: ArraySlice<UInt8>) {
         precondition(bytes.count == SecretKey.count, "a key has 32 bytes, not \(bytes.count)")
         slot = SecretSlot()
@@ -21,7 +21,7 @@ package struct SecretKey: Sendable, CustomStringConvertible, CustomReflectable {
 
     package init(_ bytes: [UInt8]) { self.init(bytes[...]) }
 
-    /// A new key of the bytes that `random` gives. The array they came in is wiped.
+    /// Generates a key with `random` and wipes the temporary array.
     package init(drawnBy random: (Int) -> [UInt8]) {
         var bytes = random(SecretKey.count)
         defer { Cipher.wipe(&bytes) }
@@ -41,10 +41,10 @@ package struct SecretKey: Sendable, CustomStringConvertible, CustomReflectable {
         try body(UnsafeRawBufferPointer(start: slot.address, count: SecretKey.count))
     }
 
-    /// A copy on the Swift heap, for APIs that take nothing else. Hand it to `Cipher.wipe`.
+    /// A copy on the Swift heap, for APIs that need an array. Pass it to `Cipher.wipe` after use.
     package var exposedBytes: [UInt8] { withUnsafeBytes { Array($0) } }
 
-    /// The same for as long as `body` takes: wiped after it, so `body` must keep none.
+    /// Calls `body` with a copy of the key and then wipes the copy. `body` must not retain it.
     package func withExposedBytes<Result, Failure: Error>(
         _ body: ([UInt8]) throws(Failure) -> Result
     ) throws(Failure) -> Result {
@@ -81,7 +81,7 @@ package struct SecretKey: Sendable, CustomStringConvertible, CustomReflectable {
         }
     }
 
-    /// Eight bytes that name a key without telling it: they go through HKDF under their own label.
+    /// An identifier that does not reveal the key. It is derived with HKDF under a dedicated label.
     package var fingerprint: KeyFingerprint {
         let derived = Cipher.derive(from: self, for: .keyFingerprint)
         return .init(
@@ -97,7 +97,7 @@ package struct SecretKey: Sendable, CustomStringConvertible, CustomReflectable {
     package var customMirror: Mirror { Mirror(self, children: []) }
 }
 
-/// Eight bytes that an operator may see, log and compare.
+/// An eight-byte identifier of a key that is safe to display, log and compare.
 package struct KeyFingerprint: Hashable, Sendable, CustomStringConvertible {
     package static let count = 8
     package let bytes: [UInt8]
@@ -111,10 +111,10 @@ package struct KeyFingerprint: Hashable, Sendable, CustomStringConvertible {
     package var description: String { hexadecimal(bytes) }
 }
 
-/// Owns one slot of the arena.
+/// The owner of one slot in the protected memory arena.
 ///
-/// Unchecked: the slot is written once, before anybody else can hold it, and zeroed by the last
-/// holder.
+/// It is safe to send because the slot is written once, before it is shared, and zeroed only on
+/// deinitialisation.
 private final class SecretSlot: @unchecked Sendable {
     let address: UnsafeMutableRawPointer
 
@@ -122,7 +122,7 @@ private final class SecretSlot: @unchecked Sendable {
     deinit { warbler_secret_give(address) }
 }
 
-/// How much of the memory for keys is locked, in bytes, for `warbler doctor`.
+/// The locked and unlocked key memory in bytes, as reported by `warbler doctor`.
 package struct SecretMemory: Sendable, Equatable {
     package let locked: Int
     package let unlocked: Int

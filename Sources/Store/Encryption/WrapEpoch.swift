@@ -1,10 +1,9 @@
 internal import Primitives
 
-/// Names one wrap epoch of a cluster.
+/// The identifier of one wrap key epoch.
 ///
-/// The number orders epochs. The fingerprint is the key's own: two nodes that begin an epoch
-/// without having heard of each other may take the same number, and still never name two keys
-/// alike.
+/// The number orders epochs. Two nodes that begin an epoch independently can choose the same
+/// number, so the key's fingerprint distinguishes them.
 package struct WrapEpoch: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// Counts from 1.
     package let number: UInt32
@@ -26,16 +25,16 @@ package struct WrapEpoch: Hashable, Comparable, Sendable, CustomStringConvertibl
         (a.number, a.fingerprint) < (b.number, b.fingerprint)
     }
 
-    /// `2 (0a1b…)`
+    /// A description such as `2 (0a1b…)`.
     package var description: String { "\(number) (\(fingerprintText))" }
 
-    /// Sixteen hexadecimal digits, as of every key's fingerprint.
+    /// The fingerprint as sixteen hexadecimal digits, formatted like `KeyFingerprint`.
     package var fingerprintText: String {
         hexadecimal(withUnsafeBytes(of: fingerprint.bigEndian) { Array($0) })
     }
 }
 
-/// What new keys are wrapped under.
+/// A key that wraps other keys, with its epoch.
 package struct WrapKey: Sendable {
     package let epoch: WrapEpoch
     package let key: SecretKey
@@ -46,14 +45,15 @@ package struct WrapKey: Sendable {
     }
 }
 
-/// One wrap epoch as a ring holds it. The epoch names its key, so equal ones hold equal keys.
+/// A wrap key epoch in a key ring, with its key and state. The epoch identifies the key, so equal
+/// values have equal keys.
 package struct HeldEpoch: Sendable, Hashable {
-    /// Numbers are on disk: never reuse one.
+    /// The state of an epoch. The raw values are stored on disk; never reuse one.
     package enum State: UInt8, Sendable, Comparable {
-        /// One node made it. Nothing is wrapped under it; it comes into use once a majority of the
-        /// key partition's voters holds it, and may be given up until then.
+        /// One node has created the epoch, and nothing is wrapped with it. It can be abandoned
+        /// until a majority of the key partition's voters stores it and it comes into use.
         case begun = 1
-        /// Keys are wrapped under it, or were. It goes when none is any more.
+        /// The epoch wraps keys or did so. It is deleted when no key depends on it.
         case inUse = 2
 
         package static func < (a: State, b: State) -> Bool { a.rawValue < b.rawValue }

@@ -8,12 +8,13 @@ struct CommandFailure: Error, CustomStringConvertible {
     init(_ description: String) { self.description = description }
 }
 
-/// Runs a program and takes what it prints. No shell, no input, a deadline.
+/// A runner that captures a program's output, with a timeout and without a shell or standard input.
 enum Command {
-    /// - Parameters:
-    ///   - arguments: The program (looked up in `PATH`) and its arguments.
-    ///   - seconds: After which the program is killed.
-    ///   - limit: Bytes of output that are taken; more is a failure.
+    /// Runs a program and returns its standard output.
+    ///
+    /// - Parameter arguments: The program, looked up in `PATH`, and its arguments.
+    /// - Parameter seconds: The time after which the program is killed.
+    /// - Parameter limit: The maximum output in bytes. More output is an error.
     static func output(
         of arguments: [String],
         environment: [String],
@@ -42,7 +43,7 @@ enum Command {
         }
         let status = process.wait()
         guard status == .exited(0) else {
-            // What a failing program printed may be half a key.
+            // The output of a failed program can contain part of a key.
             Cipher.wipe(&bytes)
             throw CommandFailure("\(program) \(status)")
         }
@@ -54,7 +55,7 @@ enum Command {
         seconds: Int,
         limit: Int
     ) throws(CommandFailure) -> [UInt8] {
-        // One buffer with room for all: an array that is outgrown leaves its bytes behind.
+        // The buffer is allocated once, because an array that grows leaves its old bytes unwiped.
         var bytes = [UInt8](repeating: 0, count: limit + 1)
         var filled = 0
         let deadline = MonotonicTime.now.adding(milliseconds: UInt64(clamping: seconds * 1_000))

@@ -1,6 +1,6 @@
 internal import CCipher
 
-/// Randomness fit for keys, salts and nonces, from the kernel.
+/// A source of cryptographically secure random bytes from the kernel, for keys, salts and nonces.
 package enum Entropy {
     /// `count` random bytes. Blocks only until the machine has gathered its first entropy.
     package static func bytes(_ count: Int) -> [UInt8] {

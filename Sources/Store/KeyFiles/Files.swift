@@ -1,6 +1,6 @@
 internal import Glibc
 
-/// One failed system call: which, on what, and why.
+/// A failed system call, with its name, path and error number.
 package struct SystemFailure: Error, CustomStringConvertible {
     let call: String
     let path: String
@@ -35,12 +35,12 @@ struct OpenFile: ~Copyable, Sendable {
         return status
     }
 
-    /// Everything from the start, at most `limit` bytes.
+    /// Reads at most `limit` bytes from the start of the file.
     borrowing func readAll(limit: Int) throws(SystemFailure) -> [UInt8] {
         try read(limit, at: 0)
     }
 
-    /// So many bytes, or fewer where the file ends.
+    /// Reads `limit` bytes at `offset`, or fewer at the end of the file.
     borrowing func read(_ limit: Int, at offset: Int) throws(SystemFailure) -> [UInt8] {
         var bytes = [UInt8](repeating: 0, count: limit)
         var filled = 0
@@ -90,6 +90,7 @@ struct OpenFile: ~Copyable, Sendable {
     }
 }
 
+/// Wrappers around file system calls that throw `SystemFailure`.
 enum Files {
     static func exists(_ path: String) -> Bool { access(path, F_OK) == 0 }
 
@@ -104,8 +105,8 @@ enum Files {
         }
     }
 
-    /// A new file that only its owner may read, on disk when this returns. Not yet its name:
-    /// that takes `syncDirectory`.
+    /// Creates a file with mode 0600 and syncs its contents. The name is durable only after
+    /// `syncDirectory`.
     static func create(_ path: String, _ bytes: [UInt8], replacing: Bool) throws(SystemFailure) {
         let exclusive = replacing ? O_TRUNC : O_EXCL
         let file = try OpenFile(path, O_WRONLY | O_CREAT | exclusive)
@@ -130,14 +131,14 @@ enum Files {
         try OpenFile(path, O_RDONLY | O_DIRECTORY).sync()
     }
 
-    /// Makes the directory when it is not there; its parent must be.
+    /// Creates the directory if it does not exist. Its parent must exist.
     static func makeDirectory(_ path: String) throws(SystemFailure) {
         guard mkdir(path, 0o700) == 0 || errno == EEXIST else {
             throw SystemFailure("mkdir", path)
         }
     }
 
-    /// The directory a path lies in.
+    /// Returns the directory that contains `path`.
     static func parent(of path: String) -> String {
         guard let slash = path.lastIndex(of: "/") else { return "." }
         return slash == path.startIndex ? "/" : String(path[..<slash])
@@ -155,7 +156,7 @@ enum Files {
     }
 }
 
-/// Again, while a signal got in between.
+/// Repeats a system call while it fails with `EINTR`.
 private func retrying<Result: SignedInteger>(_ call: () -> Result) -> Result {
     while true {
         let result = call()

@@ -1,8 +1,8 @@
 import CCipher
 
-/// The memory that keys lie in while the process runs.
+/// Protection for the process memory, which contains keys.
 package enum ProcessMemory {
-    /// Keeps it from core dumps and from tracers without the rights of root. Returns whether it is.
+    /// Disables core dumps and tracing by unprivileged users, and returns whether that succeeded.
     @discardableResult
     package static func forbidDumps() -> Bool { warbler_forbid_dumps() == 1 }
 }

@@ -4,40 +4,41 @@ internal import Glibc
 package typealias KeyRingFile = RingFile<KeyRing>
 package typealias ClusterRingFile = RingFile<ClusterRing>
 
-/// A ring on disk: `KEYRING` and, one generation older, `KEYRING.prev`, in one directory; the
-/// cluster's likewise under its own name.
+/// The files of a key ring: `KEYRING` and its previous generation `KEYRING.prev`, or their
+/// equivalents for the cluster key ring.
 ///
-/// Every change is a new file that is synced, renamed over the old one, and the directory synced;
-/// at every moment of it at least one whole generation is there.
+/// Each change writes and syncs a new file, renames it over the old one and syncs the directory. At
+/// least one intact generation exists at all times.
 package struct RingFile<Ring: SealedRing>: Sendable {
     package let directory: String
     private var name: String { Ring.kind.fileName }
     private var current: String { "\(directory)/\(name)" }
     private var previous: String { current + ".prev" }
-    /// What a change has written and not yet put in its place.
+    /// The temporary file that a change writes before renaming it.
     private var unfinished: String { current + ".new" }
     private var linked: String { current + ".old" }
     private static var bytesMax: Int { 16 << 20 }
 
     package init(directory: String) { self.directory = directory }
 
-    /// A ring as it was loaded.
+    /// The result of loading a key ring.
     package struct Loaded: Sendable {
         package let ring: Ring
-        /// The newer file is damaged or missing and this is the generation before it.
+        /// Whether the previous generation was loaded because the current file is corrupt or
+        /// missing.
         package let isPrevious: Bool
         package let warnings: [KeyError]
     }
 
-    /// Is there a ring, whole or not?
+    /// Whether a key ring file exists, even a corrupt one.
     package var exists: Bool { Files.exists(current) || Files.exists(previous) }
 
-    /// Makes a ring for a new store. Refuses where there is one already: its keys would be lost.
+    /// Creates the key ring of a new store. Throws if one exists, because its keys would be lost.
     package func create(root: SecretKey, milliseconds: UInt64) throws(KeyError) -> Ring {
         try create(Ring.create(root: root, milliseconds: milliseconds, random: Entropy.bytes))
     }
 
-    /// The same for a ring that came from elsewhere.
+    /// Writes the first files for the given key ring. Throws if a key ring exists.
     package func create(_ ring: Ring) throws(KeyError) -> Ring {
         try locked { () throws(KeyError) in
             guard !exists else {
@@ -47,18 +48,19 @@ package struct RingFile<Ring: SealedRing>: Sendable {
                     remedy: "Start the node with the existing key ring, or use an empty directory"
                 )
             }
-            // Both files from the first moment: one damaged file costs no key.
+            // Writing twice creates both files, so one corrupt file never loses a key.
             try write(ring)
             try write(ring)
             return ring
         }
     }
 
-    /// Opens the ring with a root key; a damaged or missing file falls back to the generation
-    /// before. A wrong root never does: the older file might open with an older root.
+    /// Loads and decrypts the key ring, falling back to the previous generation if the file is
+    /// corrupt or missing. A wrong root key never falls back, because an older root key might
+    /// decrypt the older file.
     ///
-    /// - Parameter minimumGeneration: The highest generation this node is known to have used;
-    ///   anything below is `E-KEYRING-ROLLBACK`.
+    /// - Parameter minimumGeneration: The highest generation that this node is known to have used.
+    ///   A lower one throws `E-KEYRING-ROLLBACK`.
     package func load(
         root: SecretKey,
         minimumGeneration: UInt64 = 0
@@ -88,7 +90,7 @@ package struct RingFile<Ring: SealedRing>: Sendable {
                 remedy: "Restore \(name) from a copy, or start with an empty data directory"
             )
         } catch {
-            guard error.code == .ringDamaged else { throw error }
+            guard error.code == .ringCorrupt else { throw error }
             first = error
         }
         guard let bytes = try read(previous) else { throw first }
@@ -96,7 +98,7 @@ package struct RingFile<Ring: SealedRing>: Sendable {
         return Loaded(ring: ring, isPrevious: true, warnings: [first])
     }
 
-    /// What the file tells without a root key, for `warbler keys show`.
+    /// Returns the part of the file that is readable without a root key, for `warbler keys show`.
     package func preamble() throws(KeyError) -> RingPreamble {
         for path in [current, previous] {
             if let bytes = try read(path) { return try Ring.preamble(of: bytes) }
@@ -108,16 +110,15 @@ package struct RingFile<Ring: SealedRing>: Sendable {
         )
     }
 
-    /// Loads, changes and writes the ring, alone among all processes that do.
+    /// Loads, changes and writes the key ring under an inter-process lock.
     ///
-    /// - Parameters:
-    ///   - minimumGeneration: As for `load`: the files may have been damaged since they were
-    ///     loaded, and what only the newer one holds must not be written over.
-    ///   - inBoth: Also write over the generation before, so that a key that was dropped is in
-    ///     neither file, and one that is new in both. The old files are overwritten where they lie
-    ///     before they go, which counts where a file system writes in place.
-    ///   - body: Returns the next generation. Where it returns the very ring, nothing is written,
-    ///     but for what an earlier change left undone in one of the files.
+    /// - Parameter minimumGeneration: As for `load`. The files may have been corrupted since they
+    ///   were loaded, and keys that only the newer file holds must not be overwritten.
+    /// - Parameter inBoth: Whether to replace the previous generation too, so that a deleted key is
+    ///   in neither file and a new key is in both. Old files are zeroed before removal, which is
+    ///   effective on file systems that write in place.
+    /// - Parameter body: Returns the next generation. If it returns the same generation, the files
+    ///   are written only to complete an earlier change.
     package func change(
         root: SecretKey,
         minimumGeneration: UInt64 = 0,
@@ -137,8 +138,8 @@ package struct RingFile<Ring: SealedRing>: Sendable {
         }
     }
 
-    /// Overwrites and removes every file that holds the ring's keys. Whoever does this wants
-    /// nothing that lies under them any more.
+    /// Zeroes and removes every file that contains the keys. All data that they encrypt becomes
+    /// unreadable.
     package func destroy() throws(KeyError) {
         try locked { () throws(KeyError) in
             do throws(SystemFailure) {
@@ -153,7 +154,7 @@ package struct RingFile<Ring: SealedRing>: Sendable {
         }
     }
 
-    // MARK: a change of root
+    // MARK: Root key rotation
 
     package func addNextRoot(_ next: SecretKey, root: SecretKey) throws(KeyError) -> Ring {
         try change(root: root) { ring throws(KeyError) in
@@ -172,14 +173,14 @@ package struct RingFile<Ring: SealedRing>: Sendable {
         }
     }
 
-    // MARK: files
+    // MARK: Files
 
     private func read(_ path: String) throws(KeyError) -> [UInt8]? {
         do throws(SystemFailure) { return try content(of: path) } catch { throw unwritable(error) }
     }
 
-    /// Nothing where the disk cannot read the file: that is damage, and the other one is there for
-    /// it. Nil when there is no such file.
+    /// Returns the file's contents, or nil if it does not exist. An I/O error gives an empty array,
+    /// so that it counts as corruption and the other file is used.
     private func content(of path: String) throws(SystemFailure) -> [UInt8]? {
         do throws(SystemFailure) { return try Files.read(path, limit: Self.bytesMax) } catch {
             guard error.code == EIO else { throw error }
@@ -191,13 +192,13 @@ package struct RingFile<Ring: SealedRing>: Sendable {
         let new = unfinished
         let old = linked
         do throws(SystemFailure) {
-            // A crash left them: their blocks, too, are given back empty.
+            // A crash can leave these files. They are zeroed before their blocks are freed.
             try wipe(new)
             if Files.inode(of: old) != Files.inode(of: previous) { try wipe(old) }
             try Files.create(new, ring.encoded(nonce: Entropy.bytes(12)), replacing: true)
             if let bytes = try content(of: current) {
-                // The generation that is in use becomes the previous one only while it is whole:
-                // a damaged file must not push out the last good one.
+                // The current file becomes the previous one only if it is intact. A corrupt file
+                // must not replace the last good one.
                 if (try? Ring.preamble(of: bytes)) != nil {
                     try Files.remove(old)
                     try Files.link(current, to: old)
@@ -205,7 +206,7 @@ package struct RingFile<Ring: SealedRing>: Sendable {
                     try Files.rename(old, to: previous)
                     try Files.syncDirectory(directory)
                 } else {
-                    // Damaged, but for one bit perhaps: it goes like every other.
+                    // A corrupt file may still contain recoverable keys, so it is zeroed too.
                     try zero(current)
                 }
             }
@@ -216,24 +217,24 @@ package struct RingFile<Ring: SealedRing>: Sendable {
         }
     }
 
-    /// Whether the generation before holds the same keys, and no other file any.
+    /// Returns whether the previous generation has the same keys and no temporary file remains.
     private func previousHolds(_ ring: Ring, root: SecretKey) throws(KeyError) -> Bool {
         guard !Files.exists(unfinished), !Files.exists(linked),
             let bytes = try read(previous),
             let other = try? Ring(opening: bytes, root: root)
         else { return false }
-        return other.holdsTheKeys(of: ring)
+        return other.hasSameKeys(of: ring)
     }
 
-    /// Overwrites what is about to lose its name, while the file in use or what is to take its
-    /// place is whole.
+    /// Zeroes a file that is about to be unlinked. The current file or its replacement must be
+    /// intact.
     private func wipe(_ path: String) throws(SystemFailure) {
-        // Between two steps of a change two names are of one file: that one stays.
+        // During a change, `path` can be a hard link to the current file, which must be preserved.
         guard Files.inode(of: path) != Files.inode(of: current) else { return }
         try zero(path)
     }
 
-    /// Overwrites a file with zeros, where it lies.
+    /// Overwrites a file with zeros in place.
     private func zero(_ path: String) throws(SystemFailure) {
         guard Files.exists(path) else { return }
         let file = try OpenFile(path, O_WRONLY)
@@ -247,8 +248,8 @@ package struct RingFile<Ring: SealedRing>: Sendable {
         _ body: () throws(KeyError) -> Result
     ) throws(KeyError) -> Result {
         let lock = try takeLock()
-        // Closing the file is not enough: a program that is being started holds it for a moment
-        // too.
+        // Closing the file is not enough, because a child process that is starting briefly shares
+        // the descriptor.
         defer { flock(lock.descriptor, LOCK_UN) }
         return try body()
     }

@@ -2,28 +2,28 @@ package import Encryption
 internal import Glibc
 internal import Primitives
 
-/// Where a root key comes from. Warbler never stores one.
+/// The source of a root key. Warbler never stores the root key itself.
 ///
-/// All of them give the key as 64 hexadecimal digits, as base64, or as 32 raw bytes; white space
-/// around the text is ignored.
+/// Each source supplies 64 hexadecimal digits, Base64 or 32 raw bytes. White space around text is
+/// ignored.
 package enum RootKeySource: Sendable, Equatable {
-    /// A file that only its owner may read, best on another file system than the data.
+    /// A file that only its owner can read, preferably on a different file system from the data.
     case file(path: String)
-    /// The output of a command: program and arguments, no shell. It sees `PATH` and those
-    /// variables of the server's environment that are named.
+    /// The output of a program, run without a shell. Its environment contains only `PATH` and the
+    /// variables named in `passing`.
     case command([String], passing: [String] = [])
-    /// A variable of the environment, removed from it once read.
+    /// An environment variable, which is removed after it is read.
     case environment(variable: String)
 }
 
-/// A root key and what the operator should know about where it came from.
+/// A loaded root key, with any warnings about its source.
 package struct RootKey: Sendable {
     package let secret: SecretKey
     /// Risks that do not stop the server, each with its code.
     package let warnings: [KeyError]
 }
 
-/// What the loader of root keys insists on.
+/// The requirements for loading a root key.
 package struct RootKeyPolicy: Sendable {
     /// The directory the key protects.
     package var dataDirectory: String
@@ -36,10 +36,11 @@ package struct RootKeyPolicy: Sendable {
 }
 
 extension RootKeySource {
-    /// Fetches the root key once.
+    /// Loads the root key without retrying.
     ///
-    /// Throws `E-KEY-UNREADABLE` when it is missing or no key, `E-KEY-PERMISSIONS` when others may read it,
-    /// `E-KEY-SAME-FILESYSTEM` when it lies beside the data and may not, `E-KEY-PROVIDER` when its provider fails.
+    /// - Throws: `E-KEY-UNREADABLE` if the key is missing or invalid, `E-KEY-PERMISSIONS` if other
+    ///   users can read it, `E-KEY-SAME-FILESYSTEM` if it shares the data's file system against the
+    ///   policy, or `E-KEY-PROVIDER` if its provider fails.
     package func load(_ policy: RootKeyPolicy) throws(KeyError) -> RootKey {
         switch self {
         case .file(let path): try RootKeySource.loadFile(path, policy)
@@ -49,7 +50,7 @@ extension RootKeySource {
         }
     }
 
-    /// Fetches the root key, again and again while its provider is away, for `limitSeconds`.
+    /// Loads the root key, retrying for `limitSeconds` while its provider is unreachable.
     package func load(
         _ policy: RootKeyPolicy,
         retryingFor limitSeconds: Int
@@ -109,14 +110,14 @@ extension RootKeySource {
         }
         var warnings: [KeyError] = []
         if Files.device(of: policy.dataDirectory) == status.st_dev {
-            let beside = KeyError(
-                .rootBesideData,
+            let sameDeviceError = KeyError(
+                .rootOnDataFileSystem,
                 "The root key \(path) is on the same file system as the data, so a stolen "
                     + "disk can be decrypted",
                 remedy: "Move the key to another disk, or set `keys.provider` to `exec` or `env`"
             )
-            if policy.requiresSeparateDevice { throw beside }
-            warnings.append(beside)
+            if policy.requiresSeparateDevice { throw sameDeviceError }
+            warnings.append(sameDeviceError)
         }
         return RootKey(secret: try parse(bytes, from: path), warnings: warnings)
     }
@@ -132,7 +133,7 @@ extension RootKeySource {
         var bytes = Array(UnsafeRawBufferPointer(start: value, count: strlen(value)))
         defer { Cipher.wipe(&bytes) }
         let secret = try parse(bytes, from: "the environment variable \(variable)")
-        // The text itself, and not only its name: what starts next must not inherit it.
+        // The value is zeroed as well as unset, so that child processes cannot inherit it.
         memset(value, 0, strlen(value))
         unsetenv(variable)
         return RootKey(secret: secret, warnings: [])
@@ -166,11 +167,11 @@ extension RootKeySource {
         return RootKey(secret: try parse(bytes, from: "the output of `keys.command`"), warnings: [])
     }
 
-    private static func parse(_ bytes: [UInt8], from place: String) throws(KeyError) -> SecretKey {
+    private static func parse(_ bytes: [UInt8], from origin: String) throws(KeyError) -> SecretKey {
         guard var key = RootKeyText.decode(bytes) else {
             throw KeyError(
                 .rootUnavailable,
-                "The root key in \(place) is not valid. A root key is 32 bytes in raw, "
+                "The root key in \(origin) is not valid. A root key is 32 bytes in raw, "
                     + "hexadecimal or Base64 form",
                 remedy:
                     "Provide the original key. For a new server, generate one with `openssl rand -hex 32`"
@@ -183,7 +184,7 @@ extension RootKeySource {
 
 /// The text forms of a root key.
 package enum RootKeyText {
-    /// 64 hexadecimal digits and a line end: what `warbler keys root new` writes.
+    /// Returns 64 hexadecimal digits and a newline, as `warbler keys root new` writes them.
     package static func encode(_ key: [UInt8]) -> [UInt8] {
         var text: [UInt8] = []
         // One allocation, because a buffer that an array outgrows is not wiped.
@@ -215,7 +216,8 @@ package enum RootKeyText {
 }
 
 extension RootKeySource {
-    /// Writes a new root key to a file of its own, readable by its owner only. Never replaces one.
+    /// Writes a new root key to a file that only its owner can read. Never replaces an existing
+    /// file.
     package static func createFile(at path: String) throws(KeyError) {
         var key = Entropy.bytes(SecretKey.count)
         var text = RootKeyText.encode(key)

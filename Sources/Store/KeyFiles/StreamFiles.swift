@@ -1,7 +1,7 @@
 internal import Glibc
 
-/// A large file that is written from front to back, and has its name only once all of it is on disk. What is
-/// given up before leaves nothing.
+/// A large file that is written sequentially under a temporary name and renamed once it is durable.
+/// An unpublished draft is deleted.
 package struct FileDraft: ~Copyable, Sendable {
     private let file: OpenFile
     private let path: String
@@ -10,7 +10,8 @@ package struct FileDraft: ~Copyable, Sendable {
 
     private static func draft(of path: String) -> String { path + ".part" }
 
-    /// What an earlier attempt left is written over. Throws where another one is under way.
+    /// Creates the draft, overwriting any leftover from an earlier attempt. Throws if another
+    /// writer holds it.
     package init(_ path: String) throws(SystemFailure) {
         self.path = path
         let draft = Self.draft(of: path)
@@ -39,7 +40,7 @@ package struct FileDraft: ~Copyable, Sendable {
     deinit { if !isPublished { try? Files.remove(Self.draft(of: path)) } }
 }
 
-/// A large file that is read from front to back.
+/// A large file that is read sequentially.
 package struct FileStream: ~Copyable, Sendable {
     private let file: OpenFile
     package private(set) var position = 0
@@ -51,7 +52,7 @@ package struct FileStream: ~Copyable, Sendable {
         file = opened
     }
 
-    /// So many bytes, or fewer where the file ends.
+    /// Reads the next `limit` bytes, or fewer at the end of the file.
     package mutating func read(_ limit: Int) throws(SystemFailure) -> [UInt8] {
         let bytes = try file.read(limit, at: position)
         position += bytes.count
@@ -59,35 +60,35 @@ package struct FileStream: ~Copyable, Sendable {
     }
 }
 
-/// A small file that only its owner may read, on disk with its name when this returns.
-package func writeOwnFile(_ bytes: [UInt8], to path: String) throws(SystemFailure) {
+/// Durably creates a small file that only its owner can read.
+package func createPrivateFile(_ bytes: [UInt8], to path: String) throws(SystemFailure) {
     try Files.create(path, bytes, replacing: false)
     try Files.syncDirectory(Files.parent(of: path))
 }
 
-/// Whole, on disk and under its name when this returns, in the place of an earlier one; or as it was before.
+/// Atomically and durably creates or replaces a file.
 package func replaceFile(_ bytes: [UInt8], at path: String) throws(SystemFailure) {
     var draft = try FileDraft(path)
     try draft.append(bytes)
     try draft.publish()
 }
 
-/// Makes the folder when it is not there; its parent must be.
-package func makeFolder(_ path: String) throws(SystemFailure) {
+/// Durably creates the directory if it does not exist. Its parent must exist.
+package func ensureDirectory(_ path: String) throws(SystemFailure) {
     try Files.makeDirectory(path)
     try Files.syncDirectory(Files.parent(of: path))
 }
 
 package func removeFile(_ path: String) throws(SystemFailure) { try Files.remove(path) }
 
-/// With all that lies in it, if it is a folder. Nothing happens where there is none.
+/// Removes a file, or a directory with its contents. Does nothing if the path does not exist.
 package func removeTree(_ path: String) throws(SystemFailure) {
     if unlink(path) == 0 || errno == ENOENT { return }
     for name in try fileNames(in: path) { try removeTree("\(path)/\(name)") }
     guard rmdir(path) == 0 else { throw SystemFailure("rmdir", path) }
 }
 
-/// What lies in a folder, in order; nothing where there is none.
+/// Returns the sorted names in a directory, or none if the directory does not exist.
 package func fileNames(in path: String) throws(SystemFailure) -> [String] {
     guard let listing = opendir(path) else {
         if errno == ENOENT { return [] }
@@ -104,7 +105,7 @@ package func fileNames(in path: String) throws(SystemFailure) -> [String] {
     return names.sorted()
 }
 
-/// 0 for a file that has just gone.
+/// Returns the size in bytes, or 0 if the file no longer exists.
 package func fileSize(_ path: String) -> Int {
     var status = stat()
     return stat(path, &status) == 0 ? Int(status.st_size) : 0

@@ -1,7 +1,7 @@
-/// A named key space inside one database. A batch over several families is atomic.
+/// A named key space within one database. A batch that spans several families is atomic.
 ///
-/// The number is part of every stored batch, so it is fixed once per database and never reused:
-/// a family that goes away leaves a hole. Number 0 is always `default`.
+/// The number appears in every stored batch, so it is fixed for each database and is never reused,
+/// even after the family is removed. Number 0 is always `default`.
 package struct ColumnFamily: Hashable, Sendable, CustomStringConvertible {
     package let id: UInt32
     package let name: String

@@ -1,7 +1,10 @@
-/// The order of keys on disk: unsigned bytes, a prefix before what extends it.
+/// The order of keys on disk: lexicographic by unsigned bytes, so that a prefix sorts before its
+/// extensions.
 package enum KeyOrder {
-    /// The smallest key above every key that begins with `prefix`; empty (the end of the
-    /// family) when there is none, as for the empty prefix or one of 0xFF bytes only.
+    /// Returns the smallest key above all keys that begin with `prefix`.
+    ///
+    /// The result is empty, meaning the end of the family, if the prefix is empty or consists only
+    /// of 0xFF bytes.
     package static func end(ofPrefix prefix: [UInt8]) -> [UInt8] {
         var end = prefix
         while let last = end.popLast() {
@@ -17,7 +20,7 @@ package enum KeyOrder {
         a.withUnsafeBytes { a in b.withUnsafeBytes { b in compare(a, b) < 0 } }
     }
 
-    /// Below zero, zero or above zero, like `memcmp` with the length as the last word.
+    /// Returns a negative number, zero or a positive number, like `memcmp`. The length breaks ties.
     package static func compare(_ a: UnsafeRawBufferPointer, _ b: UnsafeRawBufferPointer) -> Int {
         guard let left = a.baseAddress, let right = b.baseAddress else { return a.count - b.count }
         let common = min(a.count, b.count)
@@ -28,7 +31,7 @@ package enum KeyOrder {
             offset += 8
         }
         if offset < common, common >= 8 {
-            // Once more some bytes that are equal, so that the last word is whole.
+            // Overlap with bytes already known to be equal, so that the last load is a whole word.
             let order = compareWords(left + (common - 8), right + (common - 8))
             return order != 0 ? order : a.count - b.count
         }

@@ -1,15 +1,16 @@
-/// Reads from an ordered store. Keys compare as unsigned bytes, shorter first.
+/// The read interface of an ordered key-value store. Keys are ordered as defined by `KeyOrder`.
 package protocol KeyValueReader: Sendable {
-    /// The value under `key`, or nil.
+    /// Returns the value for `key`, or nil.
     func get(_ key: [UInt8], in family: ColumnFamily) throws(StoreError) -> [UInt8]?
 
-    /// One answer per key, in the order of the keys.
+    /// Returns one result per key, in the order of the keys.
     func multiGet(_ keys: [[UInt8]], in family: ColumnFamily) throws(StoreError) -> [[UInt8]?]
 
-    /// Visits every row with lower ≤ key < upper, ascending or, when `reverse`, descending.
-    /// An empty `upper` means "to the end of the family". `body` returns false to stop.
-    /// The buffers (key, value) are valid during the call only.
-    /// A scan sees one consistent state, also on a store that is being written.
+    /// Visits every row with lower ≤ key < upper, in descending order if `reverse` is set. An empty
+    /// `upper` means the end of the family.
+    ///
+    /// `body` receives the key and the value, which are valid only during the call, and returns
+    /// false to stop. A scan sees a consistent snapshot, even during concurrent writes.
     func scan(
         from lower: [UInt8],
         to upper: [UInt8],
@@ -19,32 +20,38 @@ package protocol KeyValueReader: Sendable {
     ) throws(StoreError)
 }
 
-/// An ordered, crash-safe store of several column families. Safe to use from any thread; a
-/// write or a flush blocks, so it does not belong on the cooperative pool.
+/// An ordered, crash-safe key-value store with column families. It is thread-safe, but writes and
+/// flushes block, so they must not run on the cooperative thread pool.
 ///
-/// With a write-ahead log, `write(sync: true)` returns once this batch and every batch before it
-/// are on disk. Without one, nothing is durable until a flush, which the store may also do by
-/// itself at any moment, always with all families at the same batch.
+/// With a write-ahead log, `write(sync: true)` returns when the batch and all earlier batches are
+/// durable. Without one, nothing is durable until a flush. The store may also flush automatically
+/// at any time, always with all families at the same batch.
 ///
-/// Damaged bytes are `.corruption` to whoever reads the block that they are in, for as long as the
-/// file is used. Writing the row again helps `get`, not a scan, and a compaction that meets the block
-/// ends all writing. So damage is mended at a start, by a copy without the table.
+/// Reading a corrupt block throws `.corruption` for as long as its file is in use. Rewriting the
+/// row fixes `get` but not scans, and a compaction that reaches the block stops all writes.
+/// Corruption is therefore repaired at startup, by copying the database without the affected table
+/// file.
 package protocol KeyValueStore: KeyValueReader {
     associatedtype View: KeyValueReader
 
-    /// The store as it is now, unmoved by later writes. Holds disk space until it goes away.
+    /// Returns a snapshot that later writes do not affect. It retains disk space until it is
+    /// released.
     func view() -> View
 
-    /// Applies the whole batch or nothing. `sync` is ignored by a store without a log.
-    /// After a failure other than `.invalid` the store must not be written any more.
+    /// Applies a batch atomically. A store without a write-ahead log ignores `sync`.
+    ///
+    /// After any error other than `.invalid`, the store must not be written again.
     func write(_ batch: WriteBatch, sync: Bool) throws(StoreError)
 
-    /// Writes all families' memory to disk together. With `wait` it returns when that is done.
+    /// Flushes the memtables of all families atomically. With `wait`, it returns when the flush is
+    /// complete.
     func flush(wait: Bool) throws(StoreError)
 
-    /// Rewrites lower ≤ key < upper (empty `upper`: to the end), dropping what is deleted.
-    /// With `bottommost` the last level is rewritten too, so that deleted bytes leave the disk
-    /// and every file is under the current data key.
+    /// Compacts the range lower ≤ key < upper and drops deleted rows. An empty `upper` means the
+    /// end of the family.
+    ///
+    /// With `bottommost`, the last level is rewritten too, so that deleted bytes leave the disk and
+    /// every file uses the current data key.
     func compactRange(
         from lower: [UInt8],
         to upper: [UInt8],
@@ -52,31 +59,32 @@ package protocol KeyValueStore: KeyValueReader {
         bottommost: Bool
     ) throws(StoreError)
 
-    /// A copy of the store at `path`, which must not exist. It opens like the store itself.
+    /// Creates a copy of the store at `path`, which must not exist. The copy can be opened like the
+    /// original.
     func checkpoint(to path: String) throws(StoreError)
 
-    /// Writes one sorted table file that `ingest` can take. Rows come in strictly rising key
-    /// order until `next` returns nil; at least one.
+    /// Writes a sorted table file for `ingest`. `next` must return at least one row, in strictly
+    /// ascending key order, and then nil.
     func writeTable(
         at path: String,
         in family: ColumnFamily,
         next: () throws(StoreError) -> (key: [UInt8], value: [UInt8])?
     ) throws(StoreError)
 
-    /// Takes table files in by copy, all or none; their rows win over older ones. The files
-    /// stay where they are and remain the caller's.
+    /// Copies table files into the store atomically. Their rows override older rows. The caller
+    /// still owns the original files.
     func ingest(_ files: [String], in family: ColumnFamily) throws(StoreError)
 
-    /// Reads every block of every live file and checks it.
+    /// Reads and verifies every block of every live file.
     func verifyChecksums() throws(StoreError)
 
-    /// Flushes what is not durable, then releases the files. Everything after throws `.closed`;
-    /// a second close does nothing.
+    /// Flushes all data that is not durable and releases the files. Later operations throw
+    /// `.closed`, but a second close has no effect.
     func close() throws(StoreError)
 }
 
 extension KeyValueReader {
-    /// Ascending over every row whose key begins with `prefix`.
+    /// Visits every row whose key begins with `prefix`, in descending order if `reverse` is set.
     package func scan(
         prefix: [UInt8],
         in family: ColumnFamily,
@@ -92,7 +100,7 @@ extension KeyValueReader {
         )
     }
 
-    /// The first `limit` rows of lower ≤ key < upper, copied out.
+    /// Returns copies of the first `limit` rows with lower ≤ key < upper.
     package func rows(
         from lower: [UInt8] = [],
         to upper: [UInt8] = [],

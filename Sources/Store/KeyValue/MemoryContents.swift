@@ -1,6 +1,7 @@
 import Primitives
 
-/// What the memory twin guards with its lock: the live rows and what a crash would leave.
+/// The lock-protected state of a `MemoryKeyValueStore`: the live rows, and the data that would
+/// survive a crash.
 struct MemoryContents: Sendable {
     var live: MemoryState
     var disk: MemoryDisk
@@ -11,11 +12,11 @@ struct MemoryContents: Sendable {
     var outages: [Outage] = []
     var isClosed = false
 
-    /// The disk refuses some operations, after so many good ones.
+    /// An injected fault that makes certain operations fail after a number of successes.
     struct Outage: Sendable {
         let operations: MemoryKeyValueStore.DiskOperations
         let error: StoreError
-        var goodOnes: Int
+        var successesLeft: Int
     }
 
     init(live: MemoryState, seed: UInt64) {
@@ -36,14 +37,15 @@ struct MemoryContents: Sendable {
         isClosed = false
     }
 
-    /// Counts an operation. Returns what it fails with, and whether it is the first to do so.
+    /// Counts an operation. If it must fail, returns the error and whether this is the first
+    /// failure.
     mutating func outage(
         of operation: MemoryKeyValueStore.DiskOperations
     ) -> (error: StoreError, isFirst: Bool)? {
-        for place in outages.indices where outages[place].operations.contains(operation) {
-            outages[place].goodOnes -= 1
-            if outages[place].goodOnes < 0 {
-                return (outages[place].error, outages[place].goodOnes == -1)
+        for index in outages.indices where outages[index].operations.contains(operation) {
+            outages[index].successesLeft -= 1
+            if outages[index].successesLeft < 0 {
+                return (outages[index].error, outages[index].successesLeft == -1)
             }
         }
         return nil

@@ -1,29 +1,33 @@
-/// What lies on the disk of a memory twin: tables and, in a store with one, the write-ahead log
-/// behind them. A power cut leaves the tables and a first part of the log.
+/// The simulated disk of a `MemoryKeyValueStore`: the table files and, if enabled, the write-ahead
+/// log.
+///
+/// A power failure preserves the tables and a prefix of the log.
 struct MemoryDisk: Sendable {
-    /// How much log may gather before what lies in front of it goes into the tables. Recovery applies
-    /// at most twice as much.
+    /// The size of the log after which its older part is moved into the tables. Recovery replays at
+    /// most twice this amount.
     private static let logBytesMax = 512 << 10
 
     private var tables: MemoryState
     private var log: [WriteBatch] = []
-    /// How many batches of the log are synced, and how many were before the last sync.
+    /// The number of synced batches in the log. `syncedBefore` is that number before the last sync.
     private var synced = 0
     private var syncedBefore = 0
-    /// The tables with the first `count` batches of the log. What a sync took lies behind it for a
-    /// while, as a crash may tear it.
+    /// The tables with the first `count` batches of the log applied. Synced batches stay in the log
+    /// for a while, because a crash may tear the last one.
     private var next: (tables: MemoryState, count: Int)?
-    private var bytesBehindNext = 0
+    private var bytesAfterNext = 0
 
     init(_ tables: MemoryState) { self.tables = tables }
 
     var unsyncedCount: Int { log.count - synced }
 
-    /// - Parameter rows: The store as it was before this batch.
+    /// Appends a batch to the write-ahead log.
+    ///
+    /// - Parameter rows: The contents of the store before this batch.
     mutating func append(_ batch: WriteBatch, to rows: MemoryState) {
-        if unsyncedCount == 0, bytesBehindNext > Self.logBytesMax { shorten(before: rows) }
+        if unsyncedCount == 0, bytesAfterNext > Self.logBytesMax { shorten(before: rows) }
         log.append(batch)
-        bytesBehindNext += batch.byteSize
+        bytesAfterNext += batch.byteSize
     }
 
     mutating func sync() {
@@ -41,13 +45,13 @@ struct MemoryDisk: Sendable {
             syncedBefore = max(0, syncedBefore - next.count)
         }
         next = (rows, log.count)
-        bytesBehindNext = 0
+        bytesAfterNext = 0
     }
 
-    /// What a start finds after the power failed.
+    /// Returns the contents that a restart finds after a power failure.
     func recovered(after crash: MemoryKeyValueStore.Crash) -> MemoryState {
         var kept = synced + min(max(0, crash.unsyncedKept), unsyncedCount)
-        // What follows a torn batch in the log is unreachable, so nothing unsynced survives.
+        // Recovery cannot read past a torn batch, so no unsynced batch survives.
         if crash.tearsLastSynced, synced > syncedBefore { kept = synced - 1 }
         var (rows, first) = (tables, 0)
         if let next, next.count <= kept { (rows, first) = next }

@@ -1,15 +1,15 @@
-/// One family of the memory twin, with what is damaged of it.
+/// One column family of a `MemoryKeyValueStore`, with its simulated corrupt blocks.
 struct MemoryFamily: Sendable {
     let id: UInt32
     private(set) var rows = SortedRows()
-    private var damage: [DamagedBlock] = []
+    private var damage: [CorruptBlock] = []
 
-    /// A piece of a table whose checksum does not fit its bytes.
-    private struct DamagedBlock {
+    /// A block of a table file whose checksum does not match.
+    private struct CorruptBlock {
         let lower: [UInt8]
         let upper: [UInt8]
-        /// Keys in it that were written since: what is newer is found before the block is read. A
-        /// scan reads it all the same.
+        /// The keys in the block that were written again. `get` finds the newer value without
+        /// reading the block, but a scan still reads it.
         var rewritten: Set<[UInt8]> = []
 
         var error: StoreError { StoreError(.corruption, "block checksum mismatch") }
@@ -36,11 +36,11 @@ struct MemoryFamily: Sendable {
         reverse: Bool,
         _ body: (UnsafeRawBufferPointer, UnsafeRawBufferPointer) -> Bool
     ) throws(StoreError) {
-        let inTheWay = damage.filter { block in
+        let overlapping = damage.filter { block in
             KeyOrder.precedes(lower, block.upper)
                 && (upper.isEmpty || KeyOrder.precedes(block.lower, upper))
         }
-        let first = inTheWay.min { one, other in
+        let first = overlapping.min { one, other in
             KeyOrder.precedes(one.lower, other.lower) != reverse
         }
         guard let first else { return rows.scan(from: lower, to: upper, reverse: reverse, body) }
@@ -88,12 +88,12 @@ struct MemoryFamily: Sendable {
     }
 
     private mutating func noteWritten(_ key: [UInt8]) {
-        for place in damage.indices where damage[place].holds(key) {
-            damage[place].rewritten.insert(key)
+        for index in damage.indices where damage[index].holds(key) {
+            damage[index].rewritten.insert(key)
         }
     }
 
-    /// Takes in all rows of a table.
+    /// Ingests all rows of a table file.
     mutating func merge(_ table: SortedRows) {
         table.scan(from: [], to: [], reverse: false) { key, value in
             if !damage.isEmpty { noteWritten(Array(key)) }
@@ -105,11 +105,11 @@ struct MemoryFamily: Sendable {
     // MARK: damage
 
     mutating func damage(from lower: [UInt8], to upper: [UInt8]) {
-        damage.append(DamagedBlock(lower: lower, upper: upper))
+        damage.append(CorruptBlock(lower: lower, upper: upper))
     }
 
-    /// Removes what cannot be read, and the damage with it. Returns the keys that are gone.
-    mutating func leaveOutDamage() -> [[UInt8]] {
+    /// Removes the corrupt blocks and their unreadable rows. Returns the removed keys.
+    mutating func dropCorruptBlocks() -> [[UInt8]] {
         var lost: [[UInt8]] = []
         for block in damage {
             rows.scan(from: block.lower, to: block.upper, reverse: false) { key, _ in

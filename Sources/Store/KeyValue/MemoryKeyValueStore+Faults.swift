@@ -1,15 +1,14 @@
 package import Primitives
 
-/// What a disk does to those who rely on it. Nothing happens by itself: whoever holds the store says
-/// what and when, so a seed repeats it.
+/// Disk fault injection. Faults occur only when the caller requests them, so a seed reproduces
+/// them.
 extension MemoryKeyValueStore {
-    /// What survives a power cut.
+    /// A description of the data that survives a power failure.
     package struct Crash: Sendable {
-        /// How many of the batches after the last sync happen to be on disk all the same.
-        /// Always a prefix of them.
+        /// The number of unsynced batches that reached the disk. They always form a prefix.
         package var unsyncedKept: Int
-        /// The disk lied, or its last sector rotted: the last synced batch is torn. A torn batch
-        /// fails its checksum and vanishes whole, as with RocksDB; it is never half applied.
+        /// Whether the last synced batch is torn, because of a false sync report or a bad sector.
+        /// As in RocksDB, a torn batch fails its checksum and is dropped entirely.
         package var tearsLastSynced: Bool
 
         package init(unsyncedKept: Int = 0, tearsLastSynced: Bool = false) {
@@ -18,63 +17,72 @@ extension MemoryKeyValueStore {
         }
     }
 
+    /// The kinds of disk operation that can be made to fail.
     package struct DiskOperations: OptionSet, Sendable {
         package let rawValue: UInt8
         package init(rawValue: UInt8) { self.rawValue = rawValue }
 
-        /// `get`, `multiGet` and `scan`, of the store and of its views.
+        /// `get`, `multiGet` and `scan`, on the store and on its views.
         package static let reads = DiskOperations(rawValue: 1)
-        /// `write`, `flush`, and whatever else puts something on the disk.
+        /// `write`, `flush` and every other operation that writes to the disk.
         package static let writes = DiskOperations(rawValue: 2)
     }
 
-    /// The whole disk as it is at one moment.
+    /// An image of the whole disk at one point in time.
     package struct DiskImage: Sendable {
         fileprivate let disk: MemoryDisk
     }
 
     // MARK: power
 
-    /// A power cut and the start after it. Views taken before keep what they saw.
+    /// Simulates a power failure and a restart. Existing views keep their contents.
     package func crash(_ crash: Crash = Crash()) {
         withContents {
             $0.crash(crash)
         }
     }
 
-    /// The power fails at an operation, which throws like all that follow until the next `crash` or
-    /// `reopen`. A write that it interrupts counts as one after the last sync.
-    package func failPower(afterOperations goodOnes: Int) {
-        fail([.reads, .writes], with: StoreError(.ioError, "the power is out"), after: goodOnes)
+    /// Cuts the power after a number of successful operations. All further operations throw until
+    /// the next `crash` or `reopen`. An interrupted write counts as unsynced.
+    package func failPower(afterOperations successes: Int) {
+        fail([.reads, .writes], with: StoreError(.ioError, "the power is out"), after: successes)
     }
 
     // MARK: refusals
 
-    /// After `goodOnes` more, every such operation fails with `error` until the next `crash` or
-    /// `reopen`, as after a failed sync. Nobody sees what the first write to fail said, but it may be
-    /// on the disk (`Crash.unsyncedKept`); of those after it, nothing is.
+    /// Makes the given operations fail with `error` after a number of successes and until the next
+    /// `crash` or `reopen`, as after a failed sync.
+    ///
+    /// The first failed write is invisible to readers but may be on the disk (see
+    /// `Crash.unsyncedKept`). Later writes never reach the disk.
     package func fail(
         _ operations: DiskOperations,
         with error: StoreError,
-        after goodOnes: Int = 0
+        after successes: Int = 0
     ) {
         withContents {
             $0.outages.append(
-                MemoryContents.Outage(operations: operations, error: error, goodOnes: goodOnes)
+                MemoryContents.Outage(
+                    operations: operations,
+                    error: error,
+                    successesLeft: successes
+                )
             )
         }
     }
 
-    /// No write finds room any more.
+    /// Makes all writes fail for lack of space.
     package func fillDisk() { fail(.writes, with: StoreError(.noSpace, "the disk is full")) }
 
     // MARK: damage
 
-    /// A bit flips in the table that holds the rows of lower ≤ key < upper. The checksum of their block
-    /// finds it: reading them throws `.corruption`, now and after each start. A row that is written
-    /// again can be read by its key; a scan still meets the block, and a compaction that does ends all
-    /// writing until the next start. All is flushed before, for only tables are hit.
-    package func damage(
+    /// Corrupts the block that holds the rows with lower ≤ key < upper. Reading them throws
+    /// `.corruption`, even after a restart.
+    ///
+    /// A rewritten row can be read by its key, but a scan still reaches the block, and a compaction
+    /// that reaches it stops all writes until the next restart. The store is flushed, because only
+    /// table files are affected.
+    package func corrupt(
         from lower: [UInt8],
         to upper: [UInt8],
         in family: ColumnFamily
@@ -85,13 +93,15 @@ extension MemoryKeyValueStore {
         }
     }
 
-    /// Damages the block of one row.
-    package func damage(_ key: [UInt8], in family: ColumnFamily) throws(StoreError) {
-        try damage(from: key, to: key + [0], in: family)
+    /// Corrupts the block of one row.
+    package func corrupt(_ key: [UInt8], in family: ColumnFamily) throws(StoreError) {
+        try corrupt(from: key, to: key + [0], in: family)
     }
 
-    /// Another bit than was written, under a checksum that fits it: it flipped in memory, on its way to
-    /// the disk. Only what lies above this store can notice. False when there is no such bit.
+    /// Flips a bit of a value without invalidating the checksum, as if it had flipped in memory
+    /// before the write. Only higher layers can detect this.
+    ///
+    /// - Returns: False if the value has no such bit.
     package func flip(
         bit: Int,
         of key: [UInt8],
@@ -107,17 +117,17 @@ extension MemoryKeyValueStore {
         }
     }
 
-    /// What a start makes of damaged tables that it can do without: the rows that could still be read.
-    /// Returns the keys of the others.
-    package func leaveOutDamage(in family: ColumnFamily) throws(StoreError) -> [[UInt8]] {
+    /// Drops the unreadable rows, as startup repair does for corrupt table files, and returns their
+    /// keys.
+    package func dropCorruptBlocks(in family: ColumnFamily) throws(StoreError) -> [[UInt8]] {
         try withContents { contents throws(StoreError) in
-            let lost = try contents.live.change(family) { $0.leaveOutDamage() }
+            let lost = try contents.live.change(family) { $0.dropCorruptBlocks() }
             contents.flush()
             return lost
         }
     }
 
-    /// The key of some row, to be hit by a fault; nil when there is none.
+    /// Returns a random key as the target of a fault, or nil if the family is empty.
     package func anyKey(
         in family: ColumnFamily,
         using generator: inout SeededGenerator
@@ -129,11 +139,12 @@ extension MemoryKeyValueStore {
 
     // MARK: other disks
 
-    /// Costs nothing to take, and little to keep.
+    /// Returns an image of the disk. The image is copy-on-write, so it is cheap to take and to
+    /// keep.
     package func diskImage() -> DiskImage { DiskImage(disk: withContents { $0.disk }) }
 
-    /// The disk goes back to what it was, as a virtual machine put back from a copy. The store starts
-    /// from there as after a power cut at that moment.
+    /// Restores the disk from an image, like a virtual machine restored from a copy. The store
+    /// restarts as if the power had failed when the image was taken.
     package func rollBack(to image: DiskImage, _ crash: Crash = Crash()) {
         withContents {
             $0.disk = image.disk
@@ -141,7 +152,7 @@ extension MemoryKeyValueStore {
         }
     }
 
-    /// The disk is lost, and an empty one is in its place.
+    /// Replaces the disk with an empty one.
     package func loseDisk() {
         withContents {
             $0.disk = MemoryDisk(emptyState)

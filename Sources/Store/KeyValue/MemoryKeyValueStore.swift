@@ -1,18 +1,22 @@
 import Primitives
 import Synchronization
 
-/// The in-memory twin of the store on disk, for tests and the simulator. It forgets on `crash`
-/// what a disk may forget: with a log, batches since the last sync; without one, everything
-/// since the last flush. What else a disk may do to it is in `MemoryKeyValueStore+Faults.swift`.
+/// An in-memory implementation of `KeyValueStore` for tests and the simulator.
+///
+/// `crash` discards what a real disk may lose: the batches since the last sync or, without a
+/// write-ahead log, everything since the last flush. The other faults are in
+/// `MemoryKeyValueStore+Faults.swift`.
 package final class MemoryKeyValueStore: KeyValueStore, Sendable {
+    /// The point at which writes become durable.
     package enum Durability: Sendable {
-        /// With a write-ahead log.
+        /// The store has a write-ahead log.
         case synced
-        /// Without one (`state`). `spontaneousFlush` says how often, on average, a batch is
-        /// followed by a flush nobody asked for: 0 never, n once in n.
+        /// The store has no write-ahead log, like the state store. On average, one in
+        /// `spontaneousFlushOneIn` batches is followed by an automatic flush, and 0 disables this.
         case noWAL(spontaneousFlushOneIn: UInt64 = 0, seed: UInt64 = 0)
     }
 
+    /// Counters of the operations performed.
     package struct Statistics: Sendable, Equatable {
         package var batches = 0
         package var syncs = 0
@@ -22,7 +26,7 @@ package final class MemoryKeyValueStore: KeyValueStore, Sendable {
     private let durability: Durability
     private let names: [UInt32: String]
     private let contents: Mutex<MemoryContents>
-    /// Whether a read has to ask if it may: views do not take the lock for less.
+    /// Whether any fault is injected. It lets views skip the lock on reads otherwise.
     private let hasOutage = Atomic(false)
 
     package init(families: [ColumnFamily], durability: Durability = .synced) {
@@ -41,13 +45,13 @@ package final class MemoryKeyValueStore: KeyValueStore, Sendable {
     }
 
     package var statistics: Statistics { withContents { $0.statistics } }
-    /// How many batches a crash would lose at most, in a store with a log.
+    /// The maximum number of batches that a crash would lose, in a store with a write-ahead log.
     package var unsyncedBatches: Int { withContents { $0.disk.unsyncedCount } }
-    /// Keys and values held now, in bytes.
+    /// The total size of the current keys and values, in bytes.
     package var byteSize: Int { withContents { $0.live }.byteSize }
     var emptyState: MemoryState { MemoryState(families: names.keys) }
 
-    /// Opens what `checkpoint(to: path)` left, as a store of its own.
+    /// Opens a checkpoint created by `checkpoint(to:)` as a separate store.
     package func openCheckpoint(_ path: String) throws(StoreError) -> MemoryKeyValueStore {
         guard let state = withContents({ $0.checkpoints[path] }) else {
             throw StoreError(.notFound, "no checkpoint at \(path)")
@@ -55,7 +59,8 @@ package final class MemoryKeyValueStore: KeyValueStore, Sendable {
         return MemoryKeyValueStore(families: names, durability: durability, state: state)
     }
 
-    /// Opens the same directory again: after `close` with all that was written, else as after a crash.
+    /// Reopens the store. After `close` it contains all writes, and otherwise it behaves as after a
+    /// crash.
     package func reopen() { crash() }
 
     // MARK: KeyValueReader
@@ -123,7 +128,7 @@ package final class MemoryKeyValueStore: KeyValueStore, Sendable {
         bottommost: Bool
     ) throws(StoreError) {
         do throws(StoreError) {
-            // It reads what it rewrites.
+            // A compaction reads the rows that it rewrites.
             try view().scan(from: lower, to: upper, in: family, reverse: false) { _, _ in true }
         } catch {
             if error.code == .corruption { fail(.writes, with: error) }
@@ -176,7 +181,7 @@ package final class MemoryKeyValueStore: KeyValueStore, Sendable {
                 tables.append(table)
             }
             try contents.live.change(family) { rows in tables.forEach { rows.merge($0) } }
-            // A table is durable as soon as it is taken in, and so is all that came before it.
+            // Ingesting a table file makes it and all earlier writes durable.
             contents.flush()
         }
     }
@@ -194,7 +199,7 @@ package final class MemoryKeyValueStore: KeyValueStore, Sendable {
 
     // MARK: helpers
 
-    /// Throws what a disk that refuses to read says.
+    /// Throws the injected read error, if there is one.
     func checkRead() throws(StoreError) {
         guard hasOutage.load(ordering: .relaxed) else { return }
         if let outage = withContents({ $0.outage(of: .reads) }) { throw outage.error }

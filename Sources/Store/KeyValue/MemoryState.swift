@@ -1,6 +1,6 @@
-/// All families of the memory twin at one moment. A copy is cheap.
+/// All column families of a `MemoryKeyValueStore` at one point in time. Copies are cheap.
 struct MemoryState: Sendable {
-    /// A handful, so that looking at each is faster than hashing.
+    /// There are only a few families, so a linear search is faster than hashing.
     private var families: [MemoryFamily]
 
     init(families: some Sequence<UInt32>) {
@@ -10,52 +10,55 @@ struct MemoryState: Sendable {
     var byteSize: Int { families.reduce(0) { $0 + $1.rows.byteSize } }
 
     subscript(family: ColumnFamily) -> MemoryFamily {
-        get throws(StoreError) { families[try place(of: family)] }
+        get throws(StoreError) { families[try index(of: family)] }
     }
 
     mutating func change<Result>(
         _ family: ColumnFamily,
         _ body: (inout MemoryFamily) -> Result
     ) throws(StoreError) -> Result {
-        body(&families[try place(of: family)])
+        body(&families[try index(of: family)])
     }
 
     func verifyChecksums() throws(StoreError) {
         for family in families { try family.verifyChecksums() }
     }
 
-    private func place(of family: ColumnFamily) throws(StoreError) -> Int {
-        guard let place = place(of: family.id) else {
+    private func index(of family: ColumnFamily) throws(StoreError) -> Int {
+        guard let index = index(of: family.id) else {
             throw StoreError(.invalid, "no family \(family.id) (\(family.name))")
         }
-        return place
+        return index
     }
 
-    private func place(of family: UInt32) -> Int? { families.firstIndex { $0.id == family } }
+    private func index(of family: UInt32) -> Int? { families.firstIndex { $0.id == family } }
 
     // MARK: batches
 
-    /// A batch is applied whole or not at all, so its families are checked before the first row.
+    /// Checks that all families in a batch exist. This runs before the first row is written, so
+    /// that batches are atomic.
     func checkFamilies(of batch: WriteBatch) throws(StoreError) {
         try batch.forEach { operation throws(StoreError) in
             let family = operation.family
-            guard place(of: family) != nil else {
+            guard index(of: family) != nil else {
                 throw StoreError(.invalid, "no family \(family)")
             }
         }
     }
 
-    /// - Precondition: `checkFamilies` had nothing to say.
+    /// Applies a batch.
+    ///
+    /// - Precondition: `checkFamilies` has succeeded for the batch.
     mutating func apply(_ batch: WriteBatch) {
         batch.forEach { operation in
-            guard let place = place(of: operation.family) else {
+            guard let index = index(of: operation.family) else {
                 preconditionFailure("a batch is checked before it is applied")
             }
             switch operation {
-            case .put(let key, let value, _): families[place].put(key, value)
-            case .delete(let key, _): families[place].remove(key)
+            case .put(let key, let value, _): families[index].put(key, value)
+            case .delete(let key, _): families[index].remove(key)
             case .deleteRange(let lower, let upper, _):
-                families[place].removeRange(from: lower, to: upper)
+                families[index].removeRange(from: lower, to: upper)
             }
         }
     }

@@ -1,4 +1,4 @@
-/// A consistent snapshot of the memory twin.
+/// A consistent snapshot of a `MemoryKeyValueStore`.
 package struct MemoryView: KeyValueReader {
     private let store: MemoryKeyValueStore
     private let state: MemoryState?
@@ -8,7 +8,7 @@ package struct MemoryView: KeyValueReader {
         self.state = state
     }
 
-    /// The family, if it may be read.
+    /// Returns a family, or throws if the store is closed or a read fault is injected.
     private func opened(_ family: ColumnFamily) throws(StoreError) -> MemoryFamily {
         let family = try opened()[family]
         try store.checkRead()

@@ -1,14 +1,14 @@
-/// Keys in strictly rising order, one behind the other in one piece of memory, so that a search
-/// follows no pointers and a copy is two moves of bytes.
+/// A strictly ascending list of keys in one contiguous buffer. A search follows no pointers, and a
+/// copy takes two block moves.
 struct PackedKeys: Sendable {
     private var bytes: [UInt8] = []
-    /// Where each key ends.
+    /// The end offset of each key.
     private var ends: [Int] = []
 
     var count: Int { ends.count }
     var byteCount: Int { bytes.count }
 
-    /// The first key at or above `key`, and whether it is `key`.
+    /// Returns the position of the first key at or above `key`, and whether that key equals `key`.
     func find(_ key: UnsafeRawBufferPointer) -> (place: Int, isThere: Bool) {
         withKeys { keys in
             var low = 0
@@ -27,7 +27,7 @@ struct PackedKeys: Sendable {
         withKeys { body($0[place]) }
     }
 
-    /// All keys at once, for as long as `body` runs.
+    /// Calls `body` with a view of all keys, which is valid only during the call.
     func withKeys<Result>(_ body: (View) -> Result) -> Result {
         bytes.withUnsafeBytes { bytes in
             ends.withUnsafeBufferPointer { body(View(bytes: bytes, ends: $0)) }
@@ -66,7 +66,7 @@ struct PackedKeys: Sendable {
         for later in places.lowerBound..<ends.count { ends[later] -= removed }
     }
 
-    /// Takes off what lies from `place` on.
+    /// Removes and returns the keys from position `place` onwards.
     mutating func split(at place: Int) -> PackedKeys {
         var tail = PackedKeys()
         let start = place == 0 ? 0 : ends[place - 1]

@@ -1,15 +1,17 @@
-/// A node of the tree in `SortedRows`: a leaf with rows, or a branch with nodes of one height.
+/// A node of the B-tree in `SortedRows`: a leaf with rows, or a branch whose children have equal
+/// height.
 ///
-/// Trees share their nodes. Whoever changes one must be its only owner: `own` sees to that by a
-/// copy, which shares everything below.
+/// Trees share nodes, so only a node's sole owner may change it. `makeUnique` ensures this with a
+/// shallow copy.
 final class RowNode: @unchecked Sendable {
-    // Sendable by hand: a node with two owners is never changed.
+    // The unchecked `Sendable` conformance is safe because a shared node is never changed.
 
-    /// More would make the copies behind a view dearer, fewer the tree higher.
-    private static let placesMax = 64
+    /// The maximum number of keys. More would make copy-on-write more expensive, and fewer would
+    /// make the tree taller.
+    private static let keysMax = 64
 
-    /// A leaf's keys. A branch's are bounds: child `n` holds what is at or above key `n` and below
-    /// the next; the first child holds all that is smaller as well.
+    /// The keys of a leaf, or the separators of a branch. Child `n` holds the keys from separator
+    /// `n` up to the next separator, and the first child also holds all smaller keys.
     private var keys: PackedKeys
     private var values: [[UInt8]]
     private var children: [RowNode]
@@ -22,7 +24,7 @@ final class RowNode: @unchecked Sendable {
 
     convenience init() { self.init(keys: PackedKeys(), values: [], children: []) }
 
-    /// The new root above a node and what was split off it.
+    /// Creates a new root above a node and the sibling that was split from it.
     convenience init(above left: RowNode, _ right: RowNode) {
         var keys = PackedKeys()
         left.keys.withKey(0) { keys.insert($0, at: 0) }
@@ -30,13 +32,13 @@ final class RowNode: @unchecked Sendable {
         self.init(keys: keys, values: [], children: [left, right])
     }
 
-    static func own(_ node: inout RowNode) {
+    static func makeUnique(_ node: inout RowNode) {
         guard !isKnownUniquelyReferenced(&node) else { return }
         node = RowNode(keys: node.keys, values: node.values, children: node.children)
     }
 
     var isEmpty: Bool { keys.count == 0 }
-    /// A branch with one child is a detour.
+    /// The child of a branch that has only one and is therefore redundant.
     var onlyChild: RowNode? { children.count == 1 ? children[0] : nil }
 
     // MARK: reading
@@ -48,7 +50,8 @@ final class RowNode: @unchecked Sendable {
         return isThere ? node.values[place] : nil
     }
 
-    /// Visits lower ≤ key < upper; nil is no bound. False when `body` stopped it.
+    /// Visits the rows with lower ≤ key < upper, where nil means unbounded. Returns false if `body`
+    /// stopped the scan.
     func scan(
         from lower: UnsafeRawBufferPointer?,
         to upper: UnsafeRawBufferPointer?,
@@ -75,8 +78,8 @@ final class RowNode: @unchecked Sendable {
         let first = lower.map { keys.find($0).place } ?? 0
         let end = upper.map { keys.find($0).place } ?? keys.count
         guard first < end else { return true }
-        // Copied, so that no property is being accessed while `body` runs: then the compiler need not
-        // have them guarded at run time, here and everywhere else.
+        // Copy the properties so that none is being accessed while `body` runs. The compiler can
+        // then omit run-time exclusivity checks on them everywhere.
         let (packed, values) = (keys, values)
         return packed.withKeys { keys in
             for step in 0..<(end - first) {
@@ -87,7 +90,9 @@ final class RowNode: @unchecked Sendable {
         }
     }
 
-    /// - Parameter draw: One of so many places.
+    /// Returns a random key.
+    ///
+    /// - Parameter draw: Returns a random number below its argument.
     func anyKey(_ draw: (Int) -> Int) -> [UInt8]? {
         guard !isEmpty else { return nil }
         let place = draw(keys.count)
@@ -102,11 +107,11 @@ final class RowNode: @unchecked Sendable {
 
     // MARK: changing what one owns
 
-    /// Returns what did not fit any more, and belongs behind this node.
+    /// Inserts or replaces a row. Returns the new right sibling if the node was split.
     func put(_ key: UnsafeRawBufferPointer, _ value: [UInt8]) -> RowNode? {
         guard children.isEmpty else {
             let place = child(for: key)
-            Self.own(&children[place])
+            Self.makeUnique(&children[place])
             guard let right = children[place].put(key, value) else { return nil }
             right.keys.withKey(0) { keys.insert($0, at: place + 1) }
             children.insert(right, at: place + 1)
@@ -123,8 +128,9 @@ final class RowNode: @unchecked Sendable {
     }
 
     private func splitIfFull(grewAt place: Int) -> RowNode? {
-        guard keys.count > Self.placesMax else { return nil }
-        // What grows at its end is a log: it stays full, as nothing will be put there again.
+        guard keys.count > Self.keysMax else { return nil }
+        // A node that grows at its end holds a log. Leave it full, because nothing will be inserted
+        // into it again.
         let cut = place == keys.count - 1 ? place : keys.count / 2
         let right = RowNode(keys: keys.split(at: cut), values: [], children: [])
         if children.isEmpty {
@@ -137,7 +143,7 @@ final class RowNode: @unchecked Sendable {
         return right
     }
 
-    /// Removes `key`, which is there.
+    /// Removes `key`, which must exist.
     func remove(_ key: UnsafeRawBufferPointer) {
         if children.isEmpty {
             let place = keys.find(key).place
@@ -145,7 +151,7 @@ final class RowNode: @unchecked Sendable {
             values.remove(at: place)
         } else {
             let place = child(for: key)
-            Self.own(&children[place])
+            Self.makeUnique(&children[place])
             children[place].remove(key)
             guard children[place].isEmpty else { return }
             keys.remove(place..<(place + 1))
@@ -153,16 +159,17 @@ final class RowNode: @unchecked Sendable {
         }
     }
 
-    /// Removes lower ≤ key < upper. Nodes that end up empty go; what is left is not put together.
+    /// Removes the rows with lower ≤ key < upper. Empty nodes are removed, but underfull nodes are
+    /// not merged.
     func remove(from lower: UnsafeRawBufferPointer, to upper: UnsafeRawBufferPointer) {
         guard children.isEmpty else {
             let first = child(for: lower)
             let last = child(for: upper)
             for place in first == last ? [first] : [first, last] {
-                Self.own(&children[place])
+                Self.makeUnique(&children[place])
                 children[place].remove(from: lower, to: upper)
             }
-            // All between the two goes whole.
+            // The children between these two are removed entirely.
             let start = children[first].isEmpty ? first : first + 1
             let end = children[last].isEmpty ? last + 1 : last
             guard start < end else { return }
@@ -175,7 +182,7 @@ final class RowNode: @unchecked Sendable {
         values.removeSubrange(range)
     }
 
-    /// Where `key` is, if it is anywhere.
+    /// Returns the position of the child that would contain `key`.
     private func child(for key: UnsafeRawBufferPointer) -> Int {
         let (place, isThere) = keys.find(key)
         return isThere ? place : max(0, place - 1)

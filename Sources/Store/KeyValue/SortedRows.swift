@@ -1,11 +1,11 @@
 import Primitives
 
-/// Rows in key order: a B-tree whose copies share their nodes. A copy costs nothing; a change after
-/// it copies the nodes on its way, so views of the memory twin are cheap to take and to hold.
+/// A copy-on-write B-tree of rows in key order. A copy takes constant time, and a later change
+/// copies only the nodes on its path, so views of a `MemoryKeyValueStore` are cheap.
 struct SortedRows: Sendable {
     private var root = RowNode()
 
-    /// Keys and values, in bytes.
+    /// The total size of the keys and values, in bytes.
     var byteSize: Int {
         var bytes = 0
         root.forEachLeaf { keys, values in
@@ -21,7 +21,7 @@ struct SortedRows: Sendable {
     }
 
     mutating func put(_ key: UnsafeRawBufferPointer, _ value: [UInt8]) {
-        RowNode.own(&root)
+        RowNode.makeUnique(&root)
         if let right = root.put(key, value) { root = RowNode(above: root, right) }
     }
 
@@ -30,23 +30,25 @@ struct SortedRows: Sendable {
         change { $0.remove(key) }
     }
 
-    /// Removes lower ≤ key < upper.
+    /// Removes the rows with lower ≤ key < upper.
     mutating func removeRange(from lower: UnsafeRawBufferPointer, to upper: UnsafeRawBufferPointer)
     {
         guard KeyOrder.compare(lower, upper) < 0 else { return }
-        // Most ranges are empty, as a log's rows behind its end. Then nothing needs a copy.
+        // Most ranges are empty, such as the range after the end of a log, and then no node needs
+        // to be copied.
         let isEmpty = root.scan(from: lower, to: upper, reverse: false) { _, _ in false }
         if !isEmpty { change { $0.remove(from: lower, to: upper) } }
     }
 
     private mutating func change(_ removal: (RowNode) -> Void) {
-        RowNode.own(&root)
+        RowNode.makeUnique(&root)
         removal(root)
         if root.isEmpty { root = RowNode() }
         while let child = root.onlyChild { root = child }
     }
 
-    /// lower ≤ key < upper; an empty `upper` is the end. `body` returns false to stop.
+    /// Visits the rows with lower ≤ key < upper. An empty `upper` means unbounded. `body` returns
+    /// false to stop.
     func scan(
         from lower: [UInt8],
         to upper: [UInt8],

@@ -1,25 +1,27 @@
-/// What went wrong below the key-value seam: the world's trouble, handed up to whoever can act.
-/// Messages name files and families, never keys or values.
+/// An error from a key-value store or the system below it. Messages name files and column families,
+/// but never keys or values.
 package struct StoreError: Error, Equatable, Sendable, CustomStringConvertible {
+    /// The category of a store error.
     package enum Code: String, Sendable, CaseIterable {
-        /// Stored bytes fail their checksum or do not parse.
+        /// Stored bytes fail their checksum or cannot be parsed.
         case corruption
-        /// The operating system refused a read, a write or a sync. After a failed sync: fatal.
+        /// The operating system failed a read, a write or a sync. A failed sync is fatal.
         case ioError
-        /// ENOSPC or a quota. Fatal on the log.
+        /// The disk is full (`ENOSPC`) or a quota is exceeded. This is fatal for the log database.
         case noSpace
-        /// A file's header does not authenticate: the wrong data key, store or altered bytes.
+        /// A file header fails authentication, because the data key or the store is wrong or the
+        /// bytes were altered.
         case wrongKey
-        /// A file was written under a data key the key ring does not hold.
+        /// A file was written with a data key that is not in the key ring.
         case unknownEpoch
         /// A file in an encrypted store is not encrypted.
         case plaintext
         /// Another process holds the database, or the store is stalled.
         case busy
-        /// The caller's mistake: an unknown family, a broken range, a refused option.
+        /// A programming error, such as an unknown family, an invalid range or a rejected option.
         case invalid
         case closed
-        /// The rows are there and must not be served: the log they come from is damaged.
+        /// The rows exist but must not be served, because their log is corrupt.
         case withheld
         case notFound
     }

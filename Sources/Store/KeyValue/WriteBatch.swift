@@ -1,16 +1,17 @@
 package import Primitives
 
-/// Changes that take effect together, already in the bytes RocksDB's log uses, so that writing
-/// is one call with one pointer.
+/// An atomic batch of changes, encoded in RocksDB's own format so that a write is one call with one
+/// pointer.
 ///
-/// Layout (RocksDB `write_batch.cc`): 8 bytes of sequence number (zero here), a 4-byte
-/// little-endian count, then per operation a tag, a varint family unless it is 0, and the key
-/// and value each behind a varint length.
+/// The layout (RocksDB `write_batch.cc`) is an 8-byte sequence number, which is zero here, and a
+/// 4-byte little-endian count. Each operation then has a tag, a varint family unless the family is
+/// 0, and the key and value with varint length prefixes.
 package struct WriteBatch: Sendable {
+    /// One decoded operation of a batch.
     package enum Operation: Sendable {
         case put(key: ArraySlice<UInt8>, value: ArraySlice<UInt8>, family: UInt32)
         case delete(key: ArraySlice<UInt8>, family: UInt32)
-        /// lower ≤ key < upper.
+        /// Deletes the rows with lower ≤ key < upper.
         case deleteRange(lower: ArraySlice<UInt8>, upper: ArraySlice<UInt8>, family: UInt32)
     }
 
@@ -25,9 +26,9 @@ package struct WriteBatch: Sendable {
 
     private static let headerBytes = 12
 
-    /// The bytes to hand to the store.
+    /// The encoded batch, as passed to the store.
     package private(set) var rep: [UInt8]
-    /// How many operations the batch holds.
+    /// The number of operations.
     package private(set) var count: Int
 
     package init() {
@@ -35,7 +36,7 @@ package struct WriteBatch: Sendable {
         count = 0
     }
 
-    /// Reads stored bytes back; throws unless every operation parses and the count agrees.
+    /// Decodes a stored batch. Throws unless every operation can be parsed and the count matches.
     package init(rep: [UInt8]) throws(DecodeError) {
         guard rep.count >= Self.headerBytes else {
             throw .truncated(needed: Self.headerBytes, left: rep.count)
@@ -56,12 +57,12 @@ package struct WriteBatch: Sendable {
     }
 
     package var isEmpty: Bool { count == 0 }
-    /// Size of `rep`, in bytes.
+    /// The size of `rep` in bytes.
     package var byteSize: Int { rep.count }
 
     package mutating func reserve(bytes: Int) { rep.reserveCapacity(bytes) }
 
-    /// Empties the batch and keeps its memory.
+    /// Empties the batch and keeps its capacity.
     package mutating func removeAll() {
         rep.removeSubrange(Self.headerBytes...)
         count = 0
@@ -93,8 +94,10 @@ package struct WriteBatch: Sendable {
         added(1)
     }
 
-    /// Deletes lower ≤ key < upper. Nothing when that is empty; unlike in a scan, an empty
-    /// `upper` is below everything, so it can never wipe a family by accident.
+    /// Deletes the rows with lower ≤ key < upper, and does nothing if that range is empty.
+    ///
+    /// Unlike in a scan, an empty `upper` sorts below all keys, so it cannot delete a whole family
+    /// by accident.
     package mutating func deleteRange(
         from lower: [UInt8],
         to upper: [UInt8],
@@ -107,7 +110,7 @@ package struct WriteBatch: Sendable {
         added(1)
     }
 
-    /// All operations of `other`, after those already here.
+    /// Appends all operations of `other`.
     package mutating func append(_ other: WriteBatch) {
         guard !other.isEmpty else { return }
         guard !isEmpty else { return self = other }

@@ -1,11 +1,14 @@
 package import Primitives
 
-/// Which partition a room, an account or an alias belongs to (architecture 2.3).
-/// FNV-1a over the UTF-8 bytes: fixed for ever, drawn in `Specs/Reference/Formats/Keyspace.md`.
+/// A hash partitioner that assigns each room, account and alias to a data partition.
+///
+/// It uses FNV-1a over the UTF-8 bytes and must never change. See
+/// `Specs/Reference/Formats/Keyspace.md`.
 package struct PartitionMap: Sendable, Equatable {
-    /// The configuration allows as many (`partitions.count`).
+    /// The maximum that the `partitions.count` setting allows.
     package static let countMax = 4_095
-    /// Data partitions, numbered 1 to `count`; 0 is the control plane.
+    /// The number of data partitions, which are numbered from 1. Partition 0 is the control
+    /// partition.
     package let count: Int
     package init(count: Int) {
         precondition((1...Self.countMax).contains(count), "1 to 4,095 partitions")
@@ -19,8 +22,9 @@ package struct PartitionMap: Sendable, Equatable {
     }
     /// The data partitions.
     package var all: [PartitionID] { (1...count).map { PartitionID(UInt16($0)) } }
-    /// Every Raft group that a node has a replica of, the vital ones first.
+    /// All Raft groups of which a node has a replica, starting with the key and control partitions.
     package var groups: [PartitionID] { [.keys] + shipped }
-    /// Those whose logs are in backups and snapshots: keys go there apart from their log.
+    /// The partitions whose logs are included in backups and snapshots. Keys are backed up
+    /// separately from their log.
     package var shipped: [PartitionID] { [.control] + all + [.audit] }
 }

@@ -1,22 +1,25 @@
 package import Primitives
 
-/// One folding of a partition's log into rows. Rows of another layout are folded anew in a
-/// generation of their own, beside the old one, which goes once they are complete.
+/// The number of one projection of a partition's log into rows.
+///
+/// When the row layout changes, the log is replayed into a new generation. The old generation is
+/// deleted once the new one is complete.
 package struct Generation: Hashable, Comparable, Sendable, CustomStringConvertible {
     package let raw: UInt8
     package init(_ raw: UInt8) { self.raw = raw }
-    /// Beside all generations: what says which there are.
+    /// The pseudo-generation of the row that lists a partition's generations.
     package static let none = Generation(0)
     package static let first = Generation(1)
-    /// The number after this one; after the last comes the first again.
+    /// The next generation. The numbers wrap around to `first`.
     package var next: Generation { raw == .max ? .first : Generation(raw + 1) }
     package static func < (a: Generation, b: Generation) -> Bool { a.raw < b.raw }
     package var description: String { String(raw) }
 }
 
-/// Where the rows of one generation of a partition are: what each of their keys begins with.
-/// Everything of a partition lies together, so that a range is enough to copy it, to compare it or
-/// to delete it.
+/// The key prefix of one generation of a partition's rows.
+///
+/// All rows of a partition are contiguous, so a single range is enough to copy, compare or delete
+/// them.
 package struct RowSpace: Hashable, Sendable, CustomStringConvertible {
     package static let prefixBytes = 3
 
@@ -28,12 +31,12 @@ package struct RowSpace: Hashable, Sendable, CustomStringConvertible {
         self.generation = generation
     }
 
-    /// The rows of a partition that was never folded anew.
+    /// Returns the row space of a partition that has never been rebuilt.
     package static func first(of partition: PartitionID) -> RowSpace {
         RowSpace(partition, .first)
     }
 
-    /// Whose row this is; nil for what is no key of the `state` database.
+    /// Extracts the row space from a key. Fails if the key is not a key of the `state` database.
     package init?(ofKey key: [UInt8]) {
         guard key.count > Self.prefixBytes else { return nil }
         partition = PartitionID(UInt16(key[0]) << 8 | UInt16(key[1]))
@@ -48,7 +51,7 @@ package struct RowSpace: Hashable, Sendable, CustomStringConvertible {
 
     package var end: [UInt8] { keyAfter(prefix: prefix) }
 
-    /// All that there is of a partition, in every generation.
+    /// Returns the key range that covers all generations of a partition.
     package static func everything(of partition: PartitionID) -> (lower: [UInt8], upper: [UInt8]) {
         let prefix = Array(RowSpace(partition, .none).prefix.dropLast())
         return (prefix, keyAfter(prefix: prefix))

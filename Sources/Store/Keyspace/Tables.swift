@@ -1,9 +1,11 @@
 import Primitives
 
-/// Every table of the `state` database: one byte behind partition and generation, before the rest of
-/// the key. `Specs/Reference/Formats/Keyspace.md` draws each row.
+/// The tables of the `state` database. The table is the byte of a key that follows the partition
+/// and the generation.
+///
+/// `Specs/Reference/Formats/Keyspace.md` describes each row.
 package enum Table: UInt8, Sendable, CaseIterable {
-    /// Beside all generations of a partition: which there are.
+    /// The list of a partition's generations, stored outside all of them.
     case generations = 0x00
     // Per partition
     case applied = 0x01
@@ -39,7 +41,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case filter = 0x25
     case membership = 0x26
     case loginToken = 0x27
-    case accountDataTally = 0x28
+    case accountDataCounts = 0x28
     case openIDTokens = 0x29
     case accountDataLog = 0x2A
     case pusher = 0x2B
@@ -50,12 +52,12 @@ package enum Table: UInt8, Sendable, CaseIterable {
     // Directory
     case alias = 0x30
     case aliasOfRoom = 0x31
-    case foreignAccount = 0x32
+    case externalAccount = 0x32
     // Key partition
     case wrappedKey = 0x40
     case keyAllocation = 0x41
     case keyErasure = 0x42
-    // Control plane
+    // Control partition
     case node = 0x50
     case joinToken = 0x51
     case backupPlan = 0x52
@@ -63,20 +65,20 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case restoration = 0x54
     case role = 0xA0
     case erasure = 0xA1
-    case accessList = 0xA8
-    case listTrial = 0xA9
-    case deskCode = 0xAA
-    // Logins of `warbler`, with the accounts
-    case deskLogins = 0xAB
-    // The log by itself
+    case ipRuleSet = 0xA8
+    case pendingRuleChange = 0xA9
+    case cliLoginCode = 0xAA
+    // Logins of the `warbler` CLI, stored with the accounts
+    case cliLogins = 0xAB
+    // Data about the log itself
     case record = 0x60
-    // Keys of devices, and what they say to each other: accounts, then rooms
+    // Device keys and to-device messages: account tables, then room tables
     case deviceKeys = 0x70
-    case deviceTally = 0x71
+    case deviceCounts = 0x71
     case oneTimeKey = 0x72
     case oneTimeKeyName = 0x73
     case toDevice = 0x74
-    case keyNews = 0x75
+    case keyUpdates = 0x75
     case crossSigning = 0x76
     case keySignature = 0x77
     case keyBackup = 0x7A
@@ -84,20 +86,20 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case dehydratedDevice = 0x7C
     case deviceList = 0x78
     case deviceListLog = 0x79
-    // Uploaded files, with the accounts
+    // Uploaded files, stored with the accounts
     case media = 0x80
     case mediaOfUser = 0x81
-    case mediaTally = 0x82
+    case mediaCounts = 0x82
     case blobLog = 0x83
     // Audit partition
-    case auditLine = 0x90
+    case auditEntry = 0x90
     case auditTree = 0x91
     case auditCheckpoint = 0x92
     case auditMonth = 0x93
-    case auditMemo = 0x94
+    case auditMetadata = 0x94
 }
 
-/// Builds keys of the `state` database.
+/// A builder for keys of the `state` database.
 package struct KeyBuilder: Sendable {
     package private(set) var bytes: [UInt8]
 
@@ -121,14 +123,14 @@ package struct KeyBuilder: Sendable {
         return self
     }
 
-    /// Text that ends the key: no terminator.
+    /// Appends text that ends the key and therefore needs no terminator.
     package consuming func last(_ text: String) -> KeyBuilder {
         bytes.append(contentsOf: text.utf8)
         return self
     }
 
-    /// Text with more after it: escaped so that it sorts as text and ends with 0x00 0x01.
-    /// A NUL byte inside becomes 0x00 0xFF.
+    /// Appends text that other components follow, escaped so that the sort order is preserved. The
+    /// terminator is 0x00 0x01, and a NUL byte becomes 0x00 0xFF.
     package consuming func text(_ text: String) -> KeyBuilder {
         for byte in text.utf8 {
             bytes.append(byte)
@@ -145,13 +147,15 @@ package struct KeyBuilder: Sendable {
     }
 }
 
-/// Reads keys that `KeyBuilder` wrote.
+/// A parser for keys written by `KeyBuilder`.
 package struct KeyParser {
     private let bytes: UnsafeRawBufferPointer
     private var position: Int
 
-    /// `skipping`: how many leading bytes (partition, generation, table, …) the caller already
-    /// knows.
+    /// Creates a parser.
+    ///
+    /// - Parameter skipping: The number of leading bytes that the caller already knows, such as the
+    ///   partition, generation and table.
     package init(_ bytes: UnsafeRawBufferPointer, skipping: Int) {
         self.bytes = bytes
         position = skipping
@@ -181,10 +185,10 @@ package struct KeyParser {
             let byte = bytes[position]
             if byte == 0 {
                 guard position + 1 < bytes.count else { return nil }
-                let mark = bytes[position + 1]
+                let escape = bytes[position + 1]
                 position += 2
-                if mark == 1 { return String(validating: found, as: UTF8.self) }
-                guard mark == 0xFF else { return nil }
+                if escape == 1 { return String(validating: found, as: UTF8.self) }
+                guard escape == 0xFF else { return nil }
                 found.append(0)
             } else {
                 found.append(byte)
@@ -200,7 +204,7 @@ package struct KeyParser {
     }
 }
 
-/// The first key after every key that starts with `prefix`.
+/// Returns the first key after all keys that start with `prefix`.
 package func keyAfter(prefix: [UInt8]) -> [UInt8] {
     var end = prefix
     while let final = end.last {

@@ -1,14 +1,15 @@
 package import KeyValue
 package import Primitives
 
-/// The node's clock floor as it is stored: one row, whatever the number of partitions
-/// (architecture 2.7). No leader that is elected with a vote of this node records anything at or
-/// below it.
+/// The storage of a node's clock floor, which is one row for all partitions.
+///
+/// A leader that is elected with this node's vote writes no entry with a timestamp at or below the
+/// floor.
 package enum ClockFloor {
-    /// Shorter than any partition's key, so it lies among none of their rows.
+    /// The key is shorter than any partition's key, so it is outside their ranges.
     private static let key: [UInt8] = [1]
 
-    /// What is stored; zero where none is yet.
+    /// Returns the stored floor, or zero if there is none.
     package static func stored(
         in store: some KeyValueReader
     ) throws(StoreError) -> HybridTimestamp {
@@ -26,12 +27,12 @@ package enum ClockFloor {
         }
     }
 
-    /// Asks for a write that changes nothing: the row beside the floor is never there.
+    /// Adds a write that has no effect: it deletes a neighbouring key that never exists.
     package static func deleteNothing(in batch: inout WriteBatch) {
         batch.delete([2], in: LogFamilies.meta)
     }
 
     package static func put(_ floor: HybridTimestamp, into batch: inout WriteBatch) {
-        batch.put(key, checked { $0.u64(floor.raw) }, in: LogFamilies.meta)
+        batch.put(key, checksummedRow { $0.u64(floor.raw) }, in: LogFamilies.meta)
     }
 }

@@ -1,10 +1,10 @@
 internal import Encryption
 internal import Primitives
 
-/// The end of a log in memory: entries with consecutive indices and their chain values.
+/// An in-memory cache of the end of a log, with consecutive entries and their chain values.
 ///
-/// It holds at least everything that is not durable yet, because the store may not show that, and
-/// beyond it as much as fits into its bound.
+/// It holds every entry that is not durable yet, because the store may not return those, and as
+/// many older entries as fit within its size limit.
 struct EntryCache: Sendable {
     private struct Slot: Sendable {
         var entry: LogEntry
@@ -12,7 +12,7 @@ struct EntryCache: Sendable {
     }
 
     private var slots: [Slot] = []
-    /// Slots before this one are empty and wait to be cut off together.
+    /// The index of the first occupied slot. Earlier slots are empty and are removed in bulk.
     private var start = 0
     private(set) var byteSize = 0
     let byteSizeMax: Int
@@ -74,7 +74,8 @@ struct EntryCache: Sendable {
         slots[position].entry.blank()
     }
 
-    /// Gives up the oldest entries while there are more bytes than the bound, up to `durable`.
+    /// Evicts the oldest entries while the cache exceeds its limit. Entries after `durable` are
+    /// never evicted.
     mutating func shrink(durable: LogIndex) {
         while byteSize > byteSizeMax, !isEmpty, slots[start].entry.index <= durable {
             byteSize -= slots[start].entry.byteSize

@@ -2,7 +2,7 @@ package import Encryption
 package import KeyValue
 package import Primitives
 
-/// A record on its way into the log, or read back from it.
+/// A log entry that is to be appended or was read from the log.
 package struct LogEntry: Hashable, Sendable {
     package var term: Term
     package var index: LogIndex
@@ -10,15 +10,15 @@ package struct LogEntry: Hashable, Sendable {
     package var retention: RetentionClass
     package var clock: HybridTimestamp
     package var body: [UInt8]
-    /// Its body is gone: pruned, or lost and accepted. Folding it is a no-op that uses up its
-    /// index.
+    /// Whether the body was pruned, or lost with the loss accepted. Applying such an entry only
+    /// advances the applied index.
     package private(set) var isBlank: Bool
 
     package init(
         term: Term,
         index: LogIndex,
         kind: RecordKind = .facts,
-        retention: RetentionClass = .kept,
+        retention: RetentionClass = .permanent,
         clock: HybridTimestamp,
         body: [UInt8]
     ) {
@@ -48,13 +48,16 @@ package struct LogEntry: Hashable, Sendable {
         isBlank = true
     }
 
-    /// What an entry costs beside its body when batches and the cache are measured.
+    /// The bytes charged for an entry in addition to its body when batches and the cache are
+    /// measured.
     package static let overheadBytes = 24
     package var byteSize: Int { body.count + LogEntry.overheadBytes }
 }
 
-/// What travels as the payload of a normal Raft entry: all that a replica needs to build the same
-/// header as the leader. Membership changes and the empty first entry of a term travel bare.
+/// The codec for the payload of a normal Raft entry, which contains all that a replica needs to
+/// build the same header as the leader.
+///
+/// Membership changes and the empty first entry of a term have no envelope.
 package enum EntryEnvelope {
     package static let overhead = 11
     private static let version: UInt8 = 1
@@ -70,7 +73,7 @@ package enum EntryEnvelope {
         }
     }
 
-    /// The same for a body that is written here first.
+    /// Encodes an envelope whose body `writeBody` writes in place.
     package static func encode(
         kind: RecordKind = .facts,
         retention: RetentionClass,
@@ -87,7 +90,7 @@ package enum EntryEnvelope {
         return writer.bytes
     }
 
-    /// The clock alone; nil for an entry that travels bare.
+    /// Returns only the timestamp, or nil for an entry without an envelope.
     package static func clock(of payload: [UInt8]) -> HybridTimestamp? {
         guard payload.count >= overhead, payload[0] == version else { return nil }
         return HybridTimestamp(payload[3..<overhead].reduce(0) { $0 << 8 | UInt64($1) })
@@ -119,14 +122,15 @@ package enum EntryEnvelope {
     }
 }
 
-/// The end of a partition's log: what the next record builds on and what the mark remembers.
+/// The position and chain value of a log's last entry. The next entry builds on them, and the
+/// durability watermark records them.
 package struct LogTail: Hashable, Sendable {
     package var index: LogIndex
     package var term: Term
     package var clock: HybridTimestamp
     package var chain: Digest
 
-    /// Before the first record.
+    /// The tail before the first entry.
     package static let zero = LogTail(index: .zero, term: .zero, clock: .zero, chain: .zero)
 
     package init(index: LogIndex, term: Term, clock: HybridTimestamp, chain: Digest) {
@@ -137,12 +141,12 @@ package struct LogTail: Hashable, Sendable {
     }
 }
 
-/// A stored record with all that proves it.
+/// A stored log entry with the header and chain value that verify it.
 package struct LogRecord: Hashable, Sendable {
     package let header: RecordHeader
-    /// The chain value up to and including this record.
+    /// The chain value up to and including this entry.
     package let chain: Digest
-    /// Nil when blank.
+    /// The body, or nil if the entry is blank.
     package let body: [UInt8]?
 
     package var entry: LogEntry { LogEntry(header, body: body) }
@@ -151,34 +155,34 @@ package struct LogRecord: Hashable, Sendable {
     }
 }
 
-/// What the log can say about the term of one index.
+/// The result of looking up the term at a log index.
 package enum LogTerm: Hashable, Sendable {
     case term(Term)
-    /// Removed, or before the snapshot the log began with.
+    /// The entry was removed, or precedes the snapshot with which the log began.
     case compacted
-    /// Not there yet.
+    /// The log does not reach this index yet.
     case unavailable
-    /// There, but damaged.
-    case damaged
+    /// The entry exists but is corrupt.
+    case corrupt
 }
 
-/// Why something could not be read from a log.
+/// An error from reading or changing a log.
 package enum LogError: Error, Equatable, Sendable, CustomStringConvertible {
-    /// Removed: the log begins at this index.
+    /// The entry was removed, and the log begins at `first`.
     case compacted(first: LogIndex)
-    /// Not there yet: the log ends at this index.
+    /// The entry does not exist yet, and the log ends at `last`.
     case beyondEnd(last: LogIndex)
-    /// The record is there but not what was written: a hole.
-    case damaged(PartitionID, LogIndex, String)
-    /// A change that the log's state does not allow.
+    /// The stored entry differs from what was written.
+    case corrupt(PartitionID, LogIndex, String)
+    /// The state of the log does not allow the change.
     case refused(String)
-    /// The database below could not be read.
+    /// The underlying database could not be read.
     case store(StoreError)
 
-    /// Something is there that cannot be read.
-    package var isDamage: Bool {
+    /// Whether the error indicates corrupt data.
+    package var isCorruption: Bool {
         switch self {
-        case .damaged: true
+        case .corrupt: true
         case .store(let error): error.code == .corruption
         case .compacted, .beyondEnd, .refused: false
         }
@@ -188,9 +192,9 @@ package enum LogError: Error, Equatable, Sendable, CustomStringConvertible {
         switch self {
         case .compacted(let first): "the log is compacted and starts at entry \(first)"
         case .beyondEnd(let last): "the log ends at entry \(last)"
-        case .damaged(let partition, let index, let why):
-            "log entry \(index) of partition \(partition) is corrupt: \(why)"
-        case .refused(let why): why
+        case .corrupt(let partition, let index, let reason):
+            "log entry \(index) of partition \(partition) is corrupt: \(reason)"
+        case .refused(let reason): reason
         case .store(let error): error.description
         }
     }

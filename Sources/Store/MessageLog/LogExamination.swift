@@ -1,37 +1,39 @@
 package import KeyValue
 package import Primitives
 
-/// One partition's log, read whole: what is there, and what accepting its losses would give up.
+/// The result of reading one partition's whole log: the intact entries, and the ranges that
+/// accepting the loss would discard.
 package struct LogExamination: Sendable {
     package let partition: PartitionID
-    package let verdict: MarkVerdict
-    /// Records that are as they were written.
+    package let checkResult: LogCheckResult
+    /// The number of intact entries.
     package let intact: Int
-    /// Stretches without a readable record, in the order in which they are given up: the end
-    /// first, so that no index of it is given out to say that another was lost.
-    package let losses: [LostStretch]
+    /// The unreadable ranges, in the order in which their loss is accepted. A lost end comes first,
+    /// so that none of its indexes is reused for the entry that records another loss.
+    package let losses: [LostRange]
 
-    package var isClean: Bool { verdict == .clean && losses.isEmpty }
+    package var isClean: Bool { checkResult == .clean && losses.isEmpty }
 
-    /// The same with some of the losses only.
-    package func keeping(_ isWanted: (LostStretch) -> Bool) -> LogExamination {
+    /// Returns a copy with only the selected losses.
+    package func keeping(_ isWanted: (LostRange) -> Bool) -> LogExamination {
         LogExamination(
             partition: partition,
-            verdict: verdict,
+            checkResult: checkResult,
             intact: intact,
             losses: losses.filter(isWanted)
         )
     }
 }
 
-/// Consecutive indexes of one log that hold nothing that can be read.
-package struct LostStretch: Equatable, Sendable {
+/// A range of consecutive log indexes without a readable entry.
+package struct LostRange: Equatable, Sendable {
     package let first: LogIndex
     package let last: LogIndex
     package let reason: String
-    /// Damaged rows that are still stored there; what is missing altogether counts nothing.
+    /// The size of the corrupt rows that are still stored in the range. Missing rows count as zero.
     package let storedBytes: Int
-    /// Clocks of the readable records before and behind, where there are any.
+    /// The timestamps of the readable entries that precede (`after`) and follow (`before`) the
+    /// range, if any.
     package let after: HybridTimestamp?
     package let before: HybridTimestamp?
 
@@ -39,74 +41,82 @@ package struct LostStretch: Equatable, Sendable {
 }
 
 extension RecoveredLog {
-    /// Reads every record.
+    /// Reads and verifies every entry.
     ///
-    /// - Parameters:
-    ///   - mark, applied: As for `MessageLog.recover`.
-    ///   - holesMax: Stop after this many damaged records.
-    ///   - progress: Told an index every thousand records.
+    /// - Parameter watermark: As for `MessageLog.recover`.
+    /// - Parameter applied: As for `MessageLog.recover`.
+    /// - Parameter corruptEntriesMax: The number of corrupt entries after which to stop.
+    /// - Parameter progress: Called with the current index every 1,000 entries.
     package func examine(
-        mark: MarkEntry?,
+        watermark: WatermarkEntry?,
         applied: LogIndex,
-        holesMax: Int = 100_000,
+        corruptEntriesMax: Int = 100_000,
         progress: (LogIndex) -> Void = { _ in }
     ) throws(LogError) -> LogExamination {
-        let end = try lostEnd(mark: mark, applied: applied)
-        let sound = end?.first.previous ?? log.lastIndex
+        let end = try lostEnd(watermark: watermark, applied: applied)
+        let lastIntact = end?.first.previous ?? log.lastIndex
         var report = VerifyReport()
-        if !log.isEmpty, log.firstIndex <= sound {
-            report = try log.verify(log.firstIndex...sound, holesMax: holesMax) {
+        if !log.isEmpty, log.firstIndex <= lastIntact {
+            report = try log.verify(
+                log.firstIndex...lastIntact,
+                corruptEntriesMax: corruptEntriesMax
+            ) {
                 progress($0)
                 return true
             }
         }
-        var losses: [LostStretch] = []
+        var losses: [LostRange] = []
         if let end { losses.append(end) }
-        for hole in report.holes.grouped {
-            losses.append(try stretch(hole.first...hole.last, hole.reason))
+        for corruptEntry in report.corruptEntries.grouped {
+            losses.append(
+                try lostRange(corruptEntry.first...corruptEntry.last, corruptEntry.reason)
+            )
         }
-        var verdict = self.verdict
-        switch verdict {
-        case .amnesia: break
-        // A start looks at the end only.
-        case .clean, .hole:
-            verdict = report.holes.isEmpty ? .clean : .hole(report.holes.map(\.index))
+        var checkResult = self.checkResult
+        switch checkResult {
+        case .durabilityViolation: break
+        // Recovery at startup checks only the end of the log.
+        case .clean, .corruptEntries:
+            checkResult =
+                report.corruptEntries.isEmpty
+                ? .clean : .corruptEntries(report.corruptEntries.map(\.index))
         }
         return LogExamination(
             partition: log.partition,
-            verdict: verdict,
+            checkResult: checkResult,
             intact: report.intact,
             losses: losses
         )
     }
 
-    /// What is missing or damaged from some index to the last that was ever promised.
+    /// Returns the missing or corrupt range that extends to the last index ever acknowledged, if
+    /// there is one.
     private func lostEnd(
-        mark: MarkEntry?,
+        watermark: WatermarkEntry?,
         applied: LogIndex
-    ) throws(LogError) -> LostStretch? {
-        guard case .amnesia(let why) = verdict else { return nil }
+    ) throws(LogError) -> LostRange? {
+        guard case .durabilityViolation(let violation) = checkResult else { return nil }
         var first = log.lastIndex.next
-        switch why {
+        switch violation {
         case .endDiffers(let index): first = index
-        case .endDamaged where !log.isEmpty:
-            if try log.verify(log.lastIndex...log.lastIndex).firstBad != nil {
+        case .endCorrupt where !log.isEmpty:
+            if try log.verify(log.lastIndex...log.lastIndex).firstCorrupt != nil {
                 first = log.lastIndex
             }
         default: break
         }
         let stored = max(log.lastIndex, try log.lastRowIndex())
-        let last = max(stored, mark?.lastIndex ?? .zero, applied, log.committed)
+        let last = max(stored, watermark?.lastIndex ?? .zero, applied, log.committed)
         guard first <= last else { return nil }
-        return try stretch(first...last, why.description)
+        return try lostRange(first...last, violation.description)
     }
 
-    private func stretch(
+    private func lostRange(
         _ indexes: ClosedRange<LogIndex>,
         _ reason: String
-    ) throws(LogError) -> LostStretch {
+    ) throws(LogError) -> LostRange {
         let last = indexes.upperBound
-        return LostStretch(
+        return LostRange(
             first: indexes.lowerBound,
             last: last,
             reason: reason,
@@ -118,54 +128,53 @@ extension RecoveredLog {
 }
 
 extension MessageLog {
-    /// Of the rows that stand where records were lost.
+    /// The maximum size of one batch of placeholder rows for lost entries.
     private static var lossBatchBytes: Int { 1 << 20 }
 
-    /// Gives up what `found` names, one stretch after the other (`acceptLoss`); where none is
-    /// known but a promise was lost, the log says that.
+    /// Accepts the losses in `found`, one range at a time, with `acceptLoss`. If acknowledged state
+    /// was lost but no range is known, only the loss notice is written.
     ///
-    /// - Parameters:
-    ///   - promised: What the mark says about this partition.
-    ///   - identity: As for `acceptLoss`.
-    ///   - write: Brings a batch to the disk before it returns.
-    package mutating func giveUp(
+    /// - Parameter acknowledged: The watermark entry of this partition.
+    /// - Parameter identity: As for `acceptLoss`.
+    /// - Parameter write: Makes a batch durable before it returns.
+    package mutating func acceptLosses(
         _ found: LogExamination,
-        promised: MarkEntry?,
+        acknowledged: WatermarkEntry?,
         identity: LogIdentity?,
         now: WallTime,
         write: (WriteBatch) throws -> Void
     ) throws {
         var clock = HybridClock(last: tail.clock)
-        let stretches: [LostStretch?] =
+        let lostRanges: [LostRange?] =
             found.losses.isEmpty ? [nil] : found.losses.map { Optional($0) }
-        for stretch in stretches {
+        for lostRange in lostRanges {
             var term = max(hardState.term, tail.term)
             var hard: LogHardState?
-            var reason = stretch?.reason ?? ""
-            if case .amnesia(let why) = found.verdict {
-                hard = promised?.hardState
-                // A vote of that term may be among what was lost.
-                term = max(term, (promised?.hardState.term ?? .zero).next)
-                if stretch == nil { reason = why.description }
+            var reason = lostRange?.reason ?? ""
+            if case .durabilityViolation(let violation) = found.checkResult {
+                hard = acknowledged?.hardState
+                // The lost state may include a vote in the watermark's term.
+                term = max(term, (acknowledged?.hardState.term ?? .zero).next)
+                if lostRange == nil { reason = violation.description }
             }
             var batch = WriteBatch()
             try acceptLoss(
-                of: stretch?.indexes,
-                promised: hard,
+                of: lostRange?.indexes,
+                acknowledged: hard,
                 term: term,
                 clock: clock.next(now: now),
                 reason: reason,
                 identity: identity,
                 into: &batch,
                 batchBytesMax: Self.lossBatchBytes,
-                handOver: write
+                writeBatch: write
             )
             try write(batch)
             markDurable(tail)
         }
     }
 
-    /// The last index under which anything is stored, readable or not.
+    /// Returns the highest index that has a stored row, whether or not the row is readable.
     func lastRowIndex() throws(LogError) -> LogIndex {
         var found = base.index
         try scanRows(base.index.next..<LogIndex(UInt64.max), reverse: true) { index, _ in
@@ -180,7 +189,7 @@ extension MessageLog {
         let lower = LogKeys.record(partition, range.lowerBound)
         let upper = LogKeys.record(partition, range.upperBound.next)
         do throws(StoreError) {
-            for family in [LogFamilies.records, LogFamilies.passing] {
+            for family in [LogFamilies.records, LogFamilies.compactable] {
                 try store.scan(from: lower, to: upper, in: family, reverse: false) { _, value in
                     bytes += value.count
                     return true
@@ -193,15 +202,15 @@ extension MessageLog {
     }
 }
 
-extension [VerifyReport.Hole] {
-    /// Neighbours put together, with the reason of the first.
+extension [VerifyReport.CorruptEntry] {
+    /// The ranges of adjacent entries, each with the reason of its first entry.
     fileprivate var grouped: [(first: LogIndex, last: LogIndex, reason: String)] {
         var groups: [(first: LogIndex, last: LogIndex, reason: String)] = []
-        for hole in self {
-            if let last = groups.last, last.last.next == hole.index {
-                groups[groups.count - 1].last = hole.index
+        for corruptEntry in self {
+            if let last = groups.last, last.last.next == corruptEntry.index {
+                groups[groups.count - 1].last = corruptEntry.index
             } else {
-                groups.append((hole.index, hole.index, hole.reason))
+                groups.append((corruptEntry.index, corruptEntry.index, corruptEntry.reason))
             }
         }
         return groups

@@ -1,20 +1,22 @@
 package import KeyValue
 package import Primitives
 
-/// The column families of the `log` database. Numbers are in every stored batch: never reuse one.
+/// The column families of the `log` database. Their numbers appear in every stored batch and must
+/// never be reused.
 package enum LogFamilies {
-    /// Headers, chain values and kept bodies: partition ‖ index → row.
+    /// Headers, chain values and permanent bodies, keyed by partition and index.
     package static let records = ColumnFamily(id: 1, name: "records")
-    /// Passing bodies, under the same keys: what is pruned never lies among what is kept.
-    package static let passing = ColumnFamily(id: 2, name: "passing")
-    /// Hard states, bases and accepted losses of partitions; the node's clock floor.
+    /// Compactable bodies, under the same keys. A separate family keeps pruned data apart from
+    /// permanent data.
+    package static let compactable = ColumnFamily(id: 2, name: "passing")
+    /// The hard state, base and accepted losses of each partition, and the node's clock floor.
     package static let meta = ColumnFamily(id: 3, name: "meta")
 
-    package static let all = [records, passing, meta]
+    package static let all = [records, compactable, meta]
 }
 
-/// Keys of the `log` database (`Specs/Reference/Formats/LogRecord.md`). Big-endian, so key order is log
-/// order within a partition.
+/// The keys of the `log` database (`Specs/Reference/Formats/LogRecord.md`). They are big-endian, so
+/// key order is log order within a partition.
 enum LogKeys {
     static let recordKeyCount = 10
 
@@ -29,7 +31,7 @@ enum LogKeys {
         ]
     }
 
-    /// Nil when a foreign key lies among the records.
+    /// Returns the log index in a key, or nil if the key is not that of an entry.
     static func index(of key: UnsafeRawBufferPointer) -> LogIndex? {
         guard key.count == recordKeyCount else { return nil }
         return LogIndex(
@@ -37,7 +39,7 @@ enum LogKeys {
         )
     }
 
-    /// Partition, tag, and for some tags an index.
+    /// Returns a key of the `meta` family: the partition, the tag and, for some tags, an index.
     static func meta(_ partition: PartitionID, _ tag: MetaTag, _ index: LogIndex? = nil) -> [UInt8]
     {
         var key = ByteWriter(reserving: 11)
@@ -49,17 +51,18 @@ enum LogKeys {
 }
 
 extension LogFamilies {
-    /// Where a partition's records and passing bodies lie, as lower ≤ key < upper.
+    /// Returns the key range of a partition's entries and compactable bodies, as lower ≤ key <
+    /// upper.
     package static func keys(of partition: PartitionID) -> (lower: [UInt8], upper: [UInt8]) {
         let lower = Array(LogKeys.record(partition, .zero).prefix(2))
         return (lower, KeyOrder.end(ofPrefix: lower))
     }
 }
 
-/// Kinds of rows in the meta family. Numbers are on disk: never reuse one.
+/// The kinds of row in the `meta` family. The numbers are stored on disk and must never be reused.
 enum MetaTag: UInt8 {
     case hardState = 1
     case base = 2
     case loss = 3
-    case holes = 4
+    case corruptRanges = 4
 }

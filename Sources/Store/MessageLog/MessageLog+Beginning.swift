@@ -2,8 +2,8 @@ package import KeyValue
 package import Primitives
 
 extension MessageLog {
-    /// The empty log of a new replica, in the place of whatever is stored of the partition: what that
-    /// was is not its business, for it promised nothing yet.
+    /// Creates the empty log of a new replica and deletes whatever is stored for the partition. The
+    /// new replica has acknowledged nothing, so the old data is irrelevant to it.
     package static func begin(
         _ partition: PartitionID,
         as replica: ReplicaID,

@@ -2,10 +2,10 @@ package import KeyValue
 package import Primitives
 
 extension MessageLog {
-    /// Takes the bodies of single records away: a redaction, an erasure, or a passing record that
-    /// has passed. Headers stay and the chain still verifies.
+    /// Removes the bodies of individual entries after a redaction or an erasure, or when a
+    /// compactable entry is obsolete. The headers remain, so the hash chain still verifies.
     ///
-    /// - Returns: How many bodies went; those already blank do not count.
+    /// - Returns: The number of bodies removed, excluding entries that were already blank.
     @discardableResult
     package mutating func prune(
         _ indexes: some Sequence<LogIndex>,
@@ -14,23 +14,23 @@ extension MessageLog {
         var pruned = 0
         for index in indexes {
             try check(index)
-            // Not yet in the store: the row that is on its way would bring the body back.
+            // The row is not in the store yet, and its pending write would restore the body.
             guard index <= durableIndex else {
                 throw .refused("log entry \(index) is not durable yet")
             }
             let row = try storedRow(at: index)
-            guard row.place != .pruned, row.header.bodyCount > 0 else { continue }
+            guard row.location != .pruned, row.header.bodyCount > 0 else { continue }
             let key = LogKeys.record(partition, index)
             batch.put(key, row.blanked, in: LogFamilies.records)
-            if row.place == .passing { batch.delete(key, in: LogFamilies.passing) }
+            if row.location == .compactable { batch.delete(key, in: LogFamilies.compactable) }
             cache.blank(index)
             pruned += 1
         }
         return pruned
     }
 
-    /// The passing bodies of `range` that are still there, oldest first.
-    package func passingRecords(
+    /// Returns the indexes in `range` that still have a compactable body, oldest first.
+    package func compactableEntries(
         in range: ClosedRange<LogIndex>,
         limit: Int
     ) throws(LogError) -> [LogIndex] {
@@ -40,7 +40,7 @@ extension MessageLog {
             try store.scan(
                 from: LogKeys.record(partition, range.lowerBound),
                 to: LogKeys.record(partition, range.upperBound.next),
-                in: LogFamilies.passing,
+                in: LogFamilies.compactable,
                 reverse: false
             ) { key, _ in
                 if let index = LogKeys.index(of: key) { found.append(index) }
@@ -52,10 +52,10 @@ extension MessageLog {
         return found
     }
 
-    /// Removes every record up to and including `index`, headers and all: for the partition whose
-    /// old records must really go away (architecture 2.6), and behind a snapshot.
+    /// Removes all entries up to and including `index`, with their headers. This is used after a
+    /// snapshot, and for the partition whose old entries must be destroyed.
     ///
-    /// The bytes leave the disk when the store is compacted; the caller asks for that.
+    /// The bytes remain on disk until the caller requests a compaction of the store.
     package mutating func truncatePrefix(
         through index: LogIndex,
         into batch: inout WriteBatch
@@ -66,12 +66,12 @@ extension MessageLog {
         }
         let last = try tail(at: index)
         removeRows(from: .zero, through: index, into: &batch)
-        // A loss that ends right at `index` stays: its anchor ties the record behind it.
+        // A loss that ends exactly at `index` is kept, because its anchor verifies the next entry.
         for loss in losses where loss.last < index {
             batch.delete(LogKeys.meta(partition, .loss, loss.first), in: LogFamilies.meta)
         }
         losses.removeAll { $0.last < index }
-        removeHoles(into: &batch) { $0 <= index }
+        removeCorruptIndexes(into: &batch) { $0 <= index }
         cache.cut(through: index)
         base = last
         putBase(into: &batch)

@@ -3,23 +3,23 @@ internal import KeyValue
 package import Primitives
 
 extension MessageLog {
-    /// Answers for `firstIndex - 1 ... lastIndex`.
+    /// Returns the term at an index. Terms are available for `firstIndex - 1 ... lastIndex`.
     package func term(at index: LogIndex) -> LogTerm {
         if index == tail.index { return .term(tail.term) }
         if index == base.index { return .term(base.term) }
         if index < base.index { return .compacted }
         if index > tail.index { return .unavailable }
         if let entry = cache.entry(at: index) { return .term(entry.term) }
-        guard let row = try? storedRow(at: index) else { return .damaged }
+        guard let row = try? storedRow(at: index) else { return .corrupt }
         return .term(row.header.term)
     }
 
-    /// The chain value at an index, for the append that follows it.
+    /// Returns the chain value at an index, on which the next append builds.
     package func chain(at index: LogIndex) throws(LogError) -> Digest {
         try tail(at: index).chain
     }
 
-    /// The log's end as it was when `index` was the last one.
+    /// Returns the tail that the log had when `index` was its last index.
     package func tail(at index: LogIndex) throws(LogError) -> LogTail {
         if index == tail.index { return tail }
         if index == base.index { return base }
@@ -36,7 +36,8 @@ extension MessageLog {
         )
     }
 
-    /// The record with its body checked against its header. Not checked: the chain before it.
+    /// Returns an entry whose body has been verified against its header. The preceding hash chain
+    /// is not verified.
     package func record(at index: LogIndex) throws(LogError) -> LogRecord {
         try check(index)
         if let entry = cache.entry(at: index), let chain = cache.chain(at: index), !entry.isBlank {
@@ -49,8 +50,11 @@ extension MessageLog {
         return try complete(try storedRow(at: index))
     }
 
-    /// Entries of `range`, as many as fit into `maxBytes` by `byteSize`, but at least one. Every
-    /// body read from the store is checked against its header; blank ones say so.
+    /// Returns as many entries of `range` as fit into `maxBytes`, measured by `byteSize`, but at
+    /// least one.
+    ///
+    /// Every body read from the store is verified against its header. Entries without a body have
+    /// `isBlank` set.
     package func entries(
         _ range: Range<LogIndex>,
         maxBytes: Int
@@ -82,7 +86,8 @@ extension MessageLog {
 
     package func isCached(_ index: LogIndex) -> Bool { cache.holds(index) }
 
-    /// For another thread, to read what is durable: a copy that shared the cache would have the next append copy it.
+    /// A copy with which another thread can read the durable entries. If the copy shared the cache,
+    /// the next append would have to copy the cache.
     package var withoutCache: MessageLog {
         var log = self
         log.cache.removeAll()
@@ -96,47 +101,51 @@ extension MessageLog {
         guard index <= lastIndex else { throw .beyondEnd(last: lastIndex) }
     }
 
-    func damaged(_ index: LogIndex, _ why: String) -> LogError { .damaged(partition, index, why) }
+    func corruptionError(_ index: LogIndex, _ reason: String) -> LogError {
+        .corrupt(partition, index, reason)
+    }
 
-    /// A row that parses and lies where it says it does.
+    /// Returns the decoded row at an index, after checking that its header matches its position.
     func storedRow(at index: LogIndex) throws(LogError) -> StoredRow {
         let bytes: [UInt8]?
         do throws(StoreError) {
             bytes = try store.get(LogKeys.record(partition, index), in: LogFamilies.records)
         } catch {
             guard error.code == .corruption else { throw .store(error) }
-            throw damaged(index, "its storage block is corrupt")
+            throw corruptionError(index, "its storage block is corrupt")
         }
-        guard let bytes else { throw damaged(index, "the entry is missing") }
+        guard let bytes else { throw corruptionError(index, "the entry is missing") }
         return try row(decoding: bytes, at: index)
     }
 
     func row(decoding bytes: [UInt8], at index: LogIndex) throws(LogError) -> StoredRow {
         let row: StoredRow
         do throws(DecodeError) { row = try StoredRow(decoding: bytes) } catch {
-            throw damaged(index, error.description)
+            throw corruptionError(index, error.description)
         }
         guard row.header.index == index, row.header.partition == partition else {
-            throw damaged(index, "its header does not match its position in the log")
+            throw corruptionError(index, "its header does not match its position in the log")
         }
         return row
     }
 
-    /// Adds the body and checks it.
+    /// Loads the body of a row and verifies it.
     func complete(_ row: StoredRow) throws(LogError) -> LogRecord {
         let body: [UInt8]?
-        switch row.place {
+        switch row.location {
         case .here: body = Array(row.body)
         case .pruned: body = nil
-        case .passing:
+        case .compactable:
             let key = LogKeys.record(partition, row.header.index)
-            do throws(StoreError) { body = try store.get(key, in: LogFamilies.passing) } catch {
+            do throws(StoreError) { body = try store.get(key, in: LogFamilies.compactable) } catch {
                 throw .store(error)
             }
-            guard body != nil else { throw damaged(row.header.index, "its body is missing") }
+            guard body != nil else {
+                throw corruptionError(row.header.index, "its body is missing")
+            }
         }
-        if let body, !row.header.fits(body[...]) {
-            throw damaged(row.header.index, "its body does not match its digest")
+        if let body, !row.header.matches(body[...]) {
+            throw corruptionError(row.header.index, "its body does not match its digest")
         }
         return LogRecord(header: row.header, chain: row.chain, body: body)
     }
@@ -151,7 +160,8 @@ extension MessageLog {
         do throws(LogError) {
             try scanRows(range) { index, value in
                 guard index == due else { return false }
-                // Passing bodies are not in the row, so they are counted below, when they are read.
+                // Compactable bodies are not in the row, so they are counted below, when they are
+                // read.
                 bytes += max(0, value.count - StoredRow.fixedCount) + LogEntry.overheadBytes
                 rows.append((index, Array(value)))
                 due = due.next
@@ -162,7 +172,7 @@ extension MessageLog {
             return try entriesByKey(range, maxBytes: maxBytes)
         }
         if rows.isEmpty || (due < range.upperBound && bytes <= maxBytes) {
-            throw damaged(due, "the entry is missing")
+            throw corruptionError(due, "the entry is missing")
         }
         var found: [LogEntry] = []
         var total = 0
@@ -175,7 +185,8 @@ extension MessageLog {
         return found
     }
 
-    /// A scan ends at a damaged block, also where copies stand for all that was in it.
+    /// Reads entries by individual key. A scan stops at a corrupt block even if all rows in that
+    /// block have been repaired.
     private func entriesByKey(
         _ range: Range<LogIndex>,
         maxBytes: Int
@@ -187,7 +198,7 @@ extension MessageLog {
             let entry: LogEntry
             do throws(LogError) { entry = try complete(try storedRow(at: index)).entry } catch {
                 guard case .store(let cause) = error, cause.code == .corruption else { throw error }
-                throw damaged(index, "the storage block of its body is corrupt")
+                throw corruptionError(index, "the storage block of its body is corrupt")
             }
             bytes += entry.byteSize
             if bytes > maxBytes, !found.isEmpty { break }
@@ -197,7 +208,7 @@ extension MessageLog {
         return found
     }
 
-    /// Visits the rows of the records family in `range`, ascending or descending.
+    /// Visits the rows of the `records` family in `range`, in ascending or descending order.
     func scanRows(
         _ range: Range<LogIndex>,
         reverse: Bool = false,

@@ -2,29 +2,29 @@ internal import Encryption
 package import KeyValue
 package import Primitives
 
-/// A log as a node finds it at start.
+/// A log as it was found at startup, with the result of checking it.
 package struct RecoveredLog: Sendable {
     package var log: MessageLog
-    package let verdict: MarkVerdict
+    package let checkResult: LogCheckResult
 }
 
 extension MessageLog {
-    /// Opens one partition's log: finds its end, checks the last records, and at least those
-    /// behind the mark, and holds the result against the mark.
+    /// Opens one partition's log, finds its end and compares it with the watermark. It verifies the
+    /// most recent entries, including all that follow the watermark.
     ///
-    /// - Parameters:
-    ///   - mark: What the mark says about this partition; nil when there is no mark.
-    ///   - applied: The last index whose rows are stored: the log reached at least that far.
-    /// - Throws: `LogError.store` only: damage becomes a verdict.
+    /// - Parameter watermark: The watermark entry of this partition, or nil if there is no
+    ///   watermark.
+    /// - Parameter applied: The applied index of the state store, which the log must have reached.
+    /// - Throws: Only `LogError.store`. Corruption is reported in the check result.
     package static func recover(
         _ partition: PartitionID,
         from store: any KeyValueReader,
-        mark: MarkEntry?,
+        watermark: WatermarkEntry?,
         applied: LogIndex = .zero,
         settings: MessageLogSettings = MessageLogSettings()
     ) throws(LogError) -> RecoveredLog {
-        var trouble: String?
-        let meta = try MetaRows(partition, store, &trouble)
+        var corruption: String?
+        let meta = try MetaRows(partition, store, &corruption)
         var log = MessageLog(
             partition: partition,
             store: store,
@@ -34,29 +34,36 @@ extension MessageLog {
             hardState: meta.hardState,
             losses: meta.losses
         )
-        log.noted = meta.holes
-        try log.findEnd(&trouble)
+        log.storedCorruptRanges = meta.corrupt
+        try log.findEnd(&corruption)
         #if PLANTED_BUGS
-        if PlantedBug.damageTruncated.isActive {
+        if PlantedBug.corruptionTruncated.isActive {
             log.committed = min(log.committed, log.lastIndex)
-            return RecoveredLog(log: log, verdict: .clean)
+            return RecoveredLog(log: log, checkResult: .clean)
         }
         #endif
-        let forgotten =
-            trouble.map { Amnesia.endDamaged($0) } ?? log.amnesia(against: mark)
-            ?? log.amnesia(applied: applied) ?? log.selfContradiction
-        if let forgotten { return RecoveredLog(log: log, verdict: .amnesia(forgotten)) }
-        let holes = try log.knownHoles(mark: mark)
-        // The end is the one record whose chain value has nothing behind it to vouch for it.
-        if let last = holes.last, last == log.lastIndex {
-            let end = Amnesia.endDamaged("log entry \(last) failed verification")
-            return RecoveredLog(log: log, verdict: .amnesia(end))
+        let violation =
+            corruption.map { DurabilityViolation.endCorrupt($0) } ?? log.durabilityViolation(
+                against: watermark
+            )
+            ?? log.durabilityViolation(applied: applied) ?? log.selfContradiction
+        if let violation {
+            return RecoveredLog(log: log, checkResult: .durabilityViolation(violation))
         }
-        log.holes = holes
-        return RecoveredLog(log: log, verdict: holes.isEmpty ? .clean : .hole(holes))
+        let corrupt = try log.knownCorruptIndexes(watermark: watermark)
+        // The last entry is the only one whose chain value no later entry confirms.
+        if let last = corrupt.last, last == log.lastIndex {
+            let end = DurabilityViolation.endCorrupt("log entry \(last) failed verification")
+            return RecoveredLog(log: log, checkResult: .durabilityViolation(end))
+        }
+        log.corruptIndexes = corrupt
+        return RecoveredLog(
+            log: log,
+            checkResult: corrupt.isEmpty ? .clean : .corruptEntries(corrupt)
+        )
     }
 
-    /// Every partition that has rows in the store, in order.
+    /// Returns every partition that has rows in the store, in order.
     package static func partitions(in store: any KeyValueReader) throws(LogError) -> [PartitionID] {
         var found: [PartitionID] = []
         for family in [LogFamilies.meta, LogFamilies.records] {
@@ -88,9 +95,9 @@ extension MessageLog {
         return found
     }
 
-    /// Walks back from the last row to the last one that can be an end: it parses and its body
-    /// fits. Anything it had to pass over is trouble.
-    private mutating func findEnd(_ trouble: inout String?) throws(LogError) {
+    /// Searches backwards for the last row that can be decoded and whose body matches its header.
+    /// Any row that it skips is reported in `corruption`.
+    private mutating func findEnd(_ corruption: inout String?) throws(LogError) {
         var candidates: [(LogIndex, [UInt8])] = []
         let all = base.index.next..<LogIndex(UInt64.max)
         try scanRows(all, reverse: true) { index, value in
@@ -101,7 +108,7 @@ extension MessageLog {
             do throws(LogError) {
                 let record = try complete(try row(decoding: bytes, at: index))
                 if let loss = losses.last, record.header.kind == .lost, loss.last < index {
-                    throw damaged(
+                    throw corruptionError(
                         index,
                         "the entry is marked as lost, but the loss was never accepted"
                     )
@@ -110,8 +117,8 @@ extension MessageLog {
                 durableIndex = index
                 return
             } catch {
-                guard case .damaged(_, _, let why) = error else { throw error }
-                trouble = trouble ?? "log entry \(index): \(why)"
+                guard case .corrupt(_, _, let reason) = error else { throw error }
+                corruption = corruption ?? "log entry \(index): \(reason)"
             }
             candidates.removeAll()
             try scanRows(base.index.next..<index, reverse: true) { index, value in
@@ -123,32 +130,34 @@ extension MessageLog {
         durableIndex = base.index
     }
 
-    /// Of the end, and those that were noted and are still there.
-    private func knownHoles(mark: MarkEntry?) throws(LogError) -> [LogIndex] {
-        Set(try holesAtEnd(mark: mark) + notedHoles()).sorted()
+    /// Returns the corrupt entries near the end of the log, and those in the stored ranges that are
+    /// still corrupt.
+    private func knownCorruptIndexes(watermark: WatermarkEntry?) throws(LogError) -> [LogIndex] {
+        Set(try corruptIndexesNearEnd(watermark: watermark) + verifyStoredCorruptRanges()).sorted()
     }
 
-    private func holesAtEnd(mark: MarkEntry?) throws(LogError) -> [LogIndex] {
+    private func corruptIndexesNearEnd(watermark: WatermarkEntry?) throws(LogError) -> [LogIndex] {
         guard !isEmpty else { return [] }
-        let span = UInt64(max(1, settings.recoveryRecords))
+        let span = UInt64(max(1, settings.recoveryEntries))
         let recent = LogIndex(lastIndex.raw > span ? lastIndex.raw - span + 1 : 1)
-        let from = max(firstIndex, min(recent, mark?.lastIndex ?? recent))
-        let report = try verify(from...lastIndex, holesMax: 100)
-        return report.holes.map(\.index)
+        let from = max(firstIndex, min(recent, watermark?.lastIndex ?? recent))
+        let report = try verify(from...lastIndex, corruptEntriesMax: 100)
+        return report.corruptEntries.map(\.index)
     }
 }
 
-/// The meta rows of one partition. What cannot be read is trouble, and its default is used.
+/// The decoded `meta` rows of one partition. An unreadable row is reported as corruption and
+/// replaced by its default.
 private struct MetaRows {
     var hardState = HardStateRow()
     var base = LogTail.zero
     var losses: [AcceptedLoss] = []
-    var holes: [ClosedRange<LogIndex>] = []
+    var corrupt: [ClosedRange<LogIndex>] = []
 
     init(
         _ partition: PartitionID,
         _ store: some KeyValueReader,
-        _ trouble: inout String?
+        _ corruption: inout String?
     ) throws(LogError) {
         let prefix = Array(LogKeys.record(partition, .zero).prefix(2))
         let rows: [(key: [UInt8], value: [UInt8])]
@@ -165,7 +174,7 @@ private struct MetaRows {
             do throws(DecodeError) {
                 try read(key, value)
             } catch {
-                trouble = trouble ?? "cannot read the log metadata: \(error)"
+                corruption = corruption ?? "cannot read the log metadata: \(error)"
             }
         }
     }
@@ -178,7 +187,7 @@ private struct MetaRows {
         case .base: base = try LogTail(row: value)
         case .loss:
             losses.append(try AcceptedLoss(first: LogIndex(try reader.u64()), row: value))
-        case .holes:
+        case .corruptRanges:
             let first = LogIndex(try reader.u64())
             var row = try checkedReader(value)
             let last = LogIndex(try row.u64())
@@ -186,7 +195,7 @@ private struct MetaRows {
             guard first <= last else {
                 throw .invalid("a range of lost entries ends before it starts")
             }
-            holes.append(first...last)
+            corrupt.append(first...last)
         case nil: throw .unknownKind(UInt64(rawTag))
         }
     }

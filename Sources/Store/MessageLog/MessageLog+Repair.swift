@@ -2,11 +2,12 @@ internal import Encryption
 package import KeyValue
 package import Primitives
 
-/// Whose log it is, as its hard state and its first record say: to be written again where these were
-/// lost.
+/// The identity of a log as given by its hard state and first entry, which is written again if
+/// those were lost.
 package struct LogIdentity: Sendable {
     package var replica: ReplicaID
-    /// A body of kind `incarnationBegun`: whoever folds the log has the members from there.
+    /// The body of the first entry (`incarnationBegun`), from which a replay obtains the initial
+    /// membership.
     package var beginning: [UInt8]
 
     package init(replica: ReplicaID, beginning: [UInt8]) {
@@ -16,10 +17,11 @@ package struct LogIdentity: Sendable {
 }
 
 extension MessageLog {
-    /// Puts a peer's copy of damaged records back, if they are the records that were lost: what
-    /// comes before and what comes behind must both agree with them.
+    /// Replaces corrupt entries with copies from a peer. The copies must match the hash chain both
+    /// before and after them.
     ///
-    /// `copies` are committed and have consecutive indices. Throws `refused` when they do not fit the chain.
+    /// - Parameter copies: Committed entries with consecutive indexes.
+    /// - Throws: `LogError.refused` if the copies do not match the chain.
     package mutating func repair(
         with copies: [LogEntry],
         into batch: inout WriteBatch
@@ -34,68 +36,67 @@ extension MessageLog {
             guard !copy.isBlank else {
                 throw .refused("a placeholder entry cannot repair a corrupt entry")
             }
-            let passes = copy.retention == .passing
+            let isCompactable = copy.retention == .compactable
             let (row, chain) = StoredRow.encode(
                 RecordHeader(copy, in: partition),
                 after: before.chain,
-                place: passes ? .passing : .here,
+                location: isCompactable ? .compactable : .here,
                 body: copy.body
             )
             let key = LogKeys.record(partition, copy.index)
             batch.put(key, row, in: LogFamilies.records)
-            if passes { batch.put(key, copy.body, in: LogFamilies.passing) }
+            if isCompactable { batch.put(key, copy.body, in: LogFamilies.compactable) }
             before = LogTail(index: copy.index, term: copy.term, clock: copy.clock, chain: chain)
         }
-        // The chain value at the end of the log is remembered; anywhere else the next record
-        // tells, for its own value is a hash over the one that is looked for.
+        // The chain value at the end of the log is known. Elsewhere the next entry confirms it,
+        // because that entry's chain value is a hash over the previous one.
         if last.index == tail.index {
-            guard before.chain == tail.chain else { throw misfit(first.index) }
+            guard before.chain == tail.chain else { throw chainMismatch(first.index) }
         } else {
             let next = try storedRow(at: last.index.next)
             guard before.chain.chained(with: next.headerBytes[...]) == next.chain else {
-                throw misfit(first.index)
+                throw chainMismatch(first.index)
             }
         }
-        // Whoever hands copies out knows them to be committed. What was lost beside them may have said so.
+        // Peers send only committed entries. The commit index may have been lost together with the
+        // corrupt entries.
         if last.index > committed {
             noteCommitted(last.index)
             putHardState(into: &batch)
         }
-        removeHoles(into: &batch) { first.index <= $0 && $0 <= last.index }
+        removeCorruptIndexes(into: &batch) { first.index <= $0 && $0 <= last.index }
     }
 
-    private func misfit(_ index: LogIndex) -> LogError {
+    private func chainMismatch(_ index: LogIndex) -> LogError {
         .refused("the copies starting at log entry \(index) do not match the hash chain")
     }
 
-    /// Accepts that `lost` will not come back (`warbler log accept-loss`): blank records take the
-    /// places, a record at the end of the log says so, and the partition goes on from there.
+    /// Accepts the permanent loss of a range of entries (`warbler log accept-loss`). Blank entries
+    /// replace them, a loss notice is appended, and the partition continues from there.
     ///
-    /// `lost` lies inside the log (a hole) or begins right behind its end and reaches to the last
-    /// index that was ever promised (the mark's), so that no index is ever given out twice. Nil
-    /// when no record is known to be missing, but a promise is: then only the record that says so
-    /// is written.
-    ///
-    /// - Parameters:
-    ///   - promised: What the mark says was promised, when that is more than what is stored.
-    ///   - term: The term of the new record, at least the log's last; above the mark's when the
-    ///     end of the log was lost, for a vote may have gone with it.
-    ///   - clock: Its clock, above the log's last.
-    ///   - identity: Whose log it is, in case what said so is among the lost.
-    ///   - batchBytesMax: A batch of more goes to `handOver`, which brings it to the disk before it
-    ///     returns. What says that the loss was accepted comes with the last, in `batch`; a crash
-    ///     before that leaves rows that are a loss nobody accepted.
+    /// - Parameter lost: A range inside the log, or one that starts directly after its end and
+    ///   extends to the last acknowledged index in the watermark, so that no index is ever reused.
+    ///   Nil if acknowledged state was lost but no entry is known to be missing, in which case only
+    ///   the notice is written.
+    /// - Parameter acknowledged: The hard state in the watermark, if it is ahead of the stored one.
+    /// - Parameter term: The term of the notice, at least that of the last entry. If the end of the
+    ///   log was lost, it must exceed the watermark's term, because a vote may have been lost too.
+    /// - Parameter clock: The timestamp of the notice, later than that of the last entry.
+    /// - Parameter identity: The identity of the log, in case the rows that define it were lost.
+    /// - Parameter batchBytesMax: The size above which a batch is passed to `writeBatch`, which
+    ///   makes it durable before returning. The acceptance is recorded in the last batch, `batch`,
+    ///   so an earlier crash leaves rows that count as an unaccepted loss.
     @discardableResult
     package mutating func acceptLoss(
         of lost: ClosedRange<LogIndex>?,
-        promised: LogHardState? = nil,
+        acknowledged: LogHardState? = nil,
         term: Term,
         clock: HybridTimestamp,
         reason: String,
         identity: LogIdentity? = nil,
         into batch: inout WriteBatch,
         batchBytesMax: Int = .max,
-        handOver: (WriteBatch) throws -> Void = { _ in }
+        writeBatch: (WriteBatch) throws -> Void = { _ in }
     ) throws -> LogTail {
         if let lost {
             guard lost.lowerBound >= firstIndex, lost.lowerBound <= lastIndex.next else {
@@ -110,20 +111,23 @@ extension MessageLog {
         guard durableIndex == lastIndex else {
             throw LogError.refused("the log is not durable yet")
         }
-        // Rows behind the end are what a damaged end left.
+        // Any rows after the end are remnants of a corrupt end.
         removeRows(from: lastIndex.next, into: &batch)
-        hardState.cuts = max(hardState.cuts, promised?.cuts ?? 0) + 1
+        hardState.cuts = max(hardState.cuts, acknowledged?.cuts ?? 0) + 1
         hardState.replica = max(
             hardState.replica,
-            promised?.replica ?? .none,
+            acknowledged?.replica ?? .none,
             identity?.replica ?? .none
         )
         if term > hardState.term {
             hardState.term = term
             hardState.vote = .none
         }
-        if let lost { try giveUp(lost, identity, into: &batch, batchBytesMax, handOver) }
-        // With the last batch: until then the mark must still tell what is missing.
+        if let lost {
+            try replaceLostRange(lost, identity, into: &batch, batchBytesMax, writeBatch)
+        }
+        // This belongs in the last batch, because until then the watermark must still reveal what
+        // is missing.
         putHardState(into: &batch)
         let notice = LossNotice(
             first: lost?.lowerBound ?? tail.index.next,
@@ -143,8 +147,8 @@ extension MessageLog {
         return tail
     }
 
-    /// What takes the place of the lost record behind `before`.
-    private func substitute(behind before: LogTail, _ identity: LogIdentity?) -> LogEntry {
+    /// Returns the entry that replaces the lost entry after `before`.
+    private func placeholder(following before: LogTail, _ identity: LogIdentity?) -> LogEntry {
         let index = before.index.next
         let beginning = index == firstIndex ? identity?.beginning : nil
         return LogEntry(
@@ -156,30 +160,30 @@ extension MessageLog {
         )
     }
 
-    private mutating func giveUp(
+    private mutating func replaceLostRange(
         _ lost: ClosedRange<LogIndex>,
         _ identity: LogIdentity?,
         into batch: inout WriteBatch,
         _ batchBytesMax: Int,
-        _ handOver: (WriteBatch) throws -> Void
+        _ writeBatch: (WriteBatch) throws -> Void
     ) throws {
         let inside = lost.lowerBound <= lastIndex
         if inside {
             let range = lost.lowerBound...min(lost.upperBound, lastIndex)
-            try blankOut(range, identity, into: &batch, batchBytesMax, handOver)
+            try blankOut(range, identity, into: &batch, batchBytesMax, writeBatch)
         }
         while tail.index < lost.upperBound {
             if batch.byteSize > batchBytesMax {
-                try handOver(batch)
+                try writeBatch(batch)
                 batch = WriteBatch()
                 markDurable(tail)
             }
-            write(substitute(behind: tail, identity), into: &batch)
+            write(placeholder(following: tail, identity), into: &batch)
         }
-        let anchor = inside ? try anchor(behind: lost.upperBound) : nil
+        let anchor = inside ? try anchor(following: lost.upperBound) : nil
         let loss = AcceptedLoss(first: lost.lowerBound, last: lost.upperBound, anchor: anchor)
         losses.append(loss)
-        removeHoles(into: &batch, where: lost.contains)
+        removeCorruptIndexes(into: &batch, where: lost.contains)
         batch.put(
             LogKeys.meta(partition, .loss, loss.first),
             loss.row,
@@ -187,34 +191,35 @@ extension MessageLog {
         )
     }
 
-    /// Rows of kind `lost` over a hole. Their chain goes on from what lies before; what lies
-    /// behind keeps its own values and is tied to the loss by its anchor.
+    /// Overwrites a corrupt range with entries of kind `lost`, which continue the preceding hash
+    /// chain. Later entries keep their chain values and are verified through the anchor of the
+    /// loss.
     private mutating func blankOut(
         _ range: ClosedRange<LogIndex>,
         _ identity: LogIdentity?,
         into batch: inout WriteBatch,
         _ batchBytesMax: Int,
-        _ handOver: (WriteBatch) throws -> Void
+        _ writeBatch: (WriteBatch) throws -> Void
     ) throws {
         var before = try tail(at: range.lowerBound.previous)
-        // At the end of the log there is nothing behind: the rows become the new end.
+        // If the range reaches the end of the log, the new rows become the new end.
         let replacesEnd = range.upperBound == lastIndex
         cache.removeAll()
         while before.index < range.upperBound {
             if batch.byteSize > batchBytesMax {
-                try handOver(batch)
+                try writeBatch(batch)
                 batch = WriteBatch()
             }
-            let entry = substitute(behind: before, identity)
+            let entry = placeholder(following: before, identity)
             let (row, chain) = StoredRow.encode(
                 RecordHeader(entry, in: partition),
                 after: before.chain,
-                place: .here,
+                location: .here,
                 body: entry.body
             )
             let key = LogKeys.record(partition, entry.index)
             batch.put(key, row, in: LogFamilies.records)
-            batch.delete(key, in: LogFamilies.passing)
+            batch.delete(key, in: LogFamilies.compactable)
             before = LogTail(
                 index: entry.index,
                 term: entry.term,
@@ -225,7 +230,7 @@ extension MessageLog {
         if replacesEnd { tail = before }
     }
 
-    private func anchor(behind index: LogIndex) throws(LogError) -> Digest? {
+    private func anchor(following index: LogIndex) throws(LogError) -> Digest? {
         guard index < lastIndex else { return nil }
         let row = try storedRow(at: index.next)
         return Digest(of: (row.headerBytes + row.chain.bytes)[...])

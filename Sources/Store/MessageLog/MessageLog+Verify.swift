@@ -2,18 +2,19 @@ internal import Encryption
 internal import KeyValue
 package import Primitives
 
-/// What a check of a stretch of log found.
+/// The result of verifying a range of a log.
 package struct VerifyReport: Equatable, Sendable {
-    /// Records that were read and are as they were written.
+    /// The number of entries that were read and are intact.
     package var intact = 0
-    /// How many of them are blank.
+    /// The number of intact entries that are blank.
     package var blank = 0
-    /// Damaged or missing records, in order; at most `limit` of the call.
-    package var holes: [Hole] = []
-    /// `progress` asked to stop, or `holes` is full.
+    /// The corrupt or missing entries in order, up to the call's `corruptEntriesMax`.
+    package var corruptEntries: [CorruptEntry] = []
+    /// Whether `progress` returned false or the limit on corrupt entries was reached.
     package var stoppedEarly = false
 
-    package struct Hole: Equatable, Sendable {
+    /// An entry that failed verification, and the reason.
+    package struct CorruptEntry: Equatable, Sendable {
         package let index: LogIndex
         package let reason: String
 
@@ -23,19 +24,20 @@ package struct VerifyReport: Equatable, Sendable {
         }
     }
 
-    package var firstBad: Hole? { holes.first }
+    package var firstCorrupt: CorruptEntry? { corruptEntries.first }
 }
 
 extension MessageLog {
-    /// Reads `range` (the whole log by default), follows the chain and checks every body.
+    /// Verifies the hash chain and every body in `range`, which defaults to the whole log.
     ///
-    /// - Parameters:
-    ///   - holesMax: Stop after this many holes; 1 names the first bad record.
-    ///   - progress: Told an index every thousand records; returns false to stop.
-    /// - Throws: `LogError.store` only: damage is in the report.
+    /// - Parameter corruptEntriesMax: The number of corrupt entries after which to stop. With 1,
+    ///   only the first is reported.
+    /// - Parameter progress: Called with the current index every 1,000 entries. It returns false to
+    ///   stop.
+    /// - Throws: Only `LogError.store`. Corruption is listed in the report.
     package func verify(
         _ range: ClosedRange<LogIndex>? = nil,
-        holesMax: Int = 1,
+        corruptEntriesMax: Int = 1,
         progress: (LogIndex) -> Bool = { _ in true }
     ) throws(LogError) -> VerifyReport {
         var report = VerifyReport()
@@ -51,11 +53,13 @@ extension MessageLog {
                 do throws(LogError) {
                     previous = try verified(at, bytes, after: previous, &report)
                 } catch {
-                    guard case .damaged(_, _, let why) = error else { throw error }
-                    report.holes.append(VerifyReport.Hole(index: at, reason: why))
+                    guard case .corrupt(_, _, let reason) = error else { throw error }
+                    report.corruptEntries.append(
+                        VerifyReport.CorruptEntry(index: at, reason: reason)
+                    )
                     previous = nil
                 }
-                if report.holes.count >= holesMax {
+                if report.corruptEntries.count >= corruptEntriesMax {
                     report.stoppedEarly = at < upper
                     return report
                 }
@@ -69,7 +73,7 @@ extension MessageLog {
         return report
     }
 
-    /// Every index of the range with its row, or nil where there is none.
+    /// Returns every index of the range with its row, or with nil if the row is missing.
     private func rows(
         in range: Range<LogIndex>
     ) throws(LogError) -> [(LogIndex, [UInt8]?)] {
@@ -91,26 +95,34 @@ extension MessageLog {
         return rows
     }
 
-    /// Checks one record; returns its chain value. `previous` is nil behind a hole: then the
-    /// record's own chain value is taken as it stands, for the hole is what is wrong.
+    /// Verifies one entry and returns its chain value.
+    ///
+    /// `previous` is nil after a corrupt entry. The stored chain value is then trusted, because the
+    /// fault is in the predecessor.
     private func verified(
         _ index: LogIndex,
         _ bytes: [UInt8]?,
         after previous: Digest?,
         _ report: inout VerifyReport
     ) throws(LogError) -> Digest {
-        guard let bytes else { throw damaged(index, "the entry is missing") }
+        guard let bytes else { throw corruptionError(index, "the entry is missing") }
         let row = try row(decoding: bytes, at: index)
         let loss = losses.last { $0.first <= index && index <= $0.last.next }
         if let loss, index == loss.last.next, let anchor = loss.anchor {
             guard Digest(of: bytes[..<(RecordHeader.count + Digest.count)]) == anchor else {
-                throw damaged(index, "it differs from the entry that followed the accepted loss")
+                throw corruptionError(
+                    index,
+                    "it differs from the entry that followed the accepted loss"
+                )
             }
         } else if let previous, previous.chained(with: row.headerBytes[...]) != row.chain {
-            throw damaged(index, "the hash chain is broken")
+            throw corruptionError(index, "the hash chain is broken")
         }
         if row.header.kind == .lost, loss.map({ index <= $0.last }) != true {
-            throw damaged(index, "the entry is marked as lost, but the loss was never accepted")
+            throw corruptionError(
+                index,
+                "the entry is marked as lost, but the loss was never accepted"
+            )
         }
         let record = try complete(row)
         report.intact += 1

@@ -1,42 +1,45 @@
 package import KeyValue
 package import Primitives
 
-/// Bounds of one partition's log.
+/// The limits of one partition's log.
 package struct MessageLogSettings: Sendable {
-    /// Bytes of recent entries kept in memory, beside what is not durable yet.
+    /// The bytes of recent entries to keep in memory, in addition to entries that are not durable
+    /// yet.
     package var cacheBytesMax = 4 << 20
-    /// How many records are read and checked from the end backwards at start.
-    package var recoveryRecords = 1_000
+    /// The number of entries at the end of the log that are verified at startup.
+    package var recoveryEntries = 1_000
 
     package init() {}
 }
 
-/// One partition's log on one node (architecture 2.1): append, read, verify, prune, trim.
+/// The hash-chained Raft log of one partition on one node. It supports appending, reading,
+/// verifying, pruning and trimming.
 ///
-/// A value owned by the partition's host. Changes go into a batch that the host hands to the
-/// storage thread, and are visible here at once; `markDurable` says when the disk has them, and
-/// only then may a promise that rests on them leave. A batch that was built must be written, in
-/// order: after a failed write the value is worthless.
+/// The Raft scheduler owns this value. Changes are visible immediately, and are added to a batch
+/// that the scheduler passes to the storage thread. A vote or acknowledgement that depends on them
+/// may be sent only after `markDurable` reports that they are on disk.
+///
+/// Every batch must be written, in order. After a failed write the value must be discarded.
 package struct MessageLog: Sendable {
     package let partition: PartitionID
     let store: any KeyValueReader
     let settings: MessageLogSettings
-    /// The last record before the log: `firstIndex` is the one after.
+    /// The entry that precedes the log. `firstIndex` is the next index.
     package internal(set) var base: LogTail
     package internal(set) var tail: LogTail
-    /// The last index known to be on disk.
+    /// The last index known to be durable.
     package internal(set) var durableIndex: LogIndex
     package internal(set) var hardState: LogHardState
-    /// Up to where this log is known to be committed. Stored with every append: before a change of
-    /// membership can be, all earlier ones are known to be committed on the disk that holds it.
+    /// The highest index known to be committed. It is stored with every append, so a disk that
+    /// holds a membership change also records all earlier changes as committed.
     package internal(set) var committed: LogIndex
-    /// What the stored row says.
+    /// The commit index in the stored hard state row.
     private var storedCommitted: LogIndex
     package internal(set) var losses: [AcceptedLoss]
-    /// Damaged records below the end, as far as they are known, in order.
-    package internal(set) var holes: [LogIndex] = []
-    /// Those that a start must not forget, as they are stored.
-    var noted: [ClosedRange<LogIndex>] = []
+    /// The known corrupt entries before the end of the log, in order.
+    package internal(set) var corruptIndexes: [LogIndex] = []
+    /// The corrupt ranges that are stored so that they survive a restart.
+    var storedCorruptRanges: [ClosedRange<LogIndex>] = []
     var cache: EntryCache
 
     init(
@@ -62,15 +65,16 @@ package struct MessageLog: Sendable {
     }
 
     package var firstIndex: LogIndex { base.index.next }
-    /// `firstIndex - 1` when the log is empty.
+    /// The index of the last entry, or `firstIndex - 1` if the log is empty.
     package var lastIndex: LogIndex { tail.index }
     package var lastTerm: Term { tail.term }
     package var isEmpty: Bool { tail.index == base.index }
 
-    /// Appends entries with consecutive indices. The first may lie inside the log: then what is
-    /// stored from there on is cut off first and the chain goes on from before it.
+    /// Appends entries with consecutive indexes. If the first index is inside the log, the log is
+    /// truncated there first and the hash chain continues from the preceding entry.
     ///
-    /// Throws only when the record before a cut cannot be read; nothing was changed then.
+    /// - Throws: Only if the entry before the truncation point cannot be read. The log is then
+    ///   unchanged.
     @discardableResult
     package mutating func append(
         _ entries: [LogEntry],
@@ -87,10 +91,10 @@ package struct MessageLog: Sendable {
         return tail
     }
 
-    /// Takes note that the log is committed up to `index`, for the next append to store.
+    /// Raises the commit index to `index`. The next append stores it.
     package mutating func noteCommitted(_ index: LogIndex) { committed = max(committed, index) }
 
-    /// Stores up to where the log is committed, where no append will. Returns whether there is something to
+    /// Stores the commit index when no append will do so. Returns whether there is anything to
     /// sync.
     package mutating func storeCommitted(into batch: inout WriteBatch) -> Bool {
         guard committed != storedCommitted else { return false }
@@ -98,8 +102,8 @@ package struct MessageLog: Sendable {
         return true
     }
 
-    /// Term, vote and replica ID; does nothing when they are as stored.
-    /// Returns true when there is something to sync.
+    /// Stores the term, vote and replica ID if they have changed. Returns whether there is anything
+    /// to sync.
     @discardableResult
     package mutating func setHardState(
         term: Term,
@@ -118,27 +122,29 @@ package struct MessageLog: Sendable {
         return true
     }
 
-    /// The disk has everything up to `synced`: the tail as it was after the last `append` whose
-    /// batch was written. Ignored when that record was cut off again in the meantime: the batch
-    /// that holds its replacement is still under way.
+    /// Records that the log is durable up to `synced`, the tail after the last `append` whose batch
+    /// was written.
+    ///
+    /// The call is ignored if that entry has since been truncated, because the batch with its
+    /// replacement is still in flight.
     package mutating func markDurable(_ synced: LogTail) {
         guard synced.index > durableIndex, synced.index <= tail.index else { return }
-        // What is not durable is in the cache, so this asks memory only.
+        // All entries that are not durable are cached, so this does not read the store.
         let stored = synced.index == tail.index ? tail.chain : cache.chain(at: synced.index)
         guard stored == synced.chain else { return }
         durableIndex = synced.index
         cache.shrink(durable: durableIndex)
     }
 
-    /// Replaces the whole log by what a snapshot at `tail` stands for: no records, and the next
-    /// one follows `tail`.
+    /// Replaces the whole log with an empty one that continues after `tail`, as when a snapshot is
+    /// installed.
     package mutating func reset(to tail: LogTail, into batch: inout WriteBatch) {
         removeRows(from: .zero, into: &batch)
         for loss in losses {
             batch.delete(LogKeys.meta(partition, .loss, loss.first), in: LogFamilies.meta)
         }
         losses = []
-        removeHoles(into: &batch) { _ in true }
+        removeCorruptIndexes(into: &batch) { _ in true }
         hardState.cuts += 1
         committed = max(committed, tail.index)
         putHardState(into: &batch)
@@ -156,15 +162,15 @@ package struct MessageLog: Sendable {
         precondition(entry.term >= tail.term, "terms never go back along a log")
         let header = RecordHeader(entry, in: partition)
         let key = LogKeys.record(partition, entry.index)
-        let passes = entry.retention == .passing
+        let isCompactable = entry.retention == .compactable
         let (row, chain) = StoredRow.encode(
             header,
             after: tail.chain,
-            place: passes ? .passing : .here,
+            location: isCompactable ? .compactable : .here,
             body: entry.body
         )
         batch.put(key, row, in: LogFamilies.records)
-        if passes { batch.put(key, entry.body, in: LogFamilies.passing) }
+        if isCompactable { batch.put(key, entry.body, in: LogFamilies.compactable) }
         tail = LogTail(index: entry.index, term: entry.term, clock: entry.clock, chain: chain)
         cache.append(entry, chain: chain)
     }
@@ -184,7 +190,7 @@ package struct MessageLog: Sendable {
             batch.delete(LogKeys.meta(partition, .loss, loss.first), in: LogFamilies.meta)
         }
         losses.removeAll { $0.first >= index }
-        removeHoles(into: &batch) { $0 >= index }
+        removeCorruptIndexes(into: &batch) { $0 >= index }
     }
 
     func removeRows(
@@ -195,7 +201,7 @@ package struct MessageLog: Sendable {
         let lower = LogKeys.record(partition, first)
         let upper = LogKeys.record(partition, last.next)
         batch.deleteRange(from: lower, to: upper, in: LogFamilies.records)
-        batch.deleteRange(from: lower, to: upper, in: LogFamilies.passing)
+        batch.deleteRange(from: lower, to: upper, in: LogFamilies.compactable)
     }
 
     mutating func putHardState(into batch: inout WriteBatch) {

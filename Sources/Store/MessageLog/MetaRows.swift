@@ -1,13 +1,13 @@
 internal import Encryption
 package import Primitives
 
-/// What a replica may not forget beside its log.
+/// The Raft hard state: what a replica must store durably in addition to its log.
 package struct LogHardState: Hashable, Sendable {
     package var replica: ReplicaID
     package var term: Term
     package var vote: ReplicaID
-    /// How often a suffix of this log was cut off or the log was replaced. It tells a log that
-    /// was cut on purpose from one that lost its end (`Mark`).
+    /// The number of times that the log was truncated or replaced. It distinguishes a deliberate
+    /// truncation from a lost end (see `DurabilityWatermark`).
     package internal(set) var cuts: UInt64
 
     package init(
@@ -23,9 +23,10 @@ package struct LogHardState: Hashable, Sendable {
     }
 }
 
-/// The hard state as it is stored, with how far the log was known to be committed. A start must
-/// apply every change of membership up to there before it may campaign: what the rows hold is older,
-/// and so are the members they name.
+/// The stored form of the hard state, together with the commit index.
+///
+/// A restarted replica must apply every membership change up to that index before it campaigns,
+/// because the state store and its configuration may be older.
 struct HardStateRow: Hashable, Sendable {
     private static let version: UInt8 = 2
 
@@ -33,7 +34,7 @@ struct HardStateRow: Hashable, Sendable {
     var committed = LogIndex.zero
 
     var encoded: [UInt8] {
-        checked(Self.version) {
+        checksummedRow(Self.version) {
             $0.u64(hardState.replica.raw)
             $0.u64(hardState.term.raw)
             $0.u64(hardState.vote.raw)
@@ -61,10 +62,10 @@ struct HardStateRow: Hashable, Sendable {
 }
 
 extension LogTail {
-    /// As a base row: the last record that is not in the log any more. A replica that misses what lay
-    /// before gets these bytes too, and goes on behind them.
+    /// The encoding as a base row, which describes the last entry removed from the log. A replica
+    /// that lacks the earlier entries also receives these bytes and continues after them.
     package var row: [UInt8] {
-        checked {
+        checksummedRow {
             $0.u64(index.raw)
             $0.u64(term.raw)
             $0.u64(clock.raw)
@@ -82,16 +83,16 @@ extension LogTail {
     }
 }
 
-/// A range of records that was lost and accepted as lost.
+/// A range of entries whose loss has been accepted.
 package struct AcceptedLoss: Hashable, Sendable {
     package let first: LogIndex
     package let last: LogIndex
-    /// SHA-256 of header and chain value of the record behind the loss, which has nothing before
-    /// it to be checked against any more. Nil when the loss was the end of the log.
+    /// The SHA-256 digest of the header and chain value of the entry after the loss, which can no
+    /// longer be verified against its predecessor. Nil if the loss was at the end of the log.
     let anchor: Digest?
 
     var row: [UInt8] {
-        checked {
+        checksummedRow {
             $0.u64(last.raw)
             $0.bool(anchor != nil)
             $0.raw((anchor ?? .zero).bytes)
@@ -115,7 +116,7 @@ package struct AcceptedLoss: Hashable, Sendable {
     }
 }
 
-/// Body of a `lossAccepted` record.
+/// The body of a `lossAccepted` entry.
 package struct LossNotice: Hashable, Sendable {
     package let first: LogIndex
     package let last: LogIndex
@@ -147,9 +148,9 @@ package struct LossNotice: Hashable, Sendable {
     }
 }
 
-// Meta rows carry their own checksum: a vote or a base that changed by itself must never be
-// believed, whatever the store's own checks are worth.
-func checked(_ version: UInt8 = 1, _ build: (inout ByteWriter) -> Void) -> [UInt8] {
+// Rows of the `meta` family carry their own checksum, so that a corrupt vote or base is never
+// trusted even if the store's checks miss it.
+func checksummedRow(_ version: UInt8 = 1, _ build: (inout ByteWriter) -> Void) -> [UInt8] {
     var writer = ByteWriter(reserving: 80)
     writer.u8(version)
     build(&writer)

@@ -1,41 +1,43 @@
 package import Encryption
 package import Primitives
 
-/// What a record is. Numbers are on disk and in the chain: never reuse one.
+/// The kind of a log entry. The numbers are stored on disk, are covered by the hash chain and must
+/// never be reused.
 package enum RecordKind: UInt8, Sendable, CaseIterable {
-    /// Facts of one command; an empty body is the first record of a leader's term.
+    /// The facts of one command. An empty body marks the first entry of a leader's term.
     case facts = 0
-    /// One change of membership.
+    /// A single membership change.
     case change = 1
-    /// Several changes of membership, through a joint configuration where needed.
+    /// Several membership changes, through a joint configuration if necessary.
     case changes = 2
-    /// Names all members and where numbers go on: how a log begins, and how it goes on after a
-    /// restore or a recovery.
+    /// Lists all members and the numbers from which to continue. It starts a log, and continues one
+    /// after a restore or a recovery.
     case incarnationBegun = 3
-    /// Stands where a record was lost and the loss accepted. Folds to nothing.
+    /// A placeholder for an entry whose loss was accepted. Applying it has no effect.
     case lost = 16
-    /// Says which records were lost and that the operator accepted it (`LossNotice`).
+    /// Records which entries were lost and that the operator accepted the loss (`LossNotice`).
     case lossAccepted = 17
 }
 
-/// How long the body of a record lives; its header lives as long as the log (architecture 2.1).
+/// The lifetime of an entry's body. The header is kept as long as the log.
 ///
-/// | class     | what                                                    | body lives            |
-/// |-----------|---------------------------------------------------------|-----------------------|
-/// | `kept`    | events; who may see them; membership of the partition;  | until retention,      |
-/// |           | keys; accepted losses                                   | redaction or erasure  |
-/// | `passing` | to-device messages, receipts, one-time keys, and all    | until folding without |
-/// |           | of which only the latest counts: credentials, tokens,   | it gives the same     |
-/// |           | device keys, profiles, filters, account data            |                       |
+/// - `permanent`: events, their visibility, the membership of the partition, keys and accepted
+///   losses. The body is kept until retention, redaction or erasure removes it.
+/// - `compactable`: to-device messages, receipts, one-time keys and data of which only the latest
+///   value matters (credentials, tokens, device keys, profiles, filters and account data). The body
+///   is kept until a replay without it gives the same result.
 ///
-/// A record with facts of both classes is kept. Numbers are on disk and in the chain.
+/// An entry with facts of both classes is permanent. The numbers are stored on disk and covered by
+/// the hash chain.
 package enum RetentionClass: UInt8, Sendable, CaseIterable {
-    case kept = 0
-    case passing = 1
+    case permanent = 0
+    case compactable = 1
 }
 
-/// The clear and permanent part of a record (`Specs/Reference/Formats/LogRecord.md`): 65 bytes, the same on
-/// every replica, covered by the chain.
+/// The plaintext, permanent part of a log entry. It has 65 bytes, is identical on every replica and
+/// is covered by the hash chain.
+///
+/// See `Specs/Reference/Formats/LogRecord.md`.
 package struct RecordHeader: Hashable, Sendable {
     package static let count = 65
     static let version: UInt8 = 1
@@ -46,9 +48,9 @@ package struct RecordHeader: Hashable, Sendable {
     package let kind: RecordKind
     package let retention: RetentionClass
     package let clock: HybridTimestamp
-    /// In bytes.
+    /// The length of the body in bytes.
     package let bodyCount: UInt32
-    /// SHA-256 of the body.
+    /// The SHA-256 digest of the body.
     package let bodyDigest: Digest
 
     package init(_ entry: LogEntry, in partition: PartitionID) {
@@ -100,8 +102,8 @@ package struct RecordHeader: Hashable, Sendable {
         bodyDigest = Digest(try reader.raw(Digest.count))
     }
 
-    /// Does this body belong to this header?
-    func fits(_ body: ArraySlice<UInt8>) -> Bool {
+    /// Returns whether a body has the length and digest in this header.
+    func matches(_ body: ArraySlice<UInt8>) -> Bool {
         body.count == Int(bodyCount) && Digest(of: body) == bodyDigest
     }
 }

@@ -1,15 +1,17 @@
 internal import Encryption
 internal import Primitives
 
-/// One row of the records family: header, chain value, where the body is, and a kept body.
+/// A row of the `records` column family: the header, the chain value, the location of the body and,
+/// for a permanent entry, the body.
 struct StoredRow {
-    /// Where the body is. Outside the chain, for it changes when a body is pruned.
-    enum BodyPlace: UInt8 {
-        /// Behind this byte.
+    /// The location of an entry's body. The hash chain does not cover it, because it changes when
+    /// the body is pruned.
+    enum BodyLocation: UInt8 {
+        /// The body follows this byte.
         case here = 0
-        /// In the passing family, under the same key.
-        case passing = 1
-        /// Pruned: the record is blank.
+        /// The body is in the compactable family, under the same key.
+        case compactable = 1
+        /// The body was pruned, so the entry is blank.
         case pruned = 2
     }
 
@@ -18,7 +20,7 @@ struct StoredRow {
     var header: RecordHeader
     var headerBytes: [UInt8]
     var chain: Digest
-    var place: BodyPlace
+    var location: BodyLocation
     var body: ArraySlice<UInt8>
 
     init(decoding bytes: [UInt8]) throws(DecodeError) {
@@ -26,19 +28,19 @@ struct StoredRow {
         header = try RecordHeader(from: &reader)
         headerBytes = Array(bytes[..<RecordHeader.count])
         chain = Digest(try reader.raw(Digest.count))
-        let rawPlace = try reader.u8()
-        guard let place = BodyPlace(rawValue: rawPlace) else {
-            throw .invalid("unknown body location \(rawPlace)")
+        let rawLocation = try reader.u8()
+        guard let location = BodyLocation(rawValue: rawLocation) else {
+            throw .invalid("unknown body location \(rawLocation)")
         }
-        self.place = place
+        self.location = location
         body = reader.rest()
-        switch place {
+        switch location {
         case .here:
-            guard header.retention == .kept else {
+            guard header.retention == .permanent else {
                 throw .invalid("a compactable entry is stored as a permanent entry")
             }
-        case .passing:
-            guard header.retention == .passing, body.isEmpty else {
+        case .compactable:
+            guard header.retention == .compactable, body.isEmpty else {
                 throw .invalid("a permanent entry is stored as a compactable entry")
             }
         case .pruned:
@@ -48,25 +50,25 @@ struct StoredRow {
         }
     }
 
-    /// Builds a row and the chain value in it.
+    /// Encodes a row, and returns it with its chain value.
     static func encode(
         _ header: RecordHeader,
         after previous: Digest,
-        place: BodyPlace,
+        location: BodyLocation,
         body: [UInt8]
     ) -> (row: [UInt8], chain: Digest) {
-        let inline = place == .here ? body : []
+        let inline = location == .here ? body : []
         var writer = ByteWriter(reserving: fixedCount + inline.count)
         header.encode(into: &writer)
         let chain = previous.chained(with: writer.bytes[...])
         chain.withUnsafeBytes { writer.bytes.append(contentsOf: $0) }
-        writer.u8(place.rawValue)
+        writer.u8(location.rawValue)
         writer.raw(inline)
         return (writer.bytes, chain)
     }
 
-    /// The same record without its body.
+    /// The encoding of this row without its body.
     var blanked: [UInt8] {
-        headerBytes + chain.bytes + [BodyPlace.pruned.rawValue]
+        headerBytes + chain.bytes + [BodyLocation.pruned.rawValue]
     }
 }

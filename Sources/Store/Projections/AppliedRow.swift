@@ -1,6 +1,6 @@
 package import Primitives
 
-/// How far a partition's facts are folded into this database.
+/// The row that stores the last log entry of a partition that was applied to the state store.
 package struct AppliedRow: Row {
     package var index: LogIndex
     package var term: Term

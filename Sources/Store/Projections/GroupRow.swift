@@ -1,11 +1,12 @@
 package import Primitives
 
-/// Who holds copies of the partition: in the same batch as the applied position, so that a replica
-/// knows its members as they were at that very record.
+/// The row that stores a partition's membership. It is written in the same batch as the applied
+/// index, so a replica always knows its configuration at that entry.
 package struct GroupRow: Row {
-    /// The record that says so. It holds until the next that does.
+    /// The index of the entry that introduced this configuration. It is valid until the next such
+    /// entry.
     package var since: LogIndex
-    /// The replicas' group in the words of those who read it: rows know nothing of Raft.
+    /// The encoded configuration. It is opaque here, because the row layer does not depend on Raft.
     package var group: [UInt8]
 
     package init(since: LogIndex, group: [UInt8]) {

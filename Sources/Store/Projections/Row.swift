@@ -1,15 +1,15 @@
 package import Primitives
 
-/// What a row of the `state` database holds.
+/// A value that can be stored in a row of the `state` database.
 package protocol RowValue: Sendable {
     var encoded: [UInt8] { get }
     init(_ bytes: [UInt8]) throws(DecodeError)
 }
 
-/// A value with fields of its own. It starts with its version; drawn in
+/// A structured row value whose encoding starts with a version. See
 /// `Specs/Reference/Formats/Keyspace.md`.
 package protocol Row: RowValue, Versioned {
-    /// About how long it is, encoded: spares a large row from being copied as it grows.
+    /// The approximate encoded size in bytes, which avoids reallocations for a large row.
     var sizeHint: Int { get }
 }
 
@@ -23,7 +23,7 @@ extension Row {
     }
 }
 
-/// A row of one bare number, without a version.
+/// A row that contains a single number, without a version.
 package struct Counter: RowValue {
     package var value: UInt64
     package init(_ value: UInt64) { self.value = value }
@@ -40,7 +40,7 @@ package struct Counter: RowValue {
     }
 }
 
-/// A row that is the bytes themselves, without a version: of another format, a text, or none.
+/// A row of raw bytes without a version: data in another format, text, or nothing.
 package struct BareRow: RowValue {
     package var bytes: [UInt8]
     package init(_ bytes: [UInt8]) { self.bytes = bytes }
@@ -48,6 +48,6 @@ package struct BareRow: RowValue {
 
     package var encoded: [UInt8] { bytes }
 
-    /// For rows whose key says all.
+    /// The value for rows whose key contains all the information.
     package static let empty = BareRow([])
 }

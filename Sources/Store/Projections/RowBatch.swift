@@ -1,7 +1,9 @@
 package import KeyValue
 
-/// Rows on their way into the store. They hide what the store has, so that a fold reads what was
-/// written before it in the same batch. Knows bytes only: no type parameter slows a fold down.
+/// A write batch for the state store with read-your-writes: pending rows shadow the stored ones
+/// while entries are applied.
+///
+/// It handles only bytes, so that generics do not slow down the apply path.
 package struct RowBatch: Sendable {
     package private(set) var writes = WriteBatch()
     private var pending: [[UInt8]: [UInt8]?] = [:]
@@ -16,7 +18,7 @@ package struct RowBatch: Sendable {
         pending[key] = .some(value)
     }
 
-    /// A row that no fold reads back in the same batch.
+    /// Writes a row that is not read back within the same batch.
     package mutating func putUnread(_ key: [UInt8], _ value: [UInt8]) {
         writes.put(key, value, in: .state)
     }
@@ -26,22 +28,23 @@ package struct RowBatch: Sendable {
         pending[key] = .some(nil)
     }
 
-    /// Rows that no fold reads back in the same batch.
+    /// Deletes a range of rows that are not read back within the same batch.
     package mutating func deleteUnread(from lower: [UInt8], to upper: [UInt8]) {
         writes.deleteRange(from: lower, to: upper, in: .state)
     }
 
-    /// Nil: it is not in here. Nil inside: it is deleted.
+    /// Returns the pending value for a key. The result is nil if the batch does not contain the
+    /// key, and `.some(nil)` if the batch deletes it.
     package func find(_ key: [UInt8]) -> [UInt8]?? { pending[key] }
 
-    /// Hands over what was written since the last call. It goes on hiding the store's rows until
-    /// `written`.
+    /// Returns the writes since the previous call. They continue to shadow the stored rows until
+    /// `written` is called.
     package mutating func take() -> WriteBatch {
         defer { writes = WriteBatch() }
         return writes
     }
 
-    /// The batches taken so far are in the store.
+    /// Records that all batches taken so far are in the store.
     package mutating func written() {
         precondition(writes.isEmpty, "rows were folded before the last ones were written")
         pending.removeAll(keepingCapacity: true)

@@ -2,26 +2,28 @@ package import KeyValue
 package import Keyspace
 package import Primitives
 
-/// The layout of all rows taken together, as one number.
+/// The version number of the layout of all rows in the state store.
 package struct RowLayout: Hashable, Sendable, CustomStringConvertible {
     package let raw: UInt32
     package init(_ raw: UInt32) { self.raw = raw }
-    /// What this code folds. Raise it when a fold makes other rows of the same facts, or makes them
-    /// under other keys: each start then folds its log anew. `Specs/Reference/Formats/Keyspace.md` lists what
-    /// each number stands for.
+    /// The layout that this build writes.
+    ///
+    /// Increase it when the same facts produce different rows or keys. Each node then replays its
+    /// logs at the next start. `Specs/Reference/Formats/Keyspace.md` lists the versions.
     package static let current = RowLayout(7)
     package var description: String { String(raw) }
 }
 
-/// Which generations of a partition's rows there are, and the layout of each: one small row beside
-/// them all, read once at a start.
+/// The row that lists a partition's generations and their layouts. It is stored outside all
+/// generations and read once at startup.
 ///
-/// A start goes on with the generation whose layout is its own and begins one where there is none.
-/// The others stay until that one is complete and on disk, so that neither a crash nor a return to
-/// the release before costs more than what was folded since.
+/// A node continues with the generation that has its own layout, or starts a new one. The other
+/// generations are kept until that one is complete and durable, so a crash or a downgrade has to
+/// replay only the entries applied since.
 package struct RowGenerations: Row {
     package private(set) var layouts: [Layout] = []
 
+    /// A generation and the layout of its rows.
     package struct Layout: Hashable, Sendable {
         package var generation: Generation
         package var layout: RowLayout
@@ -39,13 +41,13 @@ package struct RowGenerations: Row {
         KeyBuilder(.generations, in: RowSpace(partition, .none)).bytes
     }
 
-    /// The generation that code with this layout reads and folds on: the youngest of it. There are two
-    /// while a replica is made anew.
+    /// Returns the newest generation with this layout, which is the one to read and update. Two
+    /// exist while a replica is being rebuilt.
     package func generation(of layout: RowLayout) -> Generation? {
         layouts.last { $0.layout == layout }?.generation
     }
 
-    /// A generation of this layout, empty so far, under a number that is not in use.
+    /// Adds an empty generation with this layout under an unused number.
     package mutating func begin(_ layout: RowLayout) -> Generation {
         precondition(layouts.count < Int(UInt8.max), "a start that is complete leaves one")
         var generation = layouts.last?.generation.next ?? .first
@@ -56,7 +58,7 @@ package struct RowGenerations: Row {
         return generation
     }
 
-    /// Leaves one generation. Returns the others.
+    /// Removes all generations except one, and returns those removed.
     package mutating func keepOnly(_ generation: Generation) -> [Generation] {
         let others = layouts.map(\.generation).filter { $0 != generation }
         layouts.removeAll { $0.generation != generation }
@@ -83,8 +85,8 @@ package struct RowGenerations: Row {
     }
 }
 
-/// Where the rows of a node's partitions are, as a start found or made them. Handed to whoever
-/// reads, so that no read has to ask.
+/// The active row space of each partition, as determined at startup. Readers receive a copy, so
+/// that a read needs no lookup in the store.
 package struct RowSpaces: Sendable {
     private var generations: [PartitionID: Generation] = [:]
 

@@ -1,7 +1,7 @@
 package import KeyValue
 
 extension ColumnFamily {
-    /// All tables of the `state` database: told apart by the first byte of the key, so that one
-    /// flush moves them together.
+    /// The family that holds all tables of the `state` database. Tables are distinguished by a byte
+    /// in the key, so that one flush covers them all.
     package static let state = ColumnFamily.default
 }

@@ -2,7 +2,8 @@ package import KeyValue
 package import Keyspace
 package import Primitives
 
-/// Reads one partition's rows from a store or a view of it. Cheap to make; holds no rows.
+/// A typed reader of one partition's rows in a store or a view. It is cheap to create and caches
+/// nothing.
 package struct StateReader: Sendable {
     package let keys: StateKeys
     package let store: any KeyValueReader
@@ -21,19 +22,19 @@ package struct StateReader: Sendable {
         }
     }
 
-    /// Several rows at once, nil for each that is not there.
+    /// Reads several rows at once. The result has nil for each missing row.
     package func rows<Value: RowValue>(at keys: [RowKey<Value>]) throws -> [Value?] {
         try store.multiGet(keys.map(\.bytes), in: .state).map { try $0.map { try Value($0) } }
     }
 
-    /// What a row counts; 0 where there is none.
+    /// Returns the value of a counter, or 0 if the row is missing.
     package func counter(_ key: RowKey<Counter>) throws -> UInt64 { try self[key]?.value ?? 0 }
 
     package var applied: AppliedRow? { get throws { try self[keys.applied] } }
     package var group: GroupRow? { get throws { try self[keys.group] } }
 
-    /// Rows under a prefix as they are stored, in order; with `lower ≤ key < upper` where given.
-    /// `body` gets the rest of the key, and returns false to stop.
+    /// Visits the undecoded rows under a prefix in order, optionally limited to lower ≤ key <
+    /// upper. `body` receives the rest of the key and returns false to stop.
     package func scan<Value: RowValue>(
         _ prefix: RowPrefix<Value>,
         from lower: RowKey<Value>? = nil,
@@ -57,7 +58,8 @@ package struct StateReader: Sendable {
         if let failure { throw failure }
     }
 
-    /// The same, decoded. A row that does not decode is the store's damage: thrown.
+    /// Like `scan`, but decodes each row. A row that cannot be decoded indicates corruption, and
+    /// the error is thrown.
     package func rows<Value: RowValue>(
         _ prefix: RowPrefix<Value>,
         from lower: RowKey<Value>? = nil,
@@ -70,7 +72,7 @@ package struct StateReader: Sendable {
         }
     }
 
-    /// Rows by the text that ends their keys, in order.
+    /// Returns the rows under a prefix in order, each with the text that ends its key.
     package func named<Name: ByteStringRepresentable, Value: RowValue>(
         _ prefix: RowPrefix<Value>,
         as _: Name.Type = Name.self

@@ -1,20 +1,23 @@
 import CRocksDB
 package import KeyValue
 
-/// The data keys of one node by epoch. Databases and sealed files opened with it read under any
-/// epoch it holds and write under the current one, which may change while they are open.
+/// A key ring with the data keys of one node, by epoch.
 ///
-/// The keys lie outside Swift's heap, in memory that is locked and left out of core dumps.
+/// Databases and encrypted files that use it can read any epoch in the key ring. They write with
+/// the current epoch, which may change while they are open. The keys are stored outside the Swift
+/// heap, in locked memory that is excluded from core dumps.
 package final class DataKeyring: @unchecked Sendable {
-    // Sendable by hand: the ring behind the pointer guards itself.
+    // The unchecked `Sendable` conformance is safe because the C key ring does its own locking.
     let pointer: OpaquePointer
-    /// It holds this many epochs and no more.
+    /// The maximum number of epochs.
     package static var epochsMax: Int { Int(WDB_EPOCHS_MAX) }
 
-    /// - Parameters:
-    ///   - storeID: 16 bytes that name the store; a file carried over from another does not open.
-    ///   - keys: 32 bytes per epoch.
-    ///   - current: the epoch new files are written under.
+    /// Creates a key ring.
+    ///
+    /// - Parameter storeID: 16 bytes that identify the store. A file copied from another store
+    ///   cannot be opened.
+    /// - Parameter keys: A 32-byte key for each epoch.
+    /// - Parameter current: The epoch with which new files are written.
     package init(
         storeID: [UInt8],
         keys: [UInt32: [UInt8]],
@@ -35,7 +38,8 @@ package final class DataKeyring: @unchecked Sendable {
 
     package var current: UInt32 { wdb_keyring_current(pointer) }
 
-    /// Adding a key twice is fine; adding another key under a known epoch is not.
+    /// Adds a key. Adding the same key twice is allowed, but a different key for an existing epoch
+    /// is an error.
     package func add(epoch: UInt32, key: [UInt8]) throws(StoreError) {
         guard key.count == Int(WDB_KEY_BYTES) else {
             throw StoreError(.invalid, "a data key must have 32 bytes, but has \(key.count)")
@@ -43,12 +47,13 @@ package final class DataKeyring: @unchecked Sendable {
         try check(wdb_keyring_add(pointer, epoch, key))
     }
 
-    /// Files created from now on are written under `epoch`.
+    /// Sets the epoch with which new files are written.
     package func setCurrent(_ epoch: UInt32) throws(StoreError) {
         try check(wdb_keyring_set_current(pointer, epoch))
     }
 
-    /// Forgets a key for good: what is under it can no longer be opened. Not the current one.
+    /// Removes a key permanently, so that files encrypted with it can no longer be opened. The
+    /// current key cannot be removed.
     package func remove(epoch: UInt32) throws(StoreError) {
         try check(wdb_keyring_remove(pointer, epoch))
     }

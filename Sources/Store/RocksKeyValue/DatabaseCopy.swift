@@ -2,17 +2,17 @@ import CRocksDB
 import Glibc
 package import KeyValue
 
-/// A copy of a database that nobody has open for writing, without what is damaged of it. The
-/// original stays as it is, byte for byte.
+/// A salvage copy of a database that omits its corrupt parts. The original must not be open for
+/// writing, and it is not modified.
 ///
-/// Tables are never changed once they are written, so the copy shares them by hard links. The
-/// write-ahead files are written anew from the records that are whole; RocksDB replays them in the
-/// order of their numbers. So every row is as after its last write that can be read: right but for
-/// what the lost writes said.
+/// Table files are immutable, so the copy shares them through hard links. The write-ahead log files
+/// are rewritten from their intact records, and RocksDB replays them in the order of their numbers.
+/// Each row therefore has the value of its last readable write.
 package struct DatabaseCopy: Sendable {
-    package struct Damage: Hashable, Sendable, CustomStringConvertible {
+    /// A file with corruption, and its position if known.
+    package struct CorruptFile: Hashable, Sendable, CustomStringConvertible {
         package let file: String
-        /// From the beginning of the file as it lies on the disk; nil when it is not known.
+        /// The offset in the file as stored on disk, or nil if it is unknown.
         package let byte: Int?
 
         package var description: String {
@@ -21,19 +21,22 @@ package struct DatabaseCopy: Sendable {
     }
 
     package let path: String
-    /// Files with damage, but for a write-ahead file's end that was never written whole.
-    package private(set) var damage: [Damage] = []
-    /// Write-ahead files that end in something that is no write. Most power cuts leave that behind
-    /// the last one; where a promised record is missing, it was there.
-    package private(set) var unread: [Damage] = []
-    /// Rows that the write-ahead files put or deleted.
+    /// The corrupt files. A write-ahead log file whose end was never completely written does not
+    /// count.
+    package private(set) var corruptFiles: [CorruptFile] = []
+    /// The write-ahead log files that end in bytes that are not a valid write. Most power failures
+    /// leave such bytes after the last write. If an acknowledged entry is missing, it was there.
+    package private(set) var unreadableEnds: [CorruptFile] = []
+    /// The number of rows that the write-ahead log files put or delete.
     package private(set) var operations = 0
     private let original: RocksOptions
 
-    /// - Parameters:
-    ///   - options: The original's.
-    ///   - path: Where the copy goes; what is there is removed. On the same file system.
-    ///   - tables: What the copy does without; rows they share with others stay.
+    /// Creates the copy.
+    ///
+    /// - Parameter options: The options of the original.
+    /// - Parameter path: The destination, on the same file system. Anything already there is
+    ///   removed.
+    /// - Parameter tables: The table files to omit. Rows that other files also contain are kept.
     package init(
         of options: RocksOptions,
         to path: String,
@@ -45,14 +48,14 @@ package struct DatabaseCopy: Sendable {
         guard mkdir(path, 0o700) == 0 else { throw Self.systemError(path) }
         let files = try RocksKeyValueStore.storedFiles(in: options.path)
         let left = Set(tables.map(\.name))
-        damage = tables.map { Damage(file: $0.name, byte: nil) }
+        corruptFiles = tables.map { CorruptFile(file: $0.name, byte: nil) }
         for file in files where !file.name.hasSuffix(".log") && !left.contains(file.name) {
             let to = path + "/" + file.name
             guard link(options.path + "/" + file.name, to) == 0 else { throw Self.systemError(to) }
         }
         if !tables.isEmpty { try leaveOut(tables) }
         let logs = files.filter { $0.name.hasSuffix(".log") && $0.bytes > 0 }
-        // The newest first: see below.
+        // Copy the newest file first, because its first sequence number limits the older files.
         var next = UInt64.max
         for file in logs.sorted(by: { Self.number($0.name) > Self.number($1.name) }) {
             try copyWrites(of: file, before: &next)
@@ -60,8 +63,10 @@ package struct DatabaseCopy: Sendable {
         try Self.sync(path)
     }
 
-    /// - Parameter next: The sequence number that the next file begins with. What lies in this one
-    ///   at or above it was never synced, and given up by the start that made the next.
+    /// Copies the intact writes of one write-ahead log file.
+    ///
+    /// - Parameter next: The first sequence number of the next file. Writes at or above it in this
+    ///   file were never synced, and the start that created the next file discarded them.
     private mutating func copyWrites(
         of file: StoredFile,
         before next: inout UInt64
@@ -70,10 +75,10 @@ package struct DatabaseCopy: Sendable {
             reading: try RocksKeyValueStore.content(of: file.name, in: original)
         )
         let head = file.epoch == nil ? 0 : Int(WDB_HEADER_BYTES)
-        if let place = content.damagedAt {
-            damage.append(Damage(file: file.name, byte: head + place))
-        } else if let place = content.unreadAt {
-            unread.append(Damage(file: file.name, byte: head + place))
+        if let offset = content.corruptAt {
+            corruptFiles.append(CorruptFile(file: file.name, byte: head + offset))
+        } else if let offset = content.unreadableAt {
+            unreadableEnds.append(CorruptFile(file: file.name, byte: head + offset))
         }
         let limit = next
         let writes = content.records.filter { Self.sequence($0).map { $0 < limit } ?? false }
@@ -83,7 +88,7 @@ package struct DatabaseCopy: Sendable {
         try write(RecordFile.encode(writes), to: file.name)
     }
 
-    /// Says in the MANIFEST that the tables are deleted (`db/version_edit.h`).
+    /// Marks the table files as deleted in the MANIFEST (RocksDB `db/version_edit.h`).
     private func leaveOut(_ tables: [LiveFile]) throws(StoreError) {
         let (name, manifest) = try RocksKeyValueStore.manifest(of: original)
         let edits = tables.map { table in
@@ -107,7 +112,8 @@ package struct DatabaseCopy: Sendable {
         UInt64(file.prefix { $0.isNumber }) ?? 0
     }
 
-    /// Of the first row of a write; nil when it is none.
+    /// Returns the sequence number of the first row of a write batch, or nil if the bytes are too
+    /// short to be one.
     private static func sequence(_ write: [UInt8]) -> UInt64? {
         write.count < 12 ? nil : littleEndian(write[..<8])
     }
@@ -135,8 +141,8 @@ package struct DatabaseCopy: Sendable {
         try check(result)
     }
 
-    /// The copy, closed, takes the place of the original, which from then on lies at `kept`, in the
-    /// same folder.
+    /// Replaces the original with the closed copy, and moves the original to `kept`, which must be
+    /// in the same directory.
     package func replaceOriginal(
         keepingItAt kept: String,
         betweenSteps: () -> Void
@@ -147,7 +153,8 @@ package struct DatabaseCopy: Sendable {
         try Self.sync(original.path + "/..")
     }
 
-    /// Moves a database that nobody has open, within its folder. False when there is none.
+    /// Renames a closed database within its parent directory. Returns false if there is no
+    /// database.
     package static func setAside(_ path: String, at kept: String) throws(StoreError) -> Bool {
         guard rename(path, kept) == 0 else {
             if errno == ENOENT { return false }
@@ -157,17 +164,17 @@ package struct DatabaseCopy: Sendable {
         return true
     }
 
-    /// Removes the files of a database that nobody has open. The folder stays: it may be a link, or a disk of its
-    /// own. There may be none.
+    /// Removes the files of a closed database, if there is one. The directory is kept, because it
+    /// may be a link or a mount point.
     package static func empty(_ path: String) throws(StoreError) {
-        // Last: it tells that there is a database.
+        // Remove CURRENT last, because it indicates that a database exists.
         let names = try names(in: path).sorted { $1 == "CURRENT" && $0 != "CURRENT" }
         for name in names where unlink(path + "/" + name) != 0 {
             guard errno == EISDIR || errno == ENOENT else { throw systemError(path + "/" + name) }
         }
     }
 
-    /// Removes a database that nobody has open, with its folder. There may be none.
+    /// Removes a closed database and its directory, if they exist.
     package static func remove(_ path: String) throws(StoreError) {
         for name in try names(in: path).map({ path + "/" + $0 }) where unlink(name) != 0 {
             guard errno == EISDIR else { throw systemError(name) }
@@ -176,15 +183,15 @@ package struct DatabaseCopy: Sendable {
         guard rmdir(path) == 0 || errno == ENOENT else { throw systemError(path) }
     }
 
-    /// None where there is no such folder.
+    /// Returns the names in a directory, or none if the directory does not exist.
     private static func names(in path: String) throws(StoreError) -> [String] {
-        guard let folder = opendir(path) else {
+        guard let directory = opendir(path) else {
             if errno == ENOENT { return [] }
             throw systemError(path)
         }
-        defer { closedir(folder) }
+        defer { closedir(directory) }
         var names: [String] = []
-        while let entry = readdir(folder) {
+        while let entry = readdir(directory) {
             let name = withUnsafePointer(to: &entry.pointee.d_name) {
                 $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
             }
@@ -193,10 +200,10 @@ package struct DatabaseCopy: Sendable {
         return names
     }
 
-    private static func sync(_ folder: String) throws(StoreError) {
-        let descriptor = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+    private static func sync(_ directory: String) throws(StoreError) {
+        let descriptor = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         defer { if descriptor >= 0 { close(descriptor) } }
-        guard descriptor >= 0, fsync(descriptor) == 0 else { throw systemError(folder) }
+        guard descriptor >= 0, fsync(descriptor) == 0 else { throw systemError(directory) }
     }
 
     private static func systemError(_ path: String) -> StoreError {
@@ -209,10 +216,11 @@ package struct DatabaseCopy: Sendable {
 }
 
 extension RocksKeyValueStore {
-    /// A database to look at: not a byte of it changes. What is wrong is told of the file that is
-    /// damaged: RocksDB blames the MANIFEST for a table that cannot be opened, and for a damaged
-    /// CURRENT the file that it names.
-    package static func looking(
+    /// Opens a database read-only, without changing any byte of it.
+    ///
+    /// Errors name the file that is really corrupt. RocksDB itself blames the MANIFEST for a table
+    /// file that cannot be opened and, if CURRENT is corrupt, the file that CURRENT names.
+    package static func openForInspection(
         at options: RocksOptions
     ) throws(StoreError) -> RocksKeyValueStore {
         try checkManifest(of: options)
@@ -224,7 +232,7 @@ extension RocksKeyValueStore {
         }
     }
 
-    /// Throws when a table cannot be opened. Damaged rows are not looked for.
+    /// Throws if a table file cannot be opened. The rows are not checked.
     private static func checkTables(of options: RocksOptions) throws(StoreError) {
         let keyring = options.keyring
         for file in try storedFiles(in: options.path) where file.name.hasSuffix(".sst") {
@@ -236,9 +244,10 @@ extension RocksKeyValueStore {
         }
     }
 
-    /// Throws `.corruption` when the MANIFEST does not read to its end. RocksDB takes a last record
-    /// whose length was changed for one that was never finished; then it clears the tables away
-    /// that this record named.
+    /// Throws `.corruption` if the MANIFEST cannot be read to its end.
+    ///
+    /// RocksDB treats a final edit with a corrupt length as unfinished, and then deletes the table
+    /// files that this edit listed.
     private static func checkManifest(of options: RocksOptions) throws(StoreError) {
         _ = try manifest(of: options)
     }
@@ -255,13 +264,13 @@ extension RocksKeyValueStore {
             )
         }
         let manifest = RecordFile(reading: try content(of: name, in: options))
-        guard manifest.damagedAt == nil, manifest.unreadAt == nil else {
+        guard manifest.corruptAt == nil, manifest.unreadableAt == nil else {
             throw StoreError(.corruption, "\(options.path)/\(name) is corrupt")
         }
         return (name, manifest.records)
     }
 
-    /// The plain bytes of one file of a database.
+    /// Returns the decrypted contents of one database file.
     static func content(
         of name: String,
         in options: RocksOptions
@@ -269,7 +278,7 @@ extension RocksKeyValueStore {
         let path = options.path + "/" + name
         var content: [UInt8] = []
         var status = stat()
-        // A write-ahead file may have 100 MB, which would be moved each time the array grows.
+        // A write-ahead log file can have 100 MB, which would be copied each time the array grows.
         if stat(path, &status) == 0 { content.reserveCapacity(Int(status.st_size)) }
         let keyring = options.keyring
         let result = withExtendedLifetime(keyring) {

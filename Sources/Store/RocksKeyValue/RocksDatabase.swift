@@ -1,9 +1,10 @@
 import CRocksDB
 import KeyValue
 
-/// The open database behind a store and its views; goes away with the last of them.
+/// The handle of an open RocksDB database, shared by a store and its views and released with the
+/// last of them.
 final class RocksDatabase: @unchecked Sendable {
-    // Sendable by hand: the C face may be called from any thread.
+    // The unchecked `Sendable` conformance is safe because the C API may be called from any thread.
     let pointer: OpaquePointer
 
     init(_ options: RocksOptions) throws(StoreError) {
@@ -18,7 +19,7 @@ final class RocksDatabase: @unchecked Sendable {
     func close(flushing: Bool) throws(StoreError) { try check(wdb_close(pointer, flushing)) }
 
     private static func open(_ options: RocksOptions, _ out: inout OpaquePointer?) -> wdb_result {
-        // C strings that live through the call.
+        // These C strings must stay alive during the call.
         let names = options.families.map { Array($0.family.name.utf8CString) }
         let path = Array(options.path.utf8CString)
         let keyring = options.keyring
@@ -26,7 +27,7 @@ final class RocksDatabase: @unchecked Sendable {
             withPointers(to: names) { names in
                 path.withUnsafeBufferPointer { path in
                     var families = zip(options.families, names).map { family, name in
-                        face(family, name: name)
+                        cFamily(family, name: name)
                     }
                     return families.withUnsafeMutableBufferPointer { families in
                         var raw = wdb_options()
@@ -64,7 +65,7 @@ final class RocksDatabase: @unchecked Sendable {
             .hand(to: &raw)
     }
 
-    private static func face(_ family: RocksFamily, name: UnsafePointer<CChar>) -> wdb_family {
+    private static func cFamily(_ family: RocksFamily, name: UnsafePointer<CChar>) -> wdb_family {
         var raw = wdb_family()
         raw.name = name
         raw.id = family.family.id
@@ -93,7 +94,7 @@ final class RocksDatabase: @unchecked Sendable {
         func go(_ index: Int, _ pointers: [UnsafePointer<CChar>]) -> Result {
             guard index < strings.count else { return body(pointers) }
             return strings[index].withUnsafeBufferPointer { buffer in
-                // A C string is never empty: it ends in a zero.
+                // A C string is never empty, because it ends with a NUL byte.
                 go(index + 1, pointers + [buffer.baseAddress!])
             }
         }
@@ -101,7 +102,8 @@ final class RocksDatabase: @unchecked Sendable {
     }
 }
 
-/// The closures RocksDB's threads call, owned by the C side until it lets go.
+/// The closures that RocksDB's threads call. The C side retains this object until it calls
+/// `release`.
 private final class RocksCallbacks: Sendable {
     let log: (@Sendable (RocksOptions.LogLevel, String) -> Void)?
     let backgroundError: (@Sendable (StoreError) -> Void)?
@@ -134,7 +136,7 @@ private final class RocksCallbacks: Sendable {
         raw.background_error = { context, code, text in
             guard let context, let text else { return }
             let callbacks = Unmanaged<RocksCallbacks>.fromOpaque(context).takeUnretainedValue()
-            callbacks.backgroundError?(StoreError(.init(face: code), String(cString: text)))
+            callbacks.backgroundError?(StoreError(.init(status: code), String(cString: text)))
         }
     }
 }

@@ -1,7 +1,7 @@
 import CRocksDB
 package import KeyValue
 
-/// A table file the database is using.
+/// A table file that the database is using.
 package struct LiveFile: Sendable {
     package let name: String
     package let family: UInt32
@@ -13,17 +13,17 @@ package struct LiveFile: Sendable {
     package let largestKey: [UInt8]
 }
 
-/// A database file as it lies in its directory. What the header says is not authenticated.
+/// A database file as found in its directory. The header fields are not authenticated.
 package struct StoredFile: Sendable {
     package let name: String
-    /// The data-key epoch, or nil for a file without a header: empty, torn or plaintext.
+    /// The data key epoch, or nil for a file without a header (empty, torn or plaintext).
     package let epoch: UInt32?
     package let fileClass: FileClass?
-    /// Size on disk, header included.
+    /// The size on disk, including the header.
     package let bytes: UInt64
 }
 
-/// Counters since the store was opened, and sizes now.
+/// RocksDB's counters since the store was opened, and its current sizes.
 package struct RocksStatistics: Sendable {
     package var walSyncs: UInt64 = 0
     package var walBytes: UInt64 = 0
@@ -90,15 +90,15 @@ extension RocksKeyValueStore {
         return files
     }
 
-    /// Bytes on disk per data-key epoch: an epoch may be dropped once it has none here and in
-    /// no checkpoint.
+    /// Returns the bytes on disk for each data key epoch. An epoch may be dropped once neither the
+    /// store nor any checkpoint uses it.
     package func bytesByEpoch() throws(StoreError) -> [UInt32: UInt64] {
         try Self.storedFiles(in: path).reduce(into: [:]) { total, file in
             if let epoch = file.epoch { total[epoch, default: 0] += file.bytes }
         }
     }
 
-    /// The database files of a directory, of a checkpoint too. Needs no key.
+    /// Lists the database files in a directory, which may be a checkpoint. No key is needed.
     package static func storedFiles(in directory: String) throws(StoreError) -> [StoredFile] {
         var files: [StoredFile] = []
         let result = withUnsafeMutablePointer(to: &files) { files in

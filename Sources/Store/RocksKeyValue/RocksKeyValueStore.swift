@@ -1,27 +1,29 @@
 import CRocksDB
 package import KeyValue
 
-/// The store on disk: RocksDB, every file of it encrypted (Specs/Reference/Formats/EncryptedFile.md).
+/// The on-disk `KeyValueStore`: RocksDB with every file encrypted
+/// (`Specs/Reference/Formats/EncryptedFile.md`).
 ///
-/// A node keeps two: the log with a write-ahead log and synced batches, and the state without
-/// one. Calls block on the disk; any thread may make them.
+/// A node has two: the log database, with a write-ahead log and synced batches, and the state
+/// store, without one. Calls block on disk I/O and may be made from any thread.
 package final class RocksKeyValueStore: KeyValueStore, Sendable {
     private let database: RocksDatabase
     package var databasePointer: OpaquePointer { database.pointer }
     package let path: String
 
-    /// Opens, creating the directory (not its parents) when it is missing. Files torn before they
-    /// held anything are moved to `quarantine/` inside the directory.
+    /// Opens the store, and creates its directory (but not the parents) if necessary. Files that
+    /// were torn before they held any data are moved to the subdirectory `quarantine/`.
     ///
-    /// Throws `.wrongKey`, `.unknownEpoch` or `.plaintext` and leaves the directory as it is
-    /// when the files are not ours to read; `.busy` when another process holds the database.
+    /// - Throws: `.wrongKey`, `.unknownEpoch` or `.plaintext` if the files cannot be read with
+    ///   these keys, in which case the directory is unchanged. `.busy` if another process has the
+    ///   database open.
     package init(_ options: RocksOptions) throws(StoreError) {
         path = options.path
         database = try RocksDatabase(options)
     }
 
-    /// Gives memory that was freed back to the system: for the end of a start, which reads and judges
-    /// far more than it keeps.
+    /// Returns freed memory to the operating system. Call this after startup, which reads and
+    /// verifies far more data than it keeps.
     package static func returnFreeMemory() { wdb_return_free_memory() }
 
     // MARK: KeyValueReader
@@ -97,7 +99,7 @@ package final class RocksKeyValueStore: KeyValueStore, Sendable {
                 try check(wdb_table_put(table, key, key.count, value, value.count))
             }
         } catch {
-            // The first error is the one to tell.
+            // Report the first error and discard this one.
             wdb_free(wdb_table_finish(table, false).message)
             throw error
         }
@@ -119,19 +121,22 @@ package final class RocksKeyValueStore: KeyValueStore, Sendable {
 
     package func close() throws(StoreError) { try close(flushing: true) }
 
-    /// Without `flushing`, the directory is left as a crash of the process would leave it: a
-    /// store without a log loses everything since its last flush.
+    /// Closes the store. Without `flushing`, the directory is left as after a process crash, so a
+    /// store without a write-ahead log loses everything since its last flush.
     package func close(flushing: Bool) throws(StoreError) {
         try database.close(flushing: flushing)
     }
 
     // MARK: beyond the seam
 
-    /// Makes everything written so far durable, in a store with a log.
+    /// Makes all earlier writes durable, in a store with a write-ahead log.
     package func syncWAL() throws(StoreError) { try check(wdb_sync_wal(database.pointer)) }
 
-    /// Flushes, then rewrites every table that is not under the key ring's current epoch. The
-    /// MANIFEST and its companions follow at the next open; `bytesByEpoch` says what is left.
+    /// Flushes the store, then rewrites every table file that does not use the current epoch of the
+    /// key ring.
+    ///
+    /// The MANIFEST and related files are rewritten at the next open. `bytesByEpoch` reports what
+    /// remains.
     package func rewriteOldEpochs() throws(StoreError) {
         try check(wdb_rewrite_old_epochs(database.pointer))
     }

@@ -1,7 +1,8 @@
 package import KeyValue
 
-/// One column family and how it is kept.
+/// The RocksDB options of one column family.
 package struct RocksFamily: Sendable {
+    /// The compression algorithm for table files.
     package enum Compression: Sendable {
         case none
         case lz4
@@ -10,31 +11,35 @@ package struct RocksFamily: Sendable {
 
     package var family: ColumnFamily
     package var compression: Compression
-    /// Bits of bloom filter per key; 0 for none. Worth it where absent keys are asked for.
+    /// The Bloom filter bits per key, or 0 for no filter. A filter helps when absent keys are often
+    /// requested.
     package var bloomBitsPerKey: Int
-    /// Of keys that share this many leading bytes, the next is mostly written close behind the one before, as in
-    /// a log. Makes inserting cheaper in a store with a single writer. 0 for none.
+    /// The length of the key prefix within which inserts are mostly sequential, as in a log, or 0
+    /// for none. The hint makes inserts cheaper in a store with a single writer.
     package var insertHintPrefixBytes: Int
-    /// Off for files that are ingested once and never rewritten.
+    /// Whether RocksDB compacts automatically. Disable it for files that are ingested once and
+    /// never rewritten.
     package var automaticCompaction: Bool
     package var blockBytes: Int
-    /// Memory before a flush; nil takes the store's.
+    /// The memtable size that triggers a flush, or nil for the store's setting.
     package var writeBufferBytes: Int?
-    /// Tells absent keys from present ones without a search in memory.
+    /// Whether the memtable has a Bloom filter, which rejects absent keys without a search.
     package var filtersMemory: Bool
     package var compaction: Compaction
 
-    /// When flushed files are merged. All of level 0 overlaps all of level 1 as a rule, so each
-    /// merge rewrites both: the fewer and larger, the less is written in all, and the more files
-    /// a read may have to look into.
+    /// The thresholds for compaction.
+    ///
+    /// Level 0 usually overlaps all of level 1, so each compaction rewrites both. Fewer, larger
+    /// compactions write less in total, but a read may have to check more files.
     package struct Compaction: Sendable {
-        /// Flushed files that make a merge, 1 to 64.
+        /// The number of flushed files that triggers a compaction, from 1 to 64.
         package var levelZeroFiles: Int
         package var levelOneBytes: Int
-        /// Of one merged file.
+        /// The target size of a compacted table file.
         package var tableBytes: Int
 
-        /// For a log, read from end to end or not at all: more files cost nothing.
+        /// The settings for a log, which is read sequentially or not at all, so that more files
+        /// cost nothing.
         package static let log = Compaction(
             levelZeroFiles: 12,
             levelOneBytes: 512 << 20,
@@ -75,18 +80,22 @@ package struct RocksFamily: Sendable {
     }
 }
 
-/// How to open a database. The defaults keep one database near 64 MiB.
+/// The options for opening a RocksDB database. The defaults keep the memory use of one database
+/// near 64 MiB.
 package struct RocksOptions: Sendable {
+    /// The point at which writes become durable.
     package enum Durability: Sendable {
-        /// With a write-ahead log: `write(sync: true)` is on disk when it returns.
+        /// The store has a write-ahead log, and `write(sync: true)` is durable when it returns.
         case synced
-        /// Without one: durable at a flush, all families at the same batch.
+        /// The store has no write-ahead log. Writes become durable at a flush, with all families at
+        /// the same batch.
         case noWAL
     }
 
+    /// The file encryption of a database.
     package enum Encryption: Sendable {
         case keyring(DataKeyring)
-        /// For benchmarks only: everything can be read from the disk.
+        /// No encryption. This is for benchmarks only.
         case plain
 
         package static func keys(
@@ -98,43 +107,46 @@ package struct RocksOptions: Sendable {
         }
     }
 
-    /// What to make of a write-ahead log that does not read to its end.
+    /// The handling of a write-ahead log that cannot be read to its end.
     package enum WALRecovery: Sendable {
-        /// Everything up to the first bad record; opens after any crash. Whoever must know what
-        /// was lost keeps a mark of its own (architecture 2.5).
+        /// Recovers everything before the first bad record, so the database opens after any crash.
+        /// A caller that must detect lost writes keeps its own durability watermark.
         case pointInTime
-        /// As above, but a bad record with good ones behind it is corruption.
+        /// Like `pointInTime`, but a bad record that is followed by good ones is corruption.
         case tornTailOnly
         /// Any bad record is corruption.
         case absolute
     }
 
+    /// The severity of a message in RocksDB's diagnostic log.
     package enum LogLevel: UInt8, Sendable {
         case debug, info, warning, error
     }
 
     package var path: String
-    /// All families of the database; `default` is added when it is missing.
+    /// All families of the database. `default` is added if it is missing.
     package var families: [RocksFamily]
     package var durability: Durability
     package var encryption: Encryption
     package var cacheBytes = 32 << 20
-    /// Over all families; reaching it starts a flush of all of them.
+    /// The total memtable size of all families. Reaching it flushes them all.
     package var writeBufferBytes = 16 << 20
-    /// A flush starts when the logs needed for recovery are larger.
+    /// The size of the write-ahead logs needed for recovery above which a flush starts.
     package var walBytesMax = 128 << 20
     package var maxOpenFiles = 256
     package var backgroundJobs = 2
     package var walRecovery = WALRecovery.pointInTime
-    /// One thread writes at a time, which makes each write cheaper. Others may still write.
+    /// Whether to optimise for one writer at a time, which makes each write cheaper. Other threads
+    /// may still write.
     package var isSingleWriter = true
     package var createsIfMissing = true
     package var isReadOnly = false
     package var logLevel = LogLevel.warning
-    /// RocksDB's own log, keys cut. Called from RocksDB's threads.
+    /// Receives RocksDB's diagnostic log with the keys removed. It is called from RocksDB's
+    /// threads.
     package var infoLog: (@Sendable (LogLevel, String) -> Void)?
-    /// A flush, compaction or MANIFEST write failed: the store refuses writes from here on, and
-    /// the process should end. Called from RocksDB's threads.
+    /// Called from RocksDB's threads when a flush, compaction or MANIFEST write fails. The store
+    /// then rejects all writes, and the process should exit.
     package var backgroundError: (@Sendable (StoreError) -> Void)?
 
     package init(

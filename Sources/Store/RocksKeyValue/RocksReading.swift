@@ -1,7 +1,7 @@
 import CRocksDB
 package import KeyValue
 
-/// Reading through the C face, with or without a snapshot.
+/// Reads through the C API, with or without a snapshot.
 extension RocksDatabase {
     func get(
         _ key: [UInt8],
@@ -86,9 +86,10 @@ extension RocksDatabase {
     }
 }
 
-/// The database as it was at one moment.
+/// A consistent snapshot of a RocksDB database.
 package final class RocksView: KeyValueReader, @unchecked Sendable {
-    // Sendable by hand: a snapshot is read from any thread and released once.
+    // The unchecked `Sendable` conformance is safe because a snapshot may be read from any thread
+    // and is released once.
     private let database: RocksDatabase
     private let snapshot: OpaquePointer?
 

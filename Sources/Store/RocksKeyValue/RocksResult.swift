@@ -2,9 +2,9 @@ import CRocksDB
 import KeyValue
 
 extension StoreError.Code {
-    /// What a code of the C face says; an unknown one is an I/O error.
-    init(face: Int32) {
-        switch Int(face) {
+    /// Converts a status code of the C API. An unknown code becomes an I/O error.
+    init(status: Int32) {
+        switch Int(status) {
         case WDB_CORRUPTION: self = .corruption
         case WDB_NO_SPACE: self = .noSpace
         case WDB_WRONG_KEY: self = .wrongKey
@@ -19,7 +19,7 @@ extension StoreError.Code {
     }
 }
 
-/// Throws what a call of the C face answered, unless that was "fine".
+/// Throws the error in a result of the C API, if there is one.
 @inline(__always)
 func check(_ result: wdb_result) throws(StoreError) {
     if result.code != WDB_OK { throw failure(result) }
@@ -29,5 +29,5 @@ func check(_ result: wdb_result) throws(StoreError) {
 private func failure(_ result: wdb_result) -> StoreError {
     let message = result.message.map { String(cString: $0) } ?? ""
     wdb_free(result.message)
-    return StoreError(.init(face: result.code), message)
+    return StoreError(.init(status: result.code), message)
 }

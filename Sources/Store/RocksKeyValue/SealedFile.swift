@@ -1,11 +1,12 @@
 import CRocksDB
 package import KeyValue
 
-/// What a file holds. Part of its key, so a file of one class cannot pass for another.
+/// The kind of content in an encrypted file. It is an input to the file's key, so a file of one
+/// class cannot be substituted for another.
 package enum FileClass: UInt8, Sendable, CaseIterable {
     case table = 1
     case log = 2
-    /// MANIFEST, CURRENT, OPTIONS, IDENTITY.
+    /// The MANIFEST, CURRENT, OPTIONS and IDENTITY files.
     case manifest = 3
     case raft = 4
     case audit = 5
@@ -15,21 +16,25 @@ package enum FileClass: UInt8, Sendable, CaseIterable {
     case media = 9
 }
 
-/// Whole files outside RocksDB: the same header, then frames of AES-256-GCM. Unlike a database
-/// file, such a file does not open at all when a bit of it was changed, or its end cut off.
+/// Encryption of whole files outside RocksDB, with the same header followed by AES-256-GCM frames.
+///
+/// Unlike a database file, such a file cannot be decrypted at all if any bit is changed or its end
+/// is truncated.
 extension DataKeyring {
-    /// The size of the sealed form of `plain` bytes.
+    /// Returns the encrypted size of `plain` bytes of plaintext.
     package static func sealedSize(of plain: Int) -> Int { Int(wdb_sealed_size(UInt64(plain))) }
 
-    /// The bytes of a new file, under the current epoch.
+    /// Encrypts the contents of a new file with the current epoch.
     package func seal(_ plain: [UInt8], as fileClass: FileClass) throws(StoreError) -> [UInt8] {
         var sealed = [UInt8](repeating: 0, count: Self.sealedSize(of: plain.count))
         try check(wdb_seal(pointer, fileClass.rawValue, plain, plain.count, &sealed))
         return sealed
     }
 
-    /// What `seal` was given. Throws `.wrongKey`, `.unknownEpoch`, `.plaintext`, or
-    /// `.corruption` for anything altered, cut or of another class.
+    /// Decrypts a file produced by `seal`.
+    ///
+    /// - Throws: `.wrongKey`, `.unknownEpoch` or `.plaintext`, or `.corruption` if the file was
+    ///   altered or truncated or has another class.
     package func open(_ sealed: [UInt8], as fileClass: FileClass) throws(StoreError) -> [UInt8] {
         var plain = [UInt8](repeating: 0, count: sealed.count)
         var count = 0
@@ -41,7 +46,7 @@ extension DataKeyring {
     }
 }
 
-/// Seals one file piece by piece; the caller writes what comes out, in order.
+/// A streaming encryptor for one file. The caller writes the output in order.
 package struct SealedFileWriter: ~Copyable {
     package static let frameBytes = Int(WDB_FRAME_BYTES)
 
@@ -49,7 +54,7 @@ package struct SealedFileWriter: ~Copyable {
     private var number: UInt64 = 0
     private var pending: [UInt8] = []
 
-    /// Starts a file; `header` is what goes first.
+    /// Starts a file and appends its header, which must be written first, to `header`.
     package init(
         _ keyring: DataKeyring,
         as fileClass: FileClass,
@@ -65,12 +70,12 @@ package struct SealedFileWriter: ~Copyable {
 
     deinit { wdb_frames_free(frames) }
 
-    /// Takes more bytes and returns the frames they complete, perhaps none.
+    /// Adds plaintext and returns any encrypted frames that it completes.
     package mutating func append(_ plain: ArraySlice<UInt8>) throws(StoreError) -> [UInt8] {
         pending += plain
         var out: [UInt8] = []
         var start = 0
-        // The last frame is known only at the end, so one frame's worth stays behind.
+        // The last frame is known only at the end, so up to one frame is held back.
         while pending.count - start > Self.frameBytes {
             try seal(pending[start..<start + Self.frameBytes], final: false, into: &out)
             start += Self.frameBytes
@@ -79,7 +84,7 @@ package struct SealedFileWriter: ~Copyable {
         return out
     }
 
-    /// The last frame. Nothing can be appended after it.
+    /// Returns the last frame. Nothing can be appended afterwards.
     package consuming func finish() throws(StoreError) -> [UInt8] {
         var out: [UInt8] = []
         try seal(pending[...], final: true, into: &out)
@@ -101,20 +106,22 @@ package struct SealedFileWriter: ~Copyable {
     }
 }
 
-/// Opens one sealed file frame by frame, in any order.
+/// A random-access decryptor for the frames of one encrypted file.
 package final class SealedFileReader: @unchecked Sendable {
     package static let headerBytes = Int(WDB_HEADER_BYTES)
     package static let sealedFrameBytes = Int(WDB_FRAME_BYTES + WDB_FRAME_TAG_BYTES)
 
-    // Not for two threads at once: it holds one cipher context. Sendable to be handed over.
+    // This single cipher context is not thread-safe. The type is `Sendable` only so that it can be
+    // passed to another thread.
     private let frames: OpaquePointer
-    /// Plain size of the file, bytes.
+    /// The plaintext size of the file in bytes.
     package let count: Int
     package let frameCount: Int
 
-    /// - Parameters:
-    ///   - header: the file's first 4,096 bytes.
-    ///   - fileBytes: the size of the whole file on disk.
+    /// Creates a reader.
+    ///
+    /// - Parameter header: The first 4,096 bytes of the file.
+    /// - Parameter fileBytes: The size of the whole file on disk.
     package init(
         _ keyring: DataKeyring,
         as fileClass: FileClass,
@@ -138,7 +145,7 @@ package final class SealedFileReader: @unchecked Sendable {
 
     deinit { wdb_frames_free(frames) }
 
-    /// Where frame `number` lies in the file on disk.
+    /// Returns the byte range of a frame in the file on disk.
     package func range(ofFrame number: Int) -> Range<Int> {
         let start = Self.headerBytes + number * Self.sealedFrameBytes
         let left = count - number * SealedFileWriter.frameBytes

@@ -1,32 +1,34 @@
 import CRocksDB
 package import KeyValue
 
-/// Tables one by one, around what is damaged in them.
+/// Salvage of individual table files, which skips their corrupt blocks.
 extension RocksKeyValueStore {
-    /// Tables with a block of rows that fails its checksum. Reads every table whole. Throws when
-    /// the index of one is damaged: then nothing tells its rows.
-    package func damagedTables() throws(StoreError) -> [LiveFile] {
-        let behindAll = [UInt8](repeating: 0xFF, count: 16)
-        var damaged: [LiveFile] = []
+    /// Returns the table files with a data block that fails its checksum. This reads every file
+    /// completely.
+    ///
+    /// - Throws: If the index of a file is corrupt, because its rows cannot then be located.
+    package func corruptTables() throws(StoreError) -> [LiveFile] {
+        let afterAll = [UInt8](repeating: 0xFF, count: 16)
+        var corrupt: [LiveFile] = []
         for table in try liveFiles() {
-            try scan(table, from: behindAll) { _, _ in false }
+            try scan(table, from: afterAll) { _, _ in false }
             do throws(StoreError) { try scan(table) { _, _ in true } } catch {
                 guard error.code == .corruption else { throw error }
-                damaged.append(table)
+                corrupt.append(table)
             }
         }
-        return damaged
+        return corrupt
     }
 
-    /// Visits the keys of a table that lie in sound blocks, in order.
-    func soundKeys(
+    /// Visits the keys in the intact blocks of a table file, in order.
+    func readableKeys(
         of table: LiveFile,
         _ body: ([UInt8]) throws(StoreError) -> Void
     ) throws(StoreError) {
         var from = table.smallestKey
         while true {
             var keys: [[UInt8]] = []
-            var isDamaged = false
+            var isCorrupt = false
             do throws(StoreError) {
                 try scan(table, from: from) { key, _ in
                     keys.append(Array(key))
@@ -34,45 +36,46 @@ extension RocksKeyValueStore {
                 }
             } catch {
                 guard error.code == .corruption else { throw error }
-                isDamaged = true
+                isCorrupt = true
             }
             for key in keys { try body(key) }
-            guard isDamaged else { return }
-            guard let next = try firstSoundPlace(in: table, after: keys.last ?? from) else {
+            guard isCorrupt else { return }
+            guard let next = try firstReadableKey(in: table, after: keys.last ?? from) else {
                 return
             }
             from = next
         }
     }
 
-    /// The least key behind a damaged block from which the table reads on. Where the next block
-    /// begins is written in the index, which RocksDB does not show; so it is searched for. Of two
-    /// damaged blocks near each other, what lies between may be passed over.
-    private func firstSoundPlace(
+    /// Returns the smallest key after a corrupt block from which the table file can be read again.
+    ///
+    /// RocksDB does not expose the block boundaries in the index, so this uses an exponential and
+    /// then a binary search. Rows between two nearby corrupt blocks may be skipped.
+    private func firstReadableKey(
         in table: LiveFile,
         after key: [UInt8]
     ) throws(StoreError) -> [UInt8]? {
-        func isSound(_ place: KeyPlace) throws(StoreError) -> Bool {
-            do throws(StoreError) { try scan(table, from: place.key) { _, _ in false } } catch {
+        func isReadable(_ position: NumericKey) throws(StoreError) -> Bool {
+            do throws(StoreError) { try scan(table, from: position.key) { _, _ in false } } catch {
                 guard error.code == .corruption else { throw error }
                 return false
             }
             return true
         }
-        var damaged = KeyPlace(key)
+        var corrupt = NumericKey(key)
         var step: UInt128 = 1
-        var sound: KeyPlace
+        var readable: NumericKey
         repeat {
-            guard let probe = damaged.advanced(by: step) else { return nil }
-            sound = probe
+            guard let probe = corrupt.advanced(by: step) else { return nil }
+            readable = probe
             step <<= 1
-            if try isSound(sound) { break }
-            damaged = sound
+            if try isReadable(readable) { break }
+            corrupt = readable
         } while true
-        while let middle = damaged.middle(to: sound) {
-            if try isSound(middle) { sound = middle } else { damaged = middle }
+        while let middle = corrupt.middle(to: readable) {
+            if try isReadable(middle) { readable = middle } else { corrupt = middle }
         }
-        return sound.key
+        return readable.key
     }
 
     private func scan(
@@ -103,20 +106,20 @@ extension RocksKeyValueStore {
         try check(result)
     }
 
-    /// Writes the rows whose keys lie in a table, as another store has them: what this one was
-    /// copied without, where it can be read.
+    /// Restores the readable rows of a table file that was omitted from this copy, with the values
+    /// that they have in `other`.
     package func restore(_ table: LiveFile, from other: RocksKeyValueStore) throws(StoreError) {
         let family = ColumnFamily(
             id: table.family,
             name: table.family == 0 ? "default" : "restored"
         )
         var batch = WriteBatch()
-        try other.soundKeys(of: table) { key throws(StoreError) in
+        try other.readableKeys(of: table) { key throws(StoreError) in
             do throws(StoreError) {
                 guard let value = try other.get(key, in: family) else { return }
                 batch.put(key, value, in: family)
             } catch {
-                // Its newest value lies in a damaged block of another table.
+                // The newest value is in a corrupt block of another table file.
                 guard error.code == .corruption else { throw error }
             }
             guard batch.byteSize > Self.restoredBytes else { return }
@@ -129,8 +132,9 @@ extension RocksKeyValueStore {
     private static var restoredBytes: Int { 1 << 20 }
 }
 
-/// Keys of up to 15 bytes as numbers in the same order: bytes first, then how many there are.
-private struct KeyPlace {
+/// An order-preserving mapping from keys of up to 15 bytes to integers: the bytes, followed by
+/// their count.
+private struct NumericKey {
     private static let bytesMax = 15
     private let number: UInt128
 
@@ -139,31 +143,32 @@ private struct KeyPlace {
     init(_ key: [UInt8]) {
         let bytes = key.prefix(Self.bytesMax)
         var number: UInt128 = 0
-        for place in 0..<Self.bytesMax {
-            number = number << 8 | UInt128(place < bytes.count ? bytes[place] : 0)
+        for position in 0..<Self.bytesMax {
+            number = number << 8 | UInt128(position < bytes.count ? bytes[position] : 0)
         }
         self.number = number << 8 | UInt128(bytes.count)
     }
 
-    /// Numbers between those of two keys stand for one of the two, or for a key between them.
+    /// The key for this number. A number between those of two keys maps to one of them or to a key
+    /// between them.
     var key: [UInt8] {
-        let bytes = (0..<Self.bytesMax).map { place in
-            UInt8(truncatingIfNeeded: number >> UInt128(8 * (Self.bytesMax - place)))
+        let bytes = (0..<Self.bytesMax).map { position in
+            UInt8(truncatingIfNeeded: number >> UInt128(8 * (Self.bytesMax - position)))
         }
         let count = min(Int(truncatingIfNeeded: number & 0xFF), Self.bytesMax)
         let needed = (bytes.lastIndex { $0 != 0 } ?? -1) + 1
         return Array(bytes.prefix(max(count, needed)))
     }
 
-    /// Nil behind the last key.
-    func advanced(by step: UInt128) -> KeyPlace? {
+    /// Returns nil beyond the last key.
+    func advanced(by step: UInt128) -> NumericKey? {
         let (sum, isOver) = number.addingReportingOverflow(step)
-        return isOver || step == 0 ? nil : KeyPlace(number: sum)
+        return isOver || step == 0 ? nil : NumericKey(number: sum)
     }
 
-    /// Nil when nothing lies between.
-    func middle(to other: KeyPlace) -> KeyPlace? {
+    /// Returns the midpoint, or nil if there is no number between the two.
+    func middle(to other: NumericKey) -> NumericKey? {
         let middle = number + (other.number - number) / 2
-        return middle == number ? nil : KeyPlace(number: middle)
+        return middle == number ? nil : NumericKey(number: middle)
     }
 }

@@ -3,6 +3,7 @@ package import Homeserver
 
 /// The name, the required permission and the audit rule of an admin command.
 package struct CommandRule: Sendable {
+    /// The way in which the audit log records the use of a command.
     package enum Audit: Sendable {
         /// The command is not audited, and it needs no quorum on the local socket.
         case unaudited

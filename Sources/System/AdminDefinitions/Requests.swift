@@ -2,6 +2,7 @@ package import AdminProtocol
 
 // The arguments of the admin commands. `AdminValue.decode` describes their wire form.
 
+/// The request of a command that takes no arguments.
 package struct NoArguments: Codable, Sendable {
     package init() {}
 }
@@ -18,17 +19,19 @@ package struct IDRequest: Codable, Sendable {
     package init(id: String) { self.id = id }
 }
 
+/// The arguments of `keys.shred-room`.
 package struct RoomRequest: Codable, Sendable {
     package let roomID: String
     package init(roomID: String) { self.roomID = roomID }
 }
 
+/// The arguments of `user.list`.
 package struct UserListRequest: Codable, Sendable {
     package let withoutMFA: Bool
     package init(withoutMFA: Bool = false) { self.withoutMFA = withoutMFA }
 }
 
-/// `password` is required unless `generatePassword` is true.
+/// The arguments of `user.create`. `password` is required unless `generatePassword` is true.
 package struct UserCreateRequest: Codable, Sendable {
     package let name: String
     package let admin: Bool
@@ -47,7 +50,8 @@ package struct UserCreateRequest: Codable, Sendable {
     }
 }
 
-/// `password` is required unless `generatePassword` is true.
+/// The arguments of `user.reset-password`. `password` is required unless `generatePassword` is
+/// true.
 package struct PasswordResetRequest: Codable, Sendable {
     package let name: String
     package let password: String?
@@ -57,6 +61,7 @@ package struct PasswordResetRequest: Codable, Sendable {
     }
 }
 
+/// The arguments of `user.invite`. `admin` assigns the role `owner`.
 package struct UserInviteRequest: Codable, Sendable {
     package let name: String
     package let admin: Bool
@@ -65,6 +70,7 @@ package struct UserInviteRequest: Codable, Sendable {
     }
 }
 
+/// The arguments of `user.link` and `user.unlink`: an account and an external identity.
 package struct UserLinkRequest: Codable, Sendable {
     package let name: String
     package let provider: String
@@ -74,6 +80,7 @@ package struct UserLinkRequest: Codable, Sendable {
     }
 }
 
+/// The arguments of `user.deactivate`.
 package struct UserDeactivateRequest: Codable, Sendable {
     package let name: String
     package let erase: Bool
@@ -82,6 +89,7 @@ package struct UserDeactivateRequest: Codable, Sendable {
     }
 }
 
+/// The arguments of `role.assign`. `role` is the name of a role, or `groups`.
 package struct RoleAssignRequest: Codable, Sendable {
     package let name: String
     package let role: String
@@ -90,7 +98,8 @@ package struct RoleAssignRequest: Codable, Sendable {
     }
 }
 
-/// `permission` names a permission or a command, and `from` is a client IP address.
+/// The arguments of `access.explain`. `permission` names a permission or a command, and `from` is a
+/// client IP address.
 package struct AccessExplainRequest: Codable, Sendable {
     package let user: String
     package let permission: String
@@ -109,6 +118,7 @@ package struct AccessExplainRequest: Codable, Sendable {
     }
 }
 
+/// The arguments of `access.change`. `role` and `listener` select the scope of the IP rules.
 package struct AccessChangeRequest: Codable, Sendable {
     package let edit: String
     package let networks: [String]
@@ -120,6 +130,8 @@ package struct AccessChangeRequest: Codable, Sendable {
     }
 }
 
+/// The arguments of `approval.approve`. `target` must match the user or room of the erasure
+/// request.
 package struct ApproveRequest: Codable, Sendable {
     package let id: String
     package let target: String
@@ -128,6 +140,7 @@ package struct ApproveRequest: Codable, Sendable {
     }
 }
 
+/// The filters and the page size of `audit.list`.
 package struct AuditListRequest: Codable, Sendable {
     package let user: String?
     package let action: String?
@@ -148,12 +161,13 @@ package struct AuditListRequest: Codable, Sendable {
     }
 }
 
+/// The arguments of `audit.show`: the number of an audit entry.
 package struct AuditShowRequest: Codable, Sendable {
     package let entry: Int64
     package init(entry: Int64) { self.entry = entry }
 }
 
-/// A page of the audit log. With `sign`, the server first signs a new checkpoint.
+/// A request for a page of the audit log. With `sign`, the server first signs a new checkpoint.
 package struct AuditPageRequest: Codable, Sendable {
     package let from: Int64?
     package let sign: Bool
@@ -163,6 +177,7 @@ package struct AuditPageRequest: Codable, Sendable {
     }
 }
 
+/// The arguments of `media.quarantine`. `release` ends the quarantine.
 package struct MediaQuarantineRequest: Codable, Sendable {
     package let uri: String
     package let release: Bool
@@ -171,7 +186,8 @@ package struct MediaQuarantineRequest: Codable, Sendable {
     }
 }
 
-/// All files of the user `name`, or else the file `uri`.
+/// The arguments of `media.purge`, which deletes all files of the user `name`, or else the file
+/// `uri`.
 package struct MediaPurgeRequest: Codable, Sendable {
     package let name: String?
     package let uri: String?
@@ -180,13 +196,14 @@ package struct MediaPurgeRequest: Codable, Sendable {
     }
 }
 
-/// `partition` is a number or a name. Without it, the server verifies all partitions.
+/// The arguments of `log.verify`. `partition` is a number or a name. Without it, the server
+/// verifies all partitions.
 package struct LogVerifyRequest: Codable, Sendable {
     package let partition: AdminValue?
     package init(partition: AdminValue? = nil) { self.partition = partition }
 }
 
-/// `partition` is a number or a name.
+/// The arguments of `log.inspect`. `partition` is a number or a name.
 package struct LogInspectRequest: Codable, Sendable {
     package let partition: AdminValue
     package let from: Int64?
@@ -196,12 +213,14 @@ package struct LogInspectRequest: Codable, Sendable {
     }
 }
 
+/// The arguments of `log.accept-loss`: the loss IDs that `log.verify` reported.
 package struct AcceptLossRequest: Codable, Sendable {
     package let lossIDs: [String]
     package init(lossIDs: [String]) { self.lossIDs = lossIDs }
 }
 
-/// `access` is a secret rclone configuration, and `recipient` is a public key in hexadecimal.
+/// The arguments of `backup.start`. `access` is a secret rclone configuration, and `recipient` is a
+/// public key in hexadecimal.
 package struct BackupStartRequest: Codable, Sendable {
     package var target: String
     package var access: String?
@@ -211,6 +230,7 @@ package struct BackupStartRequest: Codable, Sendable {
     }
 }
 
+/// The arguments of `backup.stop`.
 package struct BackupStopRequest: Codable, Sendable {
     package let target: String
     package init(target: String) { self.target = target }
@@ -237,6 +257,8 @@ package struct DrillResultRequest: Codable, Sendable {
     }
 }
 
+/// The arguments of `snapshot.export`. `recipient` is a public key in hexadecimal, and `to` is an
+/// optional point in time (UTC).
 package struct SnapshotRequest: Codable, Sendable {
     package let file: String
     package let recipient: String
@@ -246,16 +268,20 @@ package struct SnapshotRequest: Codable, Sendable {
     }
 }
 
+/// The arguments of `cluster.can-stop`. The default is the node that receives the request.
 package struct CanStopRequest: Codable, Sendable {
     package let name: String?
     package init(name: String? = nil) { self.name = name }
 }
 
+/// The arguments of `cluster.address`. Each address has the form `[name=]host[:port]`.
 package struct NodeAddressRequest: Codable, Sendable {
     package let addresses: [String]
     package init(addresses: [String]) { self.addresses = addresses }
 }
 
+/// The arguments of `cluster.add`: the name of the new node and the cluster address of the existing
+/// node.
 package struct NodeAddRequest: Codable, Sendable {
     package let name: String
     package let address: String?
@@ -264,6 +290,8 @@ package struct NodeAddRequest: Codable, Sendable {
     }
 }
 
+/// The arguments of `cluster.remove`. `force` accepts the loss of media files that only this node
+/// has.
 package struct NodeRemoveRequest: Codable, Sendable {
     package let name: String
     package let force: Bool
@@ -272,6 +300,7 @@ package struct NodeRemoveRequest: Codable, Sendable {
     }
 }
 
+/// The arguments of `cluster.recover`. Without `confirm`, the command changes nothing.
 package struct RecoverRequest: Codable, Sendable {
     package let confirm: Bool
     package init(confirm: Bool = false) { self.confirm = confirm }

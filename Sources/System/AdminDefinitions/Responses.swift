@@ -1,6 +1,7 @@
 // The results of admin commands. The CLI prints the fields in the order of their declaration.
 
-/// `password` is present only if the server generated it.
+/// The result of creating an account or resetting its password. `password` is present only if the
+/// server generated it.
 package struct AccountResponse: Codable, Sendable {
     package let userID: String
     package let password: String?
@@ -10,6 +11,7 @@ package struct AccountResponse: Codable, Sendable {
     }
 }
 
+/// The result of `user.invite`.
 package struct InvitationResponse: Codable, Sendable {
     package let link: String
     package let validDays: Int64
@@ -18,6 +20,7 @@ package struct InvitationResponse: Codable, Sendable {
     }
 }
 
+/// The result of comparing the LDAP-linked accounts with the LDAP server.
 package struct LDAPResponse: Codable, Sendable {
     package let users: Int64
     package let missing: [String]
@@ -29,7 +32,7 @@ package struct LDAPResponse: Codable, Sendable {
     }
 }
 
-/// `signer` is the public key that verifies backups, in hexadecimal.
+/// The result of `backup.signer`. `signer` is the public key that verifies backups, in hexadecimal.
 package struct SignerResponse: Codable, Sendable {
     package let serverName: String
     package let signer: String
@@ -38,16 +41,19 @@ package struct SignerResponse: Codable, Sendable {
     }
 }
 
+/// The signed text of a restore drill report.
 package struct DrillReportResponse: Codable, Sendable {
     package let report: String
     package init(report: String) { self.report = report }
 }
 
+/// The result of `messages.sample`.
 package struct SampleResponse: Codable, Sendable {
     package let messagesDecrypted: Int64
     package init(messagesDecrypted: Int64) { self.messagesDecrypted = messagesDecrypted }
 }
 
+/// The result of `cluster.add`. `expiresAt` is in milliseconds since the Unix epoch.
 package struct JoinTokenResponse: Codable, Sendable {
     package let name: String
     package let token: String

@@ -1,25 +1,30 @@
 import Glibc
 
-/// Who asks for a command. Whoever takes the request finds that out: no request says it of itself.
+/// The authenticated identity of the sender of an admin command. The receiver determines it; a
+/// request never states it.
 package enum AdminCaller: Sendable, Equatable {
-    /// On the node's machine: root, or the user that runs it. The name is that of whoever became one of them.
-    case machine(unixUser: String)
-    /// From their own desk.
-    case person(userID: String, address: String)
+    /// Root, or the user that runs the node, on the node's machine. `unixUser` is the user who
+    /// switched to that account, if known.
+    case local(unixUser: String)
+    /// A user who logged in with `warbler login`.
+    case remote(userID: String, address: String)
 
     package static var thisProcess: AdminCaller { .process(getpid(), of: geteuid()) }
 
-    /// Who logged in, as the kernel remembers it through `sudo` and `su`; else whom `sudo` names. Root can feign both.
+    /// Identifies the user behind a process.
+    ///
+    /// The function prefers the login UID, which the kernel preserves across `sudo` and `su`, and
+    /// then `SUDO_UID`. Root can forge both.
     static func process(_ id: pid_t, of user: uid_t) -> AdminCaller {
         let start = "SUDO_UID="
-        let login = texts(in: "/proc/\(id)/loginuid").first.flatMap { uid_t($0) }
-        let sudo = texts(in: "/proc/\(id)/environ").first { $0.hasPrefix(start) }
+        let login = nulSeparatedStrings(in: "/proc/\(id)/loginuid").first.flatMap { uid_t($0) }
+        let sudo = nulSeparatedStrings(in: "/proc/\(id)/environ").first { $0.hasPrefix(start) }
             .flatMap { uid_t($0.dropFirst(start.count)) }
-        let behind = [login, sudo].compactMap { $0 }.first { $0 != .max && $0 != user }
-        return .machine(unixUser: name(of: behind ?? user))
+        let loginUser = [login, sudo].compactMap { $0 }.first { $0 != .max && $0 != user }
+        return .local(unixUser: name(of: loginUser ?? user))
     }
 
-    private static func texts(in path: String) -> [String] {
+    private static func nulSeparatedStrings(in path: String) -> [String] {
         guard let file = fopen(path, "re") else { return [] }
         defer { fclose(file) }
         var bytes = [UInt8](repeating: 0, count: 64 << 10)
@@ -28,10 +33,10 @@ package enum AdminCaller: Sendable, Equatable {
     }
 
     private static func name(of user: uid_t) -> String {
-        withUnsafeTemporaryAllocation(of: CChar.self, capacity: 16 << 10) { room in
+        withUnsafeTemporaryAllocation(of: CChar.self, capacity: 16 << 10) { buffer in
             var entry = passwd()
             var found: UnsafeMutablePointer<passwd>?
-            getpwuid_r(user, &entry, room.baseAddress!, room.count, &found)
+            getpwuid_r(user, &entry, buffer.baseAddress!, buffer.count, &found)
             return found == nil ? String(user) : String(cString: entry.pw_name)
         }
     }

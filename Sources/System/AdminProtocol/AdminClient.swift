@@ -1,18 +1,23 @@
-/// The asking side: connects, sends one request, hands on progress, returns the result.
+/// A blocking client for the admin socket. Each call opens a connection, sends one request, reports
+/// progress and returns the result.
 package struct AdminClient: Sendable {
     package let socketPath: String
 
     package init(socketPath: String) { self.socketPath = socketPath }
 
+    /// The reason why a call returned no result.
     package enum Problem: Error, Sendable {
-        /// Nobody listens at the path: the daemon is not running, or it is another's.
+        /// No process listens at the path because the daemon is not running, or the socket belongs
+        /// to another user.
         case unreachable(SocketError)
-        /// The connection ended before the answer; the outcome is unknown.
+        /// The connection closed before the response arrived, so the outcome of the command is
+        /// unknown.
         case interrupted(String)
         case refused(AdminFailure)
     }
 
-    /// Blocks until the answer is there; a command may take hours (`log.verify`).
+    /// Sends a request and blocks until the response arrives. A command such as `log.verify` can
+    /// take hours.
     package func call(
         _ request: AdminRequest,
         progress: (AdminValue) -> Void = { _ in }
@@ -28,7 +33,7 @@ package struct AdminClient: Sendable {
         } catch {
             throw .interrupted(error.description)
         }
-        // A list is as long as what it lists: what users filled must not keep it from being read.
+        // A response has no size limit. Otherwise users could make a list unreadable by filling it.
         var lines = LineReader(socket, lineBytesMax: .max)
         while true {
             let line: [UInt8]?

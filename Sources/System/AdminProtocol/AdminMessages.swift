@@ -1,12 +1,13 @@
-/// What `warbler` asks of the daemon: one JSON object on one line.
+/// A request from `warbler` to the daemon, encoded as one JSON object on one line.
 ///
-///     {"command":"user.create","arguments":{"name":"alice"}}
+/// For example: `{"command":"user.create","arguments":{"name":"alice"}}`
 package struct AdminRequest: Sendable, Equatable {
-    /// Noun and verb, as in `user.create`.
+    /// The name of the command as a noun and a verb, such as `user.create`.
     package let command: String
-    /// An object; empty when the command takes nothing.
+    /// A JSON object, which is empty if the command takes no arguments.
     package let arguments: AdminValue
-    /// Set by whoever takes the request. It does not travel.
+    /// The authenticated sender. The receiver sets this property, and it is not part of the wire
+    /// form.
     package var caller: AdminCaller?
 
     package init(command: String, arguments: AdminValue = .object([])) {
@@ -33,11 +34,12 @@ package struct AdminRequest: Sendable, Equatable {
     }
 }
 
-/// What the daemon answers: any number of progress lines, then exactly one result or failure.
+/// One line of the daemon's response. A response consists of any number of progress lines, followed
+/// by exactly one result or failure.
 ///
-///     {"progress":{"records":120000}}
-///     {"ok":true,"result":{…}}
-///     {"ok":false,"code":"M_USER_IN_USE","error":"there is an account of that name"}
+/// - Progress: `{"progress":{"records":120000}}`
+/// - Result: `{"ok":true,"result":{…}}`
+/// - Failure: `{"ok":false,"code":"M_USER_IN_USE","error":"…"}`
 package enum AdminReply: Sendable, Equatable {
     case progress(AdminValue)
     case result(AdminValue)
@@ -73,8 +75,8 @@ package enum AdminReply: Sendable, Equatable {
     }
 }
 
-/// A command that was refused or went wrong; the code is a Matrix error code or one that
-/// `warbler explain` knows.
+/// The error of a command that was refused or failed. `code` is a Matrix error code or a code that
+/// `warbler explain` describes.
 package struct AdminFailure: Error, Sendable, Equatable, CustomStringConvertible {
     package let code: String
     package let message: String
@@ -100,7 +102,9 @@ package struct AdminFailure: Error, Sendable, Equatable, CustomStringConvertible
 }
 
 extension AdminRequest {
-    /// The named argument, or a failure that says which one is missing.
+    /// Returns a required string argument.
+    ///
+    /// - Throws: `E-ADMIN-ARGUMENT` if the argument is missing or empty.
     package func text(_ name: String) throws(AdminFailure) -> String {
         guard let text = arguments[name]?.string, !text.isEmpty else {
             throw .missingArgument(name)

@@ -1,13 +1,19 @@
 import Glibc
 import Synchronization
 
-/// The answering side: a thread that accepts and one for each connection, so that a command may
-/// block (a verify reads the whole log) without touching any other part of the node.
+/// The server for the local admin socket.
 ///
-/// Only the user that runs the daemon and root are answered; the kernel says who connected.
+/// One thread accepts connections, and each connection has its own thread. A command can therefore
+/// block, as `log.verify` does while it reads the whole log, without affecting the rest of the
+/// node.
+///
+/// Only root and the user that runs the daemon can send commands. The kernel supplies the peer's
+/// credentials.
 package final class AdminSocketServer: Sendable {
-    /// Runs on the connection's own thread and may block. What it throws is sent as the failure.
-    /// `progress` may be called any number of times before it returns.
+    /// A function that executes a request. It runs on the connection's thread and may block.
+    ///
+    /// A thrown error is sent as the failure. The function can call `progress` any number of times
+    /// before it returns.
     package typealias Handler =
         @Sendable (_ request: AdminRequest, _ progress: (AdminValue) -> Void)
         throws(AdminFailure) -> AdminValue
@@ -24,7 +30,7 @@ package final class AdminSocketServer: Sendable {
     private let handler: Handler
     private let state = Mutex(State())
 
-    /// Listens at `path` from now on; answers nothing before `start`.
+    /// Starts listening at `path`. The server accepts no connections until `start` is called.
     package init(path: String, handler: @escaping Handler) throws(SocketError) {
         self.path = path
         self.handler = handler
@@ -35,8 +41,8 @@ package final class AdminSocketServer: Sendable {
         runThread { [self] in acceptLoop() }
     }
 
-    /// Takes no more requests and cuts the open connections. Commands that run go on to their
-    /// end; their answers go nowhere.
+    /// Stops accepting requests and closes the open connections. Running commands continue to
+    /// completion, but their responses are discarded.
     package func stop() {
         let open = state.withLock { state -> [UnixSocket]? in
             guard !state.isStopped else { return nil }
@@ -57,7 +63,8 @@ package final class AdminSocketServer: Sendable {
                 return
             }
             guard descriptor >= 0 else {
-                // Out of descriptors or memory: leave the others time to finish.
+                // The process is out of file descriptors or memory. Give other connections time to
+                // finish.
                 if errno != EINTR, errno != ECONNABORTED { usleep(100_000) }
                 continue
             }
@@ -95,12 +102,12 @@ package final class AdminSocketServer: Sendable {
         var lines = LineReader(connection)
         while let line = try? lines.next() {
             if line.isEmpty { continue }
-            let reply = answer(line, of: caller, on: connection)
+            let reply = respond(line, of: caller, on: connection)
             guard (try? connection.send(reply.line)) != nil else { return }
         }
     }
 
-    private func answer(
+    private func respond(
         _ line: [UInt8],
         of caller: AdminCaller,
         on connection: UnixSocket
@@ -122,7 +129,8 @@ package final class AdminSocketServer: Sendable {
     }
 }
 
-/// A detached thread of its own; the cooperative pool is not for work that blocks.
+/// Runs `body` on a new detached thread, because blocking work must not run on the cooperative
+/// thread pool.
 private func runThread(_ body: @escaping @Sendable () -> Void) {
     final class Box: Sendable {
         let body: @Sendable () -> Void

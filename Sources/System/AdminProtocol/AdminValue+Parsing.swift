@@ -1,15 +1,15 @@
 import Primitives
 
-/// Why a line from the socket is no JSON.
+/// A syntax error in a JSON message of the admin protocol.
 package struct AdminParseError: Error, Sendable, Equatable, CustomStringConvertible {
     package let message: String
-    /// Bytes from the start of the text.
+    /// The position of the error, in bytes from the start of the text.
     package let offset: Int
     package var description: String { "\(message) at byte \(offset)" }
 }
 
 extension AdminValue {
-    /// Strict JSON, at most 64 levels deep.
+    /// Parses strict JSON that is nested at most 64 levels deep.
     ///
     /// - Parameter isReply: Whether a node wrote the text. A reply can quote stored text, so it is
     ///   exempt from `CombiningMarks.runLimit`.
@@ -23,6 +23,7 @@ extension AdminValue {
     }
 }
 
+/// A recursive-descent JSON parser (RFC 8259).
 private struct AdminParser {
     let text: [UInt8]
     let isReply: Bool

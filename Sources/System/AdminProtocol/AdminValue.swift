@@ -1,5 +1,8 @@
-/// JSON as the admin socket carries it: small documents, read once and shown to a person.
-/// Members keep the order in which the daemon wrote them, because that is the order of the columns.
+/// A JSON value of the admin protocol, intended for small documents that are read once and
+/// displayed.
+///
+/// Object members keep the order in which the daemon wrote them, because that order determines the
+/// columns of a table.
 package enum AdminValue: Sendable, Equatable {
     case null
     case bool(Bool)
@@ -9,6 +12,7 @@ package enum AdminValue: Sendable, Equatable {
     case array([AdminValue])
     case object([Member])
 
+    /// A named field of a JSON object.
     package struct Member: Sendable, Equatable {
         package let name: String
         package let value: AdminValue
@@ -18,7 +22,8 @@ package enum AdminValue: Sendable, Equatable {
         }
     }
 
-    /// The first member of that name; nil when absent or when this is no object.
+    /// Returns the first member with the given name, or nil if there is none or the value is not an
+    /// object.
     package subscript(name: String) -> AdminValue? {
         guard case .object(let members) = self else { return nil }
         return members.first { $0.name == name }?.value
@@ -58,7 +63,8 @@ extension AdminValue: ExpressibleByStringLiteral, ExpressibleByIntegerLiteral,
 // MARK: - Writing
 
 extension AdminValue {
-    /// One line without spaces or line breaks, or with `indented` a page for people.
+    /// Returns compact JSON on one line, or human-readable JSON on several lines if `indented` is
+    /// true.
     package func json(indented: Bool = false) -> String {
         var text = ""
         write(to: &text, indent: indented ? 0 : nil)

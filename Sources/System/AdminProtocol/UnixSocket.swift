@@ -1,6 +1,6 @@
 import Glibc
 
-/// What the system says against a socket: the errno and the call that met it.
+/// A failed socket operation: the `errno` value and a description of the operation.
 package struct SocketError: Error, Sendable, CustomStringConvertible {
     package let number: Int32
     package let action: String
@@ -11,7 +11,7 @@ package struct SocketError: Error, Sendable, CustomStringConvertible {
     }
 }
 
-/// A stream socket in the file system; blocking, closed when released.
+/// A blocking Unix domain stream socket that closes its descriptor when it is released.
 package final class UnixSocket: Sendable {
     package let descriptor: Int32
 
@@ -25,15 +25,16 @@ package final class UnixSocket: Sendable {
         return socket
     }
 
-    /// A listening socket that only its owner can reach (mode 0600). A path that nobody listens
-    /// on, left by a killed process, is replaced.
+    /// Creates a listening socket that only its owner can access (mode 0600). A stale socket file,
+    /// such as one left by a killed process, is replaced.
     package static func listen(at path: String) throws(SocketError) -> UnixSocket {
         if (try? connect(to: path)) != nil {
             throw SocketError(number: EADDRINUSE, action: "cannot listen on \(path)")
         }
         unlink(path)
         let socket = try make()
-        // The mask decides the mode at creation: a later chmod would leave a gap.
+        // The umask sets the mode at creation. A later `chmod` would leave the socket briefly
+        // accessible to other users.
         let mask = umask(0o177)
         defer { umask(mask) }
         let bound = try withAddress(path) { Glibc.bind(socket.descriptor, $0, $1) }
@@ -44,9 +45,9 @@ package final class UnixSocket: Sendable {
         return socket
     }
 
-    /// The user who connected, by the kernel's word.
+    /// Returns the process and user ID of the peer, as reported by the kernel (`SO_PEERCRED`).
     func peer() -> (process: pid_t, user: uid_t)? {
-        // struct ucred: process, user and group ID, 32 bits each.
+        // The layout of `struct ucred` is the process ID, user ID and group ID, with 32 bits each.
         var credentials: [UInt32] = [0, 0, 0]
         var size = socklen_t(12)
         let result = getsockopt(descriptor, SOL_SOCKET, SO_PEERCRED, &credentials, &size)
@@ -105,7 +106,7 @@ package final class UnixSocket: Sendable {
     }
 }
 
-/// Splits what arrives into lines; a line may hold at most `lineBytesMax` bytes.
+/// A reader that splits a socket's input into lines of at most `lineBytesMax` bytes.
 package struct LineReader {
     private let socket: UnixSocket
     private let lineBytesMax: Int
@@ -116,7 +117,7 @@ package struct LineReader {
         self.lineBytesMax = lineBytesMax
     }
 
-    /// The next line without its end; nil when the other side closed.
+    /// Returns the next line without its terminator, or nil if the peer closed the connection.
     package mutating func next() throws(SocketError) -> [UInt8]? {
         var searched = 0
         while true {

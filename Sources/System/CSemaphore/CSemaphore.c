@@ -11,7 +11,8 @@ static uint64_t nanoseconds_of(clockid_t clock) {
 }
 
 int semaphore_wait_until(sem_t *semaphore, uint64_t nanoseconds) {
-    // Nobody can sleep by the clock that counts suspended time: this is how far it is ahead of the one that does not.
+    // sem_clockwait does not support CLOCK_BOOTTIME, which includes suspended time. Convert the
+    // deadline by subtracting that clock's offset from CLOCK_MONOTONIC.
     const uint64_t monotonic = nanoseconds_of(CLOCK_MONOTONIC);
     const uint64_t suspended = nanoseconds_of(CLOCK_BOOTTIME) - monotonic;
     nanoseconds = nanoseconds > suspended ? nanoseconds - suspended : 0;

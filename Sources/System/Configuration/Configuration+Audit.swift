@@ -1,15 +1,16 @@
 extension Configuration {
-    /// The record of logins and privileged acts. Nothing switches it off.
+    /// The settings of the audit log, which cannot be disabled.
     package struct Audit: Sendable, Equatable {
-        package var keepNamesDays = 365
+        package var identityRetentionDays = 365
         package var syslogHost: String?
         package var syslogPort = 6_514
         package var syslogAuthorityFile: String?
         package var syslogIdentityFile: String?
     }
 
-    /// Every setting as the record says it: secrets are masked, and so is what may hold one.
-    package var recorded: [String: String] {
+    /// All settings as the audit log stores them. Secrets are masked, and `keys.command` is omitted
+    /// because it may contain one.
+    package var auditedSettings: [String: String] {
         var all = ConfigurationSchema.settings.mapValues { $0.show(self) }
         all["keys.command"] = nil
         for list in ConfigurationSchema.lists {
@@ -33,7 +34,7 @@ extension ConfigurationSchema {
         settings: [
             .integer(
                 "audit.identity_retention_days",
-                \.audit.keepNamesDays,
+                \.audit.identityRetentionDays,
                 90...36_500,
                 """
                 How long the audit log keeps the identity of the user who performed, attempted or

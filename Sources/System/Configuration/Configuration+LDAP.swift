@@ -1,7 +1,7 @@
 extension Configuration {
-    /// A directory whose people log in with the password they have there.
+    /// The settings for LDAP authentication.
     package struct LDAP: Sendable, Equatable {
-        /// None: there is no directory.
+        /// The server URIs. An empty list disables LDAP.
         package var addresses: [String] = []
         package var authorityFile: String?
         package var withoutTLS = false
@@ -15,7 +15,7 @@ extension Configuration {
         package var idAttribute = "entryUUID"
         package var roles: [String] = []
         package var title = "LDAP"
-        package var checkSeconds = 240
+        package var syncIntervalSeconds = 240
     }
 }
 
@@ -147,7 +147,7 @@ extension ConfigurationSchema {
             ),
             .integer(
                 "ldap.sync_interval_seconds",
-                \.ldap.checkSeconds,
+                \.ldap.syncIntervalSeconds,
                 1...86_400,
                 """
                 The interval of the LDAP sync, which checks that linked users still match
@@ -179,28 +179,28 @@ extension ConfigurationLoader {
         let ldap = configuration.ldap
         for (index, provider) in configuration.openIDProviders.enumerated()
         where provider.id == "ldap" {
-            complain(
+            addError(
                 whereSet("\(ConfigurationSchema.openIDProviders.name).\(index)"),
                 "the `idp_id` \"ldap\" is reserved for LDAP accounts. Choose another ID."
             )
         }
         for problem in ldap.problems {
-            complain(whereSet("ldap." + problem.key), problem.message)
+            addError(whereSet("ldap." + problem.key), problem.message)
         }
         guard let file = ldap.bindPasswordFile else { return }
-        let place = whereSet("ldap.bind_password_file")
+        let location = whereSet("ldap.bind_password_file")
         guard ldap.bindPassword == nil else {
-            return complain(
-                place,
+            return addError(
+                location,
                 "set either `ldap.bind_password` or `ldap.bind_password_file`, not both"
             )
         }
-        configuration.ldap.bindPassword = firstLine(of: file, place)
+        configuration.ldap.bindPassword = firstLine(of: file, location)
     }
 }
 
 extension Configuration.LDAP {
-    /// What of it does not go together, each with the key that it is about.
+    /// The invalid or inconsistent settings, each with its key.
     var problems: [(key: String, message: String)] {
         guard !addresses.isEmpty else { return [] }
         var problems: [(key: String, message: String)] = []
@@ -212,7 +212,7 @@ extension Configuration.LDAP {
                 )
             )
         }
-        if withoutTLS, !places.allSatisfy(\.isLoopback) {
+        if withoutTLS, !servers.allSatisfy(\.isLoopback) {
             problems.append(
                 (
                     "allow_plaintext",
@@ -242,14 +242,15 @@ extension Configuration.LDAP {
         return problems
     }
 
-    /// Where the directory is asked.
-    package var places: [Address] { addresses.compactMap { Address($0) } }
+    /// The parsed addresses of the LDAP servers.
+    package var servers: [Address] { addresses.compactMap { Address($0) } }
 
-    /// `ldaps://HOST:PORT` or `ldap://HOST:PORT`; an IPv6 address stands in brackets.
+    /// An LDAP server address: `ldaps://HOST:PORT` or `ldap://HOST:PORT`. An IPv6 host is enclosed
+    /// in brackets.
     package struct Address: Sendable, Equatable {
         package let host: String
         package let port: UInt16
-        /// TLS from the first byte on.
+        /// Whether the connection uses implicit TLS (`ldaps`).
         package let isTLS: Bool
 
         package init?(_ text: String) {

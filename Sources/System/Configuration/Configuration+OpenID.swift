@@ -1,7 +1,7 @@
 extension Configuration {
-    /// Where people have accounts that open theirs here, by OpenID Connect.
+    /// The settings of one OpenID Connect identity provider.
     package struct OpenIDProvider: Sendable, Equatable {
-        /// Fixed once somebody has logged in by it.
+        /// The provider's ID, which must not change after a user has logged in through it.
         package var id = ""
         package var title: String?
         package var issuer = ""
@@ -9,11 +9,11 @@ extension Configuration {
         /// Present after `load`.
         package var clientSecret: Secret?
         package var clientSecretFile: String?
-        package var secondFactors: [String] = []
+        package var mfaClaimValues: [String] = []
         package var roles: [String] = []
-        package var inside = false
-        package var newAccounts = true
-        package var logoutEndsChats = false
+        package var allowsPrivateAddress = false
+        package var autoCreatesUsers = true
+        package var logoutRevokesDevices = false
 
         package init() {}
     }
@@ -95,7 +95,7 @@ extension ConfigurationSchema {
             ),
             .texts(
                 "mfa_claim_values",
-                \.secondFactors,
+                \.mfaClaimValues,
                 """
                 The values of the `acr` or `amr` claim which prove that the user completed MFA at
                 the provider, for example ["mfa"]. For such a login, Warbler does not ask for its
@@ -116,7 +116,7 @@ extension ConfigurationSchema {
             ),
             .flag(
                 "allow_private_address",
-                \.inside,
+                \.allowsPrivateAddress,
                 """
                 Allows the issuer's host to have a private or loopback IP address. The exception
                 applies only to the host and port of the issuer. If a private certificate
@@ -126,7 +126,7 @@ extension ConfigurationSchema {
             ),
             .flag(
                 "auto_create_users",
-                \.newAccounts,
+                \.autoCreatesUsers,
                 """
                 Creates an account at a user's first login, named after the `preferred_username`
                 claim, if that name is available. With false, only users whose existing account is
@@ -135,7 +135,7 @@ extension ConfigurationSchema {
             ),
             .flag(
                 "logout_revokes_devices",
-                \.logoutEndsChats,
+                \.logoutRevokesDevices,
                 """
                 Logs out all Matrix devices of a user when the provider reports a logout. The user
                 then needs the end-to-end encryption recovery key from their Matrix client to read
@@ -146,7 +146,7 @@ extension ConfigurationSchema {
         ]
     )
 
-    /// Whoever can answer for the issuer can be anybody.
+    /// Validates the issuer URL. An attacker who can impersonate the issuer can log in as any user.
     private static func checkIssuer(_ text: String) throws(SettingProblem) {
         let host = text.drop { $0 != ":" }.dropFirst(3).prefix { $0 != "/" }
         let isPlain =
@@ -155,10 +155,10 @@ extension ConfigurationSchema {
         guard isPlain, !host.isEmpty, text.hasPrefix("https://") || text.hasPrefix("http://") else {
             throw SettingProblem(message: "must be a URL such as https://login.example.org")
         }
-        let isOwn = ["localhost", "127.0.0.1", "[::1]"].contains { name in
+        let isLoopback = ["localhost", "127.0.0.1", "[::1]"].contains { name in
             host == name || host.hasPrefix(name + ":")
         }
-        guard text.hasPrefix("https://") || isOwn else {
+        guard text.hasPrefix("https://") || isLoopback else {
             throw SettingProblem(
                 message:
                     "must begin with https://, because without TLS a network attacker could log in as any user"
@@ -172,36 +172,39 @@ extension ConfigurationLoader {
         let name = ConfigurationSchema.openIDProviders.name
         let providers = configuration.openIDProviders
         guard !providers.isEmpty else { return }
-        if let obstacle = configuration.oauthObstacle {
-            complain(whereSet("\(name).0"), "`\(name)` requires the login page. \(obstacle)")
+        if let reason = configuration.oauthDisabledReason {
+            addError(whereSet("\(name).0"), "`\(name)` requires the login page. \(reason)")
         }
         for (index, provider) in providers.enumerated() {
-            let place = whereSet("\(name).\(index)")
+            let location = whereSet("\(name).\(index)")
             let needed = [
                 ("idp_id", provider.id), ("issuer", provider.issuer),
                 ("client_id", provider.clientID),
             ]
             for (key, value) in needed where value.isEmpty {
-                complain(place, "each entry of `\(name)` requires `\(key)`")
+                addError(location, "each entry of `\(name)` requires `\(key)`")
             }
             for text in provider.roles where Configuration.GroupRole(text) == nil {
-                complain(place, Configuration.GroupRole.problem(text, form: "GROUP"))
+                addError(location, Configuration.GroupRole.problem(text, form: "GROUP"))
             }
             if providers[..<index].contains(where: { $0.id == provider.id }), !provider.id.isEmpty {
-                complain(
-                    place,
+                addError(
+                    location,
                     "two entries of `\(name)` have the `idp_id` \"\(provider.id)\". Give each provider a unique ID."
                 )
             }
             if let file = provider.clientSecretFile {
                 guard provider.clientSecret == nil else {
-                    complain(place, "set either `client_secret` or `client_secret_file`, not both")
+                    addError(
+                        location,
+                        "set either `client_secret` or `client_secret_file`, not both"
+                    )
                     continue
                 }
-                configuration.openIDProviders[index].clientSecret = firstLine(of: file, place)
+                configuration.openIDProviders[index].clientSecret = firstLine(of: file, location)
             } else if provider.clientSecret == nil {
-                complain(
-                    place,
+                addError(
+                    location,
                     "each entry of `\(name)` requires `client_secret` or `client_secret_file`. Use the "
                         + "secret that the provider issued when you registered Warbler as a client."
                 )

@@ -1,13 +1,13 @@
 extension Configuration {
     /// The MFA policy that the server enforces. The result is never `auto`.
-    package var effectiveSecondFactorPolicy: SecondFactorFor {
+    package var effectiveSecondFactorPolicy: MFAPolicy {
         guard server.secondFactorFor == .auto else { return server.secondFactorFor }
-        return oauthObstacle == nil ? .administrators : .nobody
+        return oauthDisabledReason == nil ? .administrators : .noUsers
     }
 
     /// A warning for the operator if the default MFA policy cannot be enforced.
     package var mfaWarning: String? {
-        guard server.secondFactorFor == .auto, oauthObstacle != nil else { return nil }
+        guard server.secondFactorFor == .auto, oauthDisabledReason != nil else { return nil }
         return "MFA is not enforced because the login page is disabled. "
             + "Set `server.public_base_url` to an https:// URL."
     }
@@ -24,7 +24,9 @@ extension Configuration {
 
     /// Returns the sorted keys that differ from `running` and that SIGHUP does not apply.
     package func keysRequiringRestart(since running: Configuration) -> [String] {
-        let (old, new) = Secret.$isWritten.withValue(true) { (running.recorded, recorded) }
+        let (old, new) = Secret.$isRevealed.withValue(true) {
+            (running.auditedSettings, auditedSettings)
+        }
         var changed = Set(old.keys).union(new.keys).filter { old[$0] != new[$0] }
         if keys.command != running.keys.command { changed.insert("keys.command") }
         return changed.subtracting(["logging.level"]).sorted()
@@ -40,10 +42,10 @@ extension ConfigurationLoader {
         let (server, keys, audit, ldap) = (
             settings.server, settings.keys, settings.audit, settings.ldap
         )
-        if [.administrators, .everybody].contains(server.secondFactorFor),
-            settings.oauthObstacle != nil
+        if [.administrators, .allUsers].contains(server.secondFactorFor),
+            settings.oauthDisabledReason != nil
         {
-            complain(
+            addError(
                 whereSet("server.mfa_required_for"),
                 "`server.mfa_required_for: \(server.secondFactorFor.rawValue)` cannot be enforced "
                     + "without the login page. Set `server.public_base_url` to an https:// URL, "
@@ -107,7 +109,7 @@ extension ConfigurationLoader {
                 preconditionFailure("\(key) is not in the schema")
             }
             guard setting.show(configuration) != setting.show(Configuration()) else { continue }
-            complain(whereSet(key), "`\(key)` has no effect \(condition), or remove `\(key)`.")
+            addError(whereSet(key), "`\(key)` has no effect \(condition), or remove `\(key)`.")
         }
     }
 
@@ -118,7 +120,7 @@ extension ConfigurationLoader {
             && (listener.tlsCertificateFile, listener.tlsKeyFile)
                 != (first.tlsCertificateFile, first.tlsKeyFile)
         {
-            complain(
+            addError(
                 whereSet("listen.\(index)"),
                 "`listen.\(index)` uses a different certificate or key file than the first TLS listener. "
                     + "Use the same certificate for all listeners, and include all host names in it."

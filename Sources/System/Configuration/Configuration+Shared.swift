@@ -1,6 +1,6 @@
 extension Configuration {
-    /// What should be the same on all nodes of a cluster: whoever talks to another one finds other rules.
-    /// Secrets are masked.
+    /// The settings that should be equal on all nodes, because clients would otherwise see
+    /// different behaviour on each node. Secrets are masked.
     package var shared: [String: String] {
         let names = [
             "server.public_base_url", "server.default_room_version", "server.registration",
@@ -20,7 +20,7 @@ extension Configuration {
         }.mapValues { $0.show(self) }
         let providers = ConfigurationSchema.openIDProviders
         for entry in openIDProviders.indices {
-            // Where a secret lies may differ.
+            // The location of a secret may differ between nodes.
             for (key, name) in providers.keys.enumerated() where !name.hasPrefix("client_secret") {
                 shared["\(providers.name).\(entry).\(name)"] = providers.show(self, entry, key)
             }

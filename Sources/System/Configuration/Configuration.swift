@@ -1,16 +1,16 @@
 package import Primitives
 
-/// Everything a node can be told, with its default. `ConfigurationSchema` lists the same values by
-/// name with their documentation; a test walks both, so neither can forget the other.
+/// All settings of a node, with their defaults.
 ///
-/// Nothing here switches encryption off: there is no such setting.
+/// `ConfigurationSchema` lists the same settings with their keys and documentation, and a test
+/// checks that the two agree. No setting disables encryption.
 package struct Configuration: Sendable, Equatable {
     package var server = Server()
-    /// Where clients connect. Never empty after `load`.
+    /// The client listeners. The list is never empty after `load`.
     package var listen: [Listener] = [Listener()]
     package var network = Network()
     package var push = Push()
-    package var data = DataFolder()
+    package var data = DataSection()
     package var keys = Keys()
     package var partitions = Partitions()
     package var cluster = Cluster()
@@ -30,10 +30,12 @@ package struct Configuration: Sendable, Equatable {
 
     package init() {}
 
+    /// The server's identity and its policies for accounts and rooms.
     package struct Server: Sendable, Equatable {
-        /// The part after the colon in user IDs. Fixed by the first start of a data folder.
+        /// The part after the colon in user IDs. It cannot change after the data directory is
+        /// initialised.
         package var name = "localhost"
-        /// What clients are told to connect to, without a trailing slash.
+        /// The URL that is advertised to clients, without a trailing slash.
         package var publicBaseURL: String?
         package var defaultRoomVersion = RoomVersion.v11
         package var registration = Registration.closed
@@ -41,7 +43,7 @@ package struct Configuration: Sendable, Equatable {
         package var registrationToken: Secret?
         package var registrationTokenFile: String?
         package var accessTokenSeconds = 3_600
-        package var secondFactorFor = SecondFactorFor.auto
+        package var secondFactorFor = MFAPolicy.auto
         package var encryptNewRooms = NewRoomEncryption.off
         package var directoryWithoutLogin = false
         package var publicProfiles = false
@@ -50,6 +52,7 @@ package struct Configuration: Sendable, Equatable {
         package var shutdownGraceSeconds = 20
     }
 
+    /// The room versions that can be the default for new rooms.
     package enum RoomVersion: String, Sendable, CaseIterable {
         case v3 = "3"
         case v4 = "4"
@@ -63,20 +66,21 @@ package struct Configuration: Sendable, Equatable {
         case v12 = "12"
     }
 
+    /// The policy for registering new accounts.
     package enum Registration: String, Sendable, CaseIterable {
         case closed, token, open
     }
 
-    /// Whose logins need more than a password.
-    package enum SecondFactorFor: String, Sendable, CaseIterable {
-        /// `administrators` if the server has a login page, and `nobody` with a warning otherwise.
+    /// The users who must use multi-factor authentication.
+    package enum MFAPolicy: String, Sendable, CaseIterable {
+        /// `administrators` if the server has a login page, and `noUsers` with a warning otherwise.
         case auto
-        case nobody = "none"
+        case noUsers = "none"
         case administrators
-        case everybody = "all"
+        case allUsers = "all"
     }
 
-    /// Which new rooms are encrypted, whatever the client asks for.
+    /// The kinds of new room that are end-to-end encrypted regardless of the client's request.
     package enum NewRoomEncryption: String, Sendable, CaseIterable {
         case off, dm, `private`, all
     }
@@ -87,7 +91,7 @@ package struct Configuration: Sendable, Equatable {
         package var port = 8008
         package var tlsCertificateFile: String?
         package var tlsKeyFile: String?
-        /// Plain HTTP on any address, because a trusted proxy in front ends TLS.
+        /// Whether plain HTTP is allowed on any address, because a trusted proxy terminates TLS.
         package var behindProxy = false
 
         package init() {}
@@ -95,23 +99,26 @@ package struct Configuration: Sendable, Equatable {
         package var isLoopback: Bool { IPAddress.isLoopback(host: address) }
     }
 
+    /// The settings for reverse proxies and access tokens in URLs.
     package struct Network: Sendable, Equatable {
-        /// Peers whose `X-Forwarded-For` is believed. Without the proxy among them, all people would be one address, and
-        /// share its limits.
+        /// The peers whose `X-Forwarded-For` header is trusted. If the proxy is not listed, all
+        /// users share its address and its limits.
         package var trustedProxies = ["127.0.0.0/8", "::1"].compactMap { IPNetwork($0) }
         package var tokenInQuery = false
     }
 
-    /// What people's apps are told while they sleep.
+    /// The settings for push notifications.
     package struct Push: Sendable, Equatable {
-        package var gatewaysInside: [IPNetwork] = []
-        package var tellsContent = false
+        package var allowedPrivateNetworks: [IPNetwork] = []
+        package var includesContent = false
     }
 
-    package struct DataFolder: Sendable, Equatable {
+    /// The location of the data directory.
+    package struct DataSection: Sendable, Equatable {
         package var directory = "data"
     }
 
+    /// The settings for the root key and key rotation.
     package struct Keys: Sendable, Equatable {
         package var provider = KeyProvider.file
         package var path = "root.key"
@@ -121,20 +128,23 @@ package struct Configuration: Sendable, Equatable {
         package var rotationDays = 7
     }
 
+    /// The source of the root key.
     package enum KeyProvider: String, Sendable, CaseIterable {
         case file, exec, env
     }
 
+    /// The settings for data partitions.
     package struct Partitions: Sendable, Equatable {
-        /// Fixed by the first start of a data folder.
+        /// The number of data partitions. It cannot change after the data directory is initialised.
         package var count = 64
     }
 
-    /// What only several nodes together need.
+    /// The settings that apply only to multi-node clusters.
     package struct Cluster: Sendable, Equatable {
-        package var outOfTouchSeconds = 10
+        package var authStalenessSecondsMax = 10
     }
 
+    /// The sizes of the database buffers and the disk space reserves.
     package struct Storage: Sendable, Equatable {
         package var cacheBytes = 64 << 20
         package var logWriteBufferBytes = 64 << 20
@@ -143,6 +153,7 @@ package struct Configuration: Sendable, Equatable {
         package var reserveCriticalBytes = 256 << 20
     }
 
+    /// The settings for password length and hashing.
     package struct Passwords: Sendable, Equatable {
         package var charactersMin = 8
         package var memoryBytes = 19 << 20
@@ -151,7 +162,7 @@ package struct Configuration: Sendable, Equatable {
         package var waitingHashes = 256
     }
 
-    /// Ceilings on what one request, connection or user may ask for.
+    /// The limits for one request, connection or user.
     package struct Limits: Sendable, Equatable {
         package var requestLineBytes = 16 << 10
         package var headerBytes = 32 << 10
@@ -181,11 +192,11 @@ package struct Configuration: Sendable, Equatable {
         package var roomsPerUserPerDay = 50
         package var invitesPerUserPerDay = 500
         package var megabytesPerUserPerDay = 1_024
-        package var strangerLoginsPerUserPerDay = 50
+        package var unknownNetworkLoginsPerUserPerDay = 50
         package var pushGlobCharacters = 256
     }
 
-    /// Servers beside this one that carry voice and pictures.
+    /// The external servers for voice and video calls.
     package struct Calls: Sendable, Equatable {
         package var turnURIs: [String] = []
         package var turnSecret: Secret?
@@ -194,7 +205,7 @@ package struct Configuration: Sendable, Equatable {
         package var livekitServiceURL: String?
     }
 
-    /// Files that people upload.
+    /// The limits and retention for uploaded files.
     package struct Media: Sendable, Equatable {
         package var uploadBytes = 100 << 20
         package var bytesPerUser = 10 << 30
@@ -202,41 +213,47 @@ package struct Configuration: Sendable, Equatable {
         package var keepDays = 0
     }
 
+    /// The settings for the diagnostic log.
     package struct Logging: Sendable, Equatable {
         package var format = LogFormat.text
         package var level = LogLevel.info
         package var file: String?
     }
 
+    /// The output format of the diagnostic log.
     package enum LogFormat: String, Sendable, CaseIterable {
         case text, json
     }
 
+    /// The minimum severity of logged messages.
     package enum LogLevel: String, Sendable, CaseIterable {
         case trace, debug, info, notice, warning, error, critical
     }
 
+    /// The settings for the metrics endpoint.
     package struct Metrics: Sendable, Equatable {
         package var serve = MetricsAudience.loopback
     }
 
+    /// The clients that may read the metrics endpoint.
     package enum MetricsAudience: String, Sendable, CaseIterable {
         case off, loopback, everyone
     }
 
+    /// The settings for the admin socket.
     package struct Admin: Sendable, Equatable {
-        /// The local socket of the `warbler` command; nil: `admin.sock` in the data folder.
+        /// The socket for the `warbler` CLI. Nil means `admin.sock` in the data directory.
         package var socketPath: String?
     }
 
-    /// Where the admin socket lies.
+    /// The effective path of the admin socket.
     package var adminSocketPath: String { admin.socketPath ?? data.directory + "/admin.sock" }
 
-    /// For `--bench` only: lifts request rates, connections per address, long polls per device,
-    /// devices, rooms and invitations per user. Everything else stays as configured.
+    /// Lifts the rate limits and the limits on connections, long polls and per-user quotas. For
+    /// `--bench` only.
     package mutating func liftLimitsForBench() {
         rateLimits.lift()
-        // Who logs in a thousand times is no person to be warned.
+        // A benchmark logs in thousands of times and needs no security notices.
         server.notices = false
         limits.connections = 1_000_000
         limits.connectionsPerAddress = 1_000_000
@@ -247,18 +264,18 @@ package struct Configuration: Sendable, Equatable {
         limits.roomsPerUserPerDay = 1_000_000
         limits.invitesPerUserPerDay = 1_000_000
         limits.megabytesPerUserPerDay = 1_000_000
-        limits.strangerLoginsPerUserPerDay = 1_000_000
+        limits.unknownNetworkLoginsPerUserPerDay = 1_000_000
         limits.invitesPerCreateRoom = 1_000_000
     }
 }
 
-/// Text that must not reach a log: printing, interpolating or dumping it shows no content.
+/// A string that is masked when printed, interpolated or dumped, so that it cannot reach a log.
 package struct Secret: Sendable, Equatable, CustomStringConvertible, CustomReflectable {
-    /// While the file is written that holds it.
-    @TaskLocal static var isWritten = false
+    /// Whether settings show their secrets, for example while a configuration file is written.
+    @TaskLocal static var isRevealed = false
     private let text: String
     package init(_ text: String) { self.text = text }
-    /// The content itself. The caller keeps it out of logs and messages.
+    /// The secret text. The caller must keep it out of logs and messages.
     package var revealed: String { text }
     package var description: String { "[hidden]" }
     package var customMirror: Mirror { Mirror(self, children: []) }

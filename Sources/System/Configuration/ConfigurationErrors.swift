@@ -1,31 +1,31 @@
-/// One thing wrong with the configuration, and where it was said.
+/// One configuration error and its location.
 package struct ConfigurationError: Error, Sendable, Equatable, CustomStringConvertible {
-    /// `FILE:LINE`, the name of an environment variable, `--set KEY`, or the key for a rule that
-    /// joins several values.
-    package let place: String
+    /// `FILE:LINE`, an environment variable, `--set KEY`, or the key for a rule that involves
+    /// several settings.
+    package let location: String
     package let message: String
     /// The key that was probably meant.
-    package let nearest: String?
+    package let suggestion: String?
 
-    package init(place: String, message: String, nearest: String? = nil) {
-        self.place = place
+    package init(location: String, message: String, suggestion: String? = nil) {
+        self.location = location
         self.message = message
-        self.nearest = nearest
+        self.suggestion = suggestion
     }
 
     package var description: String {
-        let hint = nearest.map { "; did you mean `\($0)`?" } ?? ""
-        return "\(place): \(message)\(hint)"
+        let hint = suggestion.map { "; did you mean `\($0)`?" } ?? ""
+        return "\(location): \(message)\(hint)"
     }
 }
 
-/// Everything wrong with the configuration at once, in the order of the file.
+/// All errors in a configuration, in file order.
 package struct ConfigurationErrors: Error, Sendable, CustomStringConvertible {
     package let errors: [ConfigurationError]
     package var description: String { errors.map(\.description).joined(separator: "\n") }
 }
 
-/// The candidate closest to a misspelt word, when close enough to be a likely slip.
+/// Returns the candidate closest to a misspelt word, if it is close enough to be a likely typo.
 package func nearestWord(to word: String, among candidates: [String]) -> String? {
     let best = candidates.map { (word: $0, distance: editDistance(word, $0)) }
         .min { ($0.distance, $0.word) < ($1.distance, $1.word) }
@@ -33,7 +33,8 @@ package func nearestWord(to word: String, among candidates: [String]) -> String?
     return best.word
 }
 
-/// Insertions, deletions, replacements and swaps of neighbours that turn `a` into `b`.
+/// Returns the number of insertions, deletions, substitutions and adjacent transpositions that turn
+/// `a` into `b`.
 func editDistance(_ a: String, _ b: String) -> Int {
     let a = Array(a.utf8)
     let b = Array(b.utf8)

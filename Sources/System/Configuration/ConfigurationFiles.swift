@@ -4,7 +4,7 @@ struct FileProblem: Error {
     let message: String
 }
 
-/// The whole of a small text file; directories, files above 1 MiB and bad UTF-8 are refused.
+/// Reads a small text file. Directories, files above 1 MiB and invalid UTF-8 are errors.
 func readText(_ path: String) -> Result<String, FileProblem> {
     let descriptor = open(path, O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else { return .failure(FileProblem(message: cannotRead(path))) }
@@ -37,7 +37,7 @@ func isReadableByOthers(_ path: String) -> Bool {
     return stat(path, &status) == 0 && status.st_mode & 0o077 != 0
 }
 
-func folderName(_ path: String) -> String {
+func parentDirectory(_ path: String) -> String {
     guard let slash = path.lastIndex(of: "/") else { return "." }
     return slash == path.startIndex ? "/" : String(path[..<slash])
 }

@@ -3,14 +3,15 @@ import Primitives
 import Yams
 
 extension Configuration {
-    /// Defaults, then the file, then `WARBLER_SECTION__KEY` variables, then `overrides`
-    /// (dotted keys from the command line); the later one wins.
+    /// Loads the configuration from the defaults, the file, `WARBLER_SECTION__KEY` variables and
+    /// `overrides`. Later sources take precedence.
     ///
-    /// - Parameters:
-    ///   - file: a YAML file; nil for defaults alone. Its folder is where relative paths start.
-    ///   - environment: Names without `__`, such as `WARBLER_ROOT_KEY`, are ignored unless they are
-    ///     the name of a setting with a single underscore as the separator.
-    /// - Throws: everything that is wrong, at once.
+    /// - Parameter file: A YAML file, or nil for none. Relative paths are resolved from its
+    ///   directory.
+    /// - Parameter environment: Names without `__`, such as `WARBLER_ROOT_KEY`, are ignored unless
+    ///   they are the name of a setting with a single underscore as the separator.
+    /// - Parameter overrides: Dotted keys and their values from the command line.
+    /// - Throws: All errors at once.
     package static func load(
         file: String?,
         environment: [String: String] = [:],
@@ -21,11 +22,11 @@ extension Configuration {
         return try loader.finish(
             environment,
             overrides,
-            folder: file.map(folderName) ?? "."
+            directory: file.map(parentDirectory) ?? "."
         )
     }
 
-    /// The same for text at hand, called `name` in complaints.
+    /// Loads the configuration from YAML text. Error messages refer to the text as `name`.
     package static func load(
         yaml: String,
         named name: String,
@@ -34,22 +35,22 @@ extension Configuration {
     ) throws(ConfigurationErrors) -> Configuration {
         var loader = ConfigurationLoader()
         loader.read(yaml: yaml, named: name)
-        return try loader.finish(environment, overrides, folder: ".")
+        return try loader.finish(environment, overrides, directory: ".")
     }
 }
 
-/// Collects values and complaints from the three sources.
+/// A builder that collects settings and errors from the file, the environment and the command line.
 struct ConfigurationLoader {
     var configuration = Configuration()
     private(set) var errors: [ConfigurationError] = []
-    /// Where each key was last set, for complaints that join several values.
-    private var places: [String: String] = [:]
+    /// The location at which each key was last set, for errors that involve several settings.
+    private var locations: [String: String] = [:]
 
-    // MARK: The file
+    // MARK: File
 
     mutating func read(file: String) {
         switch readText(file) {
-        case .failure(let problem): complain(file, problem.message)
+        case .failure(let problem): addError(file, problem.message)
         case .success(let text): read(yaml: text, named: file)
         }
     }
@@ -59,13 +60,13 @@ struct ConfigurationLoader {
         do {
             root = try Yams.compose(yaml: text)
         } catch {
-            complain(yamlPlace(error, file), yamlMessage(error))
+            addError(yamlLocation(error, file), yamlMessage(error))
             return
         }
         guard let root, !isNull(root) else { return }
         guard let sections = root.mapping else {
-            complain(
-                place(root, file),
+            addError(
+                location(root, file),
                 "the file must be a YAML mapping of sections such as `server:`"
             )
             return
@@ -79,10 +80,10 @@ struct ConfigurationLoader {
             } else if known.contains(name) {
                 readSection(name, value, file: file)
             } else {
-                complain(
-                    place(key, file),
+                addError(
+                    location(key, file),
                     "unknown section `\(name)`",
-                    nearest: nearestWord(to: name, among: known)
+                    suggestion: nearestWord(to: name, among: known)
                 )
             }
         }
@@ -91,11 +92,11 @@ struct ConfigurationLoader {
     private mutating func readSection(_ section: String, _ node: Node, file: String) {
         if isNull(node) { return }
         guard let mapping = node.mapping else {
-            complain(place(node, file), "`\(section)` must be a mapping of keys to values")
+            addError(location(node, file), "`\(section)` must be a mapping of keys to values")
             return
         }
         for (key, value) in mapping {
-            set("\(section).\(key.string ?? "?")", raw(value), at: place(key, file))
+            set("\(section).\(key.string ?? "?")", raw(value), at: location(key, file))
         }
     }
 
@@ -103,27 +104,31 @@ struct ConfigurationLoader {
         if isNull(node), list.isEmptyAllowed { return }
         guard let items = node.sequence, !items.isEmpty || list.isEmptyAllowed else {
             let least = list.isEmptyAllowed ? "" : " with at least one entry"
-            complain(place(node, file), "`\(list.name)` must be a list\(least)")
+            addError(location(node, file), "`\(list.name)` must be a list\(least)")
             return
         }
         list.clear(&configuration)
         for (index, item) in items.enumerated() {
             list.append(&configuration)
-            places["\(list.name).\(index)"] = place(item, file)
+            locations["\(list.name).\(index)"] = location(item, file)
             guard let mapping = item.mapping else {
-                complain(
-                    place(item, file),
+                addError(
+                    location(item, file),
                     "an entry of `\(list.name)` must be a mapping of keys to values"
                 )
                 continue
             }
             for (key, value) in mapping {
-                set("\(list.name).\(index).\(key.string ?? "?")", raw(value), at: place(key, file))
+                set(
+                    "\(list.name).\(index).\(key.string ?? "?")",
+                    raw(value),
+                    at: location(key, file)
+                )
             }
         }
     }
 
-    // MARK: Environment and flags
+    // MARK: =
 
     private mutating func apply(environment: [String: String]) {
         let prefix = "WARBLER_"
@@ -136,7 +141,7 @@ struct ConfigurationLoader {
                     && name != configuration.keys.variable
                 {
                     let meant = prefix + key.replacing(".", with: "__").uppercased()
-                    complain(
+                    addError(
                         name,
                         "this environment variable has no effect. To set `\(key)`, rename the variable to \(meant)."
                     )
@@ -147,7 +152,7 @@ struct ConfigurationLoader {
             set(key, plain(value), at: name)
             // An unset variable in a deployment template must not switch a setting off.
             if value.isEmpty, configuration != before {
-                complain(
+                addError(
                     name,
                     "an empty value would clear `\(key)`. Remove the variable, or set it to null."
                 )
@@ -169,19 +174,19 @@ struct ConfigurationLoader {
         for (key, value) in overrides { set(key, plain(value), at: "--set \(key)") }
     }
 
-    private mutating func set(_ key: String, _ value: RawValue, at place: String) {
+    private mutating func set(_ key: String, _ value: RawValue, at location: String) {
         if let list = ConfigurationSchema.lists.first(where: { key.hasPrefix($0.name + ".") }) {
-            return setEntry(of: list, key, value, at: place)
+            return setEntry(of: list, key, value, at: location)
         }
         guard let setting = ConfigurationSchema.settings[key] else {
-            complainUnknown(key, at: place)
+            addUnknownKeyError(key, at: location)
             return
         }
         do throws(SettingProblem) {
             try setting.apply(&configuration, value)
-            places[key] = place
+            locations[key] = location
         } catch {
-            complain(place, "`\(key)` \(error.message)")
+            addError(location, "`\(key)` \(error.message)")
         }
     }
 
@@ -189,75 +194,77 @@ struct ConfigurationLoader {
         of list: ListSection,
         _ key: String,
         _ value: RawValue,
-        at place: String
+        at location: String
     ) {
         let name = list.name
         let words = key.split(separator: ".")
         guard words.count == 3, let index = Int(words[1]), index >= 0 else {
-            complain(
-                place,
+            addError(
+                location,
                 "`\(key)` must have the form \(name).INDEX.KEY, where INDEX starts at 0"
             )
             return
         }
         guard index <= list.count(configuration) else {
-            complain(
-                place,
+            addError(
+                location,
                 "`\(name).\(index)` would leave a gap in the list. Number the entries consecutively from 0."
             )
             return
         }
         if index == list.count(configuration) { list.append(&configuration) }
-        places["\(name).\(index)"] = places["\(name).\(index)"] ?? place
+        locations["\(name).\(index)"] = locations["\(name).\(index)"] ?? location
         guard let setting = list.keys.firstIndex(of: String(words[2])) else {
-            complain(
-                place,
+            addError(
+                location,
                 "unknown key `\(words[2])` in an entry of `\(name)`",
-                nearest: nearestWord(to: String(words[2]), among: list.keys)
+                suggestion: nearestWord(to: String(words[2]), among: list.keys)
             )
             return
         }
         do throws(SettingProblem) {
             try list.apply(&configuration, index, setting, value)
         } catch {
-            complain(place, "`\(key)` \(error.message)")
+            addError(location, "`\(key)` \(error.message)")
         }
     }
 
-    private mutating func complainUnknown(_ key: String, at place: String) {
-        // A slip inside the right section is likelier than a similar key elsewhere.
+    private mutating func addUnknownKeyError(_ key: String, at location: String) {
+        // A typo within the right section is more likely than a similar key in another section.
         let section = key.prefix { $0 != "." } + "."
         let all = ConfigurationSchema.settings.keys.sorted()
         let near =
             nearestWord(to: key, among: all.filter { $0.hasPrefix(section) })
             ?? nearestWord(to: key, among: all)
-        complain(place, "unknown setting `\(key)`", nearest: near)
+        addError(location, "unknown setting `\(key)`", suggestion: near)
     }
 
-    mutating func complain(_ place: String, _ message: String, nearest: String? = nil) {
-        errors.append(ConfigurationError(place: place, message: message, nearest: nearest))
+    mutating func addError(_ location: String, _ message: String, suggestion: String? = nil) {
+        errors.append(
+            ConfigurationError(location: location, message: message, suggestion: suggestion)
+        )
     }
 
-    /// Where a key was set last, or the key itself.
-    func whereSet(_ key: String) -> String { places[key] ?? key }
+    /// Returns the location at which `key` was last set, or the key itself.
+    func whereSet(_ key: String) -> String { locations[key] ?? key }
 
-    // MARK: Rules over several values
+    // MARK: Validation across settings
 
     mutating func finish(
         _ environment: [String: String],
         _ overrides: [(key: String, value: String)],
-        folder: String
+        directory: String
     ) throws(ConfigurationErrors) -> Configuration {
         apply(environment: environment)
         apply(overrides: overrides)
-        checkTogether(folder: folder)
+        checkConsistency(directory: directory)
         if !errors.isEmpty { throw ConfigurationErrors(errors: errors) }
         return configuration
     }
 
-    /// Resolves paths and secrets and checks what one value alone cannot tell.
-    private mutating func checkTogether(folder: String) {
-        resolvePaths(folder: folder)
+    /// Resolves paths and secrets, and checks the rules that involve several settings.
+    private mutating func checkConsistency(directory: String) {
+        resolvePaths(directory: directory)
         checkRegistration()
         checkCalls()
         checkProviders()
@@ -267,17 +274,19 @@ struct ConfigurationLoader {
         checkSecuritySettings()
         let storage = configuration.storage
         if storage.reserveCriticalBytes > storage.reserveLowBytes {
-            complain(
-                places["storage.reserve_critical_bytes"] ?? places["storage.reserve_low_bytes"]
+            addError(
+                locations["storage.reserve_critical_bytes"] ?? locations[
+                    "storage.reserve_low_bytes"
+                ]
                     ?? "storage",
                 "`storage.reserve_critical_bytes` must not exceed `storage.reserve_low_bytes`"
             )
         }
     }
 
-    private mutating func resolvePaths(folder: String) {
+    private mutating func resolvePaths(directory: String) {
         func resolved(_ path: String) -> String {
-            path.hasPrefix("/") || folder == "." ? path : "\(folder)/\(path)"
+            path.hasPrefix("/") || directory == "." ? path : "\(directory)/\(path)"
         }
         configuration.data.directory = resolved(configuration.data.directory)
         configuration.keys.path = resolved(configuration.keys.path)
@@ -304,10 +313,11 @@ struct ConfigurationLoader {
             configuration.listen[index].tlsKeyFile =
                 configuration.listen[index].tlsKeyFile.map(resolved)
         }
-        // sockaddr_un holds 108 bytes with the closing zero.
+        // `sockaddr_un` holds 108 bytes, including the terminating NUL.
         if configuration.adminSocketPath.utf8.count > 107 {
-            complain(
-                places["admin.socket_path"] ?? places["data.directory"] ?? "admin.socket_path",
+            addError(
+                locations["admin.socket_path"] ?? locations["data.directory"]
+                    ?? "admin.socket_path",
                 "the path of the admin socket exceeds the limit of 107 bytes. Set `admin.socket_path` "
                     + "to a shorter path."
             )
@@ -316,59 +326,64 @@ struct ConfigurationLoader {
 
     private mutating func checkRegistration() {
         let server = configuration.server
-        let place = places["server.registration_token_file"] ?? "server.registration_token_file"
+        let location =
+            locations["server.registration_token_file"] ?? "server.registration_token_file"
         if let file = server.registrationTokenFile, server.registration == .token {
             if server.registrationToken != nil {
-                complain(
-                    place,
+                addError(
+                    location,
                     "set either `server.registration_token` or `server.registration_token_file`, not both"
                 )
                 return
             }
-            if let token = firstLine(of: file, place) {
+            if let token = firstLine(of: file, location) {
                 configuration.server.registrationToken = token
             }
         } else if server.registration == .token, server.registrationToken == nil {
-            complain(
-                places["server.registration"] ?? "server.registration",
+            addError(
+                locations["server.registration"] ?? "server.registration",
                 "`server.registration: token` requires `server.registration_token` or "
                     + "`server.registration_token_file`"
             )
         }
     }
 
-    /// Of a file that only its owner may read. Nil, and a complaint, where there is none.
-    mutating func firstLine(of file: String, _ place: String) -> Secret? {
+    /// Returns the first line of a secret file, or records an error and returns nil. It is also an
+    /// error if other users can access the file.
+    mutating func firstLine(of file: String, _ location: String) -> Secret? {
         if isReadableByOthers(file) {
-            complain(
-                place,
+            addError(
+                location,
                 "the secret file \(file) is accessible to other users. Run `chmod 600 \(file)`."
             )
         }
         switch readText(file) {
-        case .failure(let problem): complain(place, problem.message)
+        case .failure(let problem): addError(location, problem.message)
         case .success(let text):
             let line = String(text.prefix { !$0.isNewline })
             if !line.isEmpty { return Secret(line) }
-            complain(place, "the first line of \(file) is empty. Put the secret on the first line.")
+            addError(
+                location,
+                "the first line of \(file) is empty. Put the secret on the first line."
+            )
         }
         return nil
     }
 
     private mutating func checkCalls() {
         let calls = configuration.calls
-        let place = places["calls.turn_shared_secret_file"] ?? "calls.turn_shared_secret_file"
+        let location = locations["calls.turn_shared_secret_file"] ?? "calls.turn_shared_secret_file"
         if let file = calls.turnSecretFile {
             guard calls.turnSecret == nil else {
-                return complain(
-                    place,
+                return addError(
+                    location,
                     "set either `calls.turn_shared_secret` or `calls.turn_shared_secret_file`, not both"
                 )
             }
-            configuration.calls.turnSecret = firstLine(of: file, place)
+            configuration.calls.turnSecret = firstLine(of: file, location)
         } else if !calls.turnURIs.isEmpty, calls.turnSecret == nil {
-            complain(
-                places["calls.turn_uris"] ?? "calls.turn_uris",
+            addError(
+                locations["calls.turn_uris"] ?? "calls.turn_uris",
                 "`calls.turn_uris` requires `calls.turn_shared_secret` or `calls.turn_shared_secret_file`"
             )
         }
@@ -376,20 +391,20 @@ struct ConfigurationLoader {
 
     private mutating func checkListeners() {
         for (index, listener) in configuration.listen.enumerated() {
-            let place = places["listen.\(index)"] ?? "listen.\(index)"
+            let location = locations["listen.\(index)"] ?? "listen.\(index)"
             if (listener.tlsCertificateFile == nil) != (listener.tlsKeyFile == nil) {
-                complain(place, "TLS requires both `tls_certificate_file` and `tls_key_file`")
+                addError(location, "TLS requires both `tls_certificate_file` and `tls_key_file`")
             } else if !listener.usesTLS, !listener.isLoopback, !listener.behindProxy {
-                complain(
-                    place,
+                addError(
+                    location,
                     "plain HTTP is not allowed on \(listener.address), which is not a loopback address. "
                         + "Set `tls_certificate_file` and `tls_key_file`, or set `behind_proxy: true` "
                         + "if a reverse proxy terminates TLS."
                 )
             }
             if listener.behindProxy, configuration.network.trustedProxies.isEmpty {
-                complain(
-                    place,
+                addError(
+                    location,
                     "`behind_proxy` requires the proxy's address in `network.trusted_proxies`. "
                         + "Otherwise, all users would share the rate limits of one address."
                 )
@@ -398,8 +413,8 @@ struct ConfigurationLoader {
             where earlier.address == listener.address && earlier.port == listener.port
                 && listener.port != 0
             {
-                complain(
-                    place,
+                addError(
+                    location,
                     "\(listener.address) port \(listener.port) appears twice in `listen`. Remove one entry."
                 )
             }
@@ -408,15 +423,15 @@ struct ConfigurationLoader {
 
     private mutating func checkKeys() {
         if configuration.keys.provider == .exec, configuration.keys.command.isEmpty {
-            complain(
-                places["keys.provider"] ?? "keys.provider",
+            addError(
+                locations["keys.provider"] ?? "keys.provider",
                 "`keys.provider: exec` requires `keys.command`, a list of a program and its arguments"
             )
         }
     }
 }
 
-// MARK: - YAML nodes
+// MARK: =
 
 private func raw(_ node: Node) -> RawValue {
     if isNull(node) { return .null }
@@ -438,16 +453,16 @@ private func isNull(_ node: Node) -> Bool {
     return ["", "~", "null", "Null", "NULL"].contains(scalar.string)
 }
 
-/// The value of a variable or flag: text, or nothing.
+/// Converts the value of a variable or flag. An empty string and `null` mean no value.
 private func plain(_ text: String) -> RawValue {
     text.isEmpty || text == "null" ? .null : .scalar(text)
 }
 
-private func place(_ node: Node, _ file: String) -> String {
+private func location(_ node: Node, _ file: String) -> String {
     node.mark.map { "\(file):\($0.line)" } ?? file
 }
 
-private func yamlPlace(_ error: any Error, _ file: String) -> String {
+private func yamlLocation(_ error: any Error, _ file: String) -> String {
     switch error as? YamlError {
     case .scanner(_, _, let mark, _), .parser(_, _, let mark, _), .composer(_, _, let mark, _):
         "\(file):\(mark.line)"

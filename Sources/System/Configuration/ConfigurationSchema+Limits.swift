@@ -253,7 +253,7 @@ extension ConfigurationSchema {
             ),
             .integer(
                 "limits.unknown_network_logins_per_user_per_day",
-                \.limits.strangerLoginsPerUserPerDay,
+                \.limits.unknownNetworkLoginsPerUserPerDay,
                 1...1_000_000,
                 """
                 The number of failed logins per day for one account, summed over all unknown

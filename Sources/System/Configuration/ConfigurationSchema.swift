@@ -1,8 +1,11 @@
 import Primitives
 
-/// Every key there is, in the order of the printed file. The documentation is what a person reads
-/// in `warblerd --print-default-config`; each value has its unit in its name or there.
+/// The schema of all settings, in the order of the generated file.
+///
+/// `warblerd --print-default-config` prints the documentation. Each setting's unit appears in its
+/// name or its documentation.
 package enum ConfigurationSchema {
+    /// A top-level section of the file and its settings.
     package struct Section: Sendable {
         package let name: String
         package let documentation: String
@@ -21,7 +24,7 @@ package enum ConfigurationSchema {
         uniqueKeysWithValues: allSections.flatMap(\.settings).map { ($0.path, $0) }
     )
 
-    /// Sections with an entry for each thing of their kind.
+    /// The sections that are lists of entries.
     package static let lists: [ListSection] = [listeners, openIDProviders]
 
     private static let listeners = ListSection(
@@ -271,7 +274,7 @@ package enum ConfigurationSchema {
         settings: [
             .ranges(
                 "push.allowed_private_networks",
-                \.push.gatewaysInside,
+                \.push.allowedPrivateNetworks,
                 """
                 Private IP addresses or CIDR ranges at which push gateways are also allowed. Plain
                 HTTP is allowed for these addresses. Any user can make the server send requests to
@@ -280,7 +283,7 @@ package enum ConfigurationSchema {
             ),
             .flag(
                 "push.include_content",
-                \.push.tellsContent,
+                \.push.includesContent,
                 """
                 Includes the sender and the event content in push notifications, unless the app
                 requests IDs only. The operator of the push gateway can then read messages that
@@ -298,7 +301,7 @@ package enum ConfigurationSchema {
         settings: [
             .integer(
                 "cluster.max_auth_staleness_seconds",
-                \.cluster.outOfTouchSeconds,
+                \.cluster.authStalenessSecondsMax,
                 2...3_600,
                 """
                 How long a node continues to accept a user's access tokens after it loses contact
@@ -484,8 +487,8 @@ package enum ConfigurationSchema {
     )
 }
 
-/// RFC 3986's reg-name as Matrix narrows it: a DNS name, an IPv4 address or a bracketed IPv6
-/// address, with an optional port; at most 230 bytes, so that a user ID fits into 255.
+/// Validates a server name: a DNS name, an IPv4 address or a bracketed IPv6 address, with an
+/// optional port. The limit of 230 bytes leaves room for a user ID within 255 bytes.
 private func checkServerName(_ name: String) throws(SettingProblem) {
     let problem = SettingProblem(
         message: "must be a host name such as example.org, with an optional port, not \"\(name)\""

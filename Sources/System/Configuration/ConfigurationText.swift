@@ -3,12 +3,13 @@ extension Configuration {
     /// gives the defaults.
     package static var defaultText: String { Configuration().text(commented: true) }
 
-    /// What stands in the file, secrets too: whoever changes another line keeps them.
-    package var fileText: String { Secret.$isWritten.withValue(true) { text(commented: true) } }
+    /// The text of the configuration file, including secrets, so that rewriting the file preserves
+    /// them.
+    package var fileText: String { Secret.$isRevealed.withValue(true) { text(commented: true) } }
 
-    /// This configuration as a file, secrets masked.
+    /// Returns the configuration as YAML, with secrets masked.
     package func text(commented: Bool) -> String {
-        // A token that was read from its file belongs there, not here.
+        // Secrets that were read from separate files must not be written to this one.
         var shown = self
         if server.registrationTokenFile != nil { shown.server.registrationToken = nil }
         if calls.turnSecretFile != nil { shown.calls.turnSecret = nil }

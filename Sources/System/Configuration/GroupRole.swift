@@ -1,7 +1,8 @@
 extension Configuration {
-    /// `ROLE=GROUP`: the role that a provider gives to the members of a group.
+    /// A mapping of the form `ROLE=GROUP`, by which an identity provider assigns a role to a
+    /// group's members.
     package struct GroupRole: Sendable, Equatable {
-        /// Never an owner.
+        /// The roles that a provider can assign, which exclude `owner`.
         package static let roles = [
             "administrator", "operator", "moderator", "auditor", "support", "bot",
         ]

@@ -1,7 +1,7 @@
-/// A section of the file that is a list: one group of keys for each thing of its kind.
+/// A section of the file that is a list of entries with the same keys.
 package struct ListSection: Sendable {
     package let name: String
-    /// The section that it stands behind in the file.
+    /// The name of the section that precedes this one in the file.
     package let follows: String
     package let documentation: String
     package let keys: [String]
@@ -9,7 +9,7 @@ package struct ListSection: Sendable {
     let count: @Sendable (Configuration) -> Int
     let clear: @Sendable (inout Configuration) -> Void
     let append: @Sendable (inout Configuration) -> Void
-    /// Of the entry with this number, the key with this one.
+    /// Sets a value, given the index of the entry and the index of the key.
     let apply: @Sendable (inout Configuration, Int, Int, RawValue) throws(SettingProblem) -> Void
     let show: @Sendable (Configuration, Int, Int) -> String
     /// The description of each key, in the order of `keys`.
@@ -45,7 +45,7 @@ package struct ListSection: Sendable {
         show = { settings[$2].show($0[keyPath: field][$1]) }
     }
 
-    /// As it stands in the file.
+    /// Returns the section as lines of YAML.
     func lines(_ configuration: Configuration, commented: Bool) -> [String] {
         var lines = commented ? Self.comment(documentation, indent: "") : []
         let count = count(configuration)

@@ -1,4 +1,4 @@
-/// Sizes as people write them: `1048576`, `64 KiB`, `1 GiB`.
+/// A parser and formatter for sizes such as `1048576`, `64 KiB` and `1 GiB`.
 enum ByteCount {
     private static let units: [(suffix: String, shift: Int)] = [
         ("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10), ("B", 0),
@@ -25,7 +25,7 @@ enum ByteCount {
     }
 }
 
-/// A number without a pointless `.0`.
+/// Formats a number without a trailing `.0`.
 func shortText(_ value: Double) -> String {
     value == value.rounded() && value < 1e15 ? String(Int(value)) : String(value)
 }

@@ -9,9 +9,10 @@ extension Configuration {
         }
     }
 
-    /// How often each kind of request may come. A kind is a line of `kinds`, and a case of the
-    /// gateway's `RateKind` with the same name: its settings, their texts and the way to the
-    /// gateway follow from that.
+    /// The rate limit for each kind of request.
+    ///
+    /// Each kind is an entry in `kinds` and a case of the gateway's `RateKind` with the same name.
+    /// Its settings, their documentation and the gateway's limit are derived from that entry.
     package struct RateLimits: Sendable, Equatable {
         struct Kind: Sendable {
             let name: String
@@ -156,7 +157,7 @@ extension Configuration {
             set { rates[name] = newValue }
         }
 
-        /// For `--bench` only.
+        /// Effectively removes all rate limits. For `--bench` only.
         mutating func lift() {
             rates = rates.mapValues { _ in Rate(perSecond: 1e9, burst: 1_000_000_000) }
         }

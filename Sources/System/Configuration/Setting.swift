@@ -1,6 +1,6 @@
 import Primitives
 
-/// What a file, an environment variable or a flag says for one key.
+/// The unparsed value of one key, from the file, an environment variable or a flag.
 enum RawValue: Sendable, Equatable {
     case null
     case scalar(String)
@@ -17,14 +17,15 @@ enum RawValue: Sendable, Equatable {
     }
 }
 
-/// Why a value does not fit its key, in words that follow the key's name.
+/// An invalid value for a setting. The message completes a sentence that begins with the key's
+/// name.
 struct SettingProblem: Error {
     let message: String
 }
 
-/// One key of the file: how it is read into a `Root`, shown as YAML, and explained.
+/// The definition of one configuration key: its parser, its YAML formatter and its documentation.
 package struct Setting<Root: Sendable>: Sendable {
-    /// Dotted, as in `server.name`; in an entry of a list the key alone.
+    /// The dotted key, such as `server.name`. In a list entry it is the key alone.
     package let path: String
     package let documentation: String
     let apply: @Sendable (inout Root, RawValue) throws(SettingProblem) -> Void
@@ -134,7 +135,8 @@ package struct Setting<Root: Sendable>: Sendable {
         }
     }
 
-    /// Shown masked, but in the file itself: the effective configuration may be printed.
+    /// Returns a setting whose value is masked except in the file itself, because the effective
+    /// configuration can be printed.
     static func secret(
         _ path: String,
         _ field: Field<Secret?>,
@@ -150,7 +152,7 @@ package struct Setting<Root: Sendable>: Sendable {
             root[keyPath: field] = Secret(text)
         } show: {
             guard let secret = $0[keyPath: field] else { return "null" }
-            return Secret.isWritten ? quoted(secret.revealed) : "\"[hidden]\""
+            return Secret.isRevealed ? quoted(secret.revealed) : "\"[hidden]\""
         }
     }
 
@@ -170,7 +172,7 @@ package struct Setting<Root: Sendable>: Sendable {
             root[keyPath: field] = value
         } show: {
             let text = $0[keyPath: field].rawValue
-            // `11` and `off` would otherwise read back as a number and a boolean elsewhere.
+            // Other YAML parsers would read unquoted `11` and `off` as a number and a Boolean.
             return text == "off" || text.allSatisfy(\.isNumber) ? quoted(text) : text
         }
     }
@@ -266,7 +268,7 @@ private func checked<Value: Comparable>(
     return value
 }
 
-/// YAML's double-quoted form.
+/// Returns `text` as a double-quoted YAML string.
 func quoted(_ text: String) -> String {
     var result = "\""
     for scalar in text.unicodeScalars {

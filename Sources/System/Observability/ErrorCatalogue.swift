@@ -3,6 +3,7 @@
 /// `warbler explain CODE` prints an entry. A test checks that the catalogue contains exactly the
 /// codes that the sources use.
 package enum ErrorCatalogue {
+    /// The documentation of one error code.
     package struct Entry: Sendable, Equatable {
         package let code: String
         package let title: String

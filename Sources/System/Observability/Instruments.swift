@@ -1,6 +1,6 @@
 import Synchronization
 
-/// A number that only grows. Safe from any thread, never blocks.
+/// A thread-safe, lock-free counter metric.
 package final class Counter: Sendable {
     private let value = Atomic<Int>(0)
     package init() {}
@@ -11,7 +11,7 @@ package final class Counter: Sendable {
     package var count: Int { value.load(ordering: .relaxed) }
 }
 
-/// A number that rises and falls. Safe from any thread, never blocks.
+/// A thread-safe, lock-free gauge metric.
 package final class Gauge: Sendable {
     private let bits = Atomic<UInt64>(0)
     package init() {}
@@ -29,10 +29,11 @@ package final class Gauge: Sendable {
     package var value: Double { Double(bitPattern: bits.load(ordering: .relaxed)) }
 }
 
-/// Counts observations by size. Safe from any thread; holds a lock for a few nanoseconds.
+/// A thread-safe histogram metric. Each observation holds a lock for a few nanoseconds.
 package final class Histogram: Sendable {
     struct Snapshot: Sendable {
-        /// One for each bound, and one for everything above the last. Not cumulative.
+        /// The non-cumulative count for each bound, followed by the count of values above the last
+        /// bound.
         var counts: [Int]
         var sum: Double
     }

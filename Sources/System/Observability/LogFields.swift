@@ -1,9 +1,10 @@
 package import Logging
 
-/// Every key a log line may carry, in one place. A key that is not listed here is dropped by the
-/// handler, so that a value can reach a log only after somebody decided that it may.
+/// The allowlist of field names in log messages. The handler masks the value of any other field, so
+/// each kind of value needs a deliberate decision before it can be logged.
 ///
-/// Never: message bodies, room or display names, account data, passwords, tokens, query strings.
+/// Never log message bodies, room or display names, account data, passwords, tokens or query
+/// strings.
 package enum LogKey: String, Sendable, CaseIterable {
     case address, bytes, code, command, count, epoch, file, from, index, level, limit
     case method, name, node, partition, pid, port, reason, records, replica, request, role, route
@@ -13,7 +14,7 @@ package enum LogKey: String, Sendable, CaseIterable {
     case notAfter = "not_after"
     /// A user ID in clear text. Only the watchdog logs it, so that the operator can lock the account.
     case account
-    /// Written as a pseudonym: equal values look alike within one run of the process.
+    /// These values are logged as pseudonyms, which are stable within one run of the process.
     case user, room, device
 
     var isPersonal: Bool {
@@ -24,7 +25,7 @@ package enum LogKey: String, Sendable, CaseIterable {
     }
 }
 
-/// The value beside a `LogKey`: numbers and short texts of our own making.
+/// The value of a log field: a number or a short text that the server generated.
 package struct LogValue: Sendable, CustomStringConvertible, ExpressibleByStringInterpolation,
     ExpressibleByIntegerLiteral
 {
@@ -35,8 +36,8 @@ package struct LogValue: Sendable, CustomStringConvertible, ExpressibleByStringI
 }
 
 extension Logger {
-    /// Logs one line: a message that is the same every time, and what differs as fields.
-    package func record(
+    /// Logs a constant message, with the variable data as fields.
+    package func log(
         _ level: Logger.Level,
         _ message: StaticString,
         _ fields: KeyValuePairs<LogKey, LogValue> = [:]

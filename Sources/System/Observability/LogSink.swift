@@ -1,8 +1,8 @@
 import Glibc
 import Synchronization
 
-/// Where log lines go: standard error or a file (mode 0600, appended to). One write per line, so
-/// that lines of several threads and processes do not mix.
+/// The destination of log lines: standard error, or a file that is opened for appending with mode
+/// 0600. Each line is one write, so lines from different threads and processes do not interleave.
 package final class LogSink: Sendable {
     private let path: String?
     private let descriptor: Mutex<Int32>
@@ -14,7 +14,7 @@ package final class LogSink: Sendable {
         descriptor = Mutex(STDERR_FILENO)
     }
 
-    /// Nil when the file cannot be opened; `errno` says why.
+    /// Opens the file. Returns nil and leaves the cause in `errno` if that fails.
     package init?(file path: String) {
         guard let opened = Self.open(path) else { return nil }
         self.path = path
@@ -25,8 +25,7 @@ package final class LogSink: Sendable {
         if path != nil { _ = descriptor.withLock { close($0) } }
     }
 
-    /// Opens the file anew, for after it was renamed by a log rotation. The old one stays in use
-    /// when that fails.
+    /// Reopens the file after a log rotation. If that fails, the old file remains in use.
     package func reopen() {
         guard let path, let opened = Self.open(path) else { return }
         descriptor.withLock {
@@ -35,7 +34,7 @@ package final class LogSink: Sendable {
         }
     }
 
-    /// A log that cannot be written must not stop the server: failures are ignored.
+    /// Writes one line. Errors are ignored, because a logging failure must not stop the server.
     package func write(line: String) {
         let bytes = Array(line.utf8)
         descriptor.withLock { descriptor in

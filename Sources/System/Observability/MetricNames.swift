@@ -3,6 +3,7 @@
 /// Names follow https://prometheus.io/docs/practices/naming/: they use base units, and the name of
 /// a counter ends in `_total`.
 package struct MetricName: Sendable {
+    /// The Prometheus metric type.
     package enum Kind: String, Sendable { case counter, gauge, histogram }
 
     /// The complete name, as it appears in `/metrics`.
@@ -35,7 +36,7 @@ extension MetricName {
         5, 10, 30,
     ]
 
-    // MARK: Process
+    // MARK: =
 
     package static let buildInfo = MetricName(
         .gauge,
@@ -69,7 +70,7 @@ extension MetricName {
         "1 if the node is ready to serve clients (/readyz returns 200), otherwise 0."
     )
 
-    // MARK: Clients
+    // MARK: =
 
     package static let httpRequests = MetricName(
         .counter,
@@ -124,7 +125,7 @@ extension MetricName {
         "Number of requests to push gateways that failed."
     )
 
-    // MARK: Raft log
+    // MARK: =
 
     package static let logSyncs = MetricName(
         .counter,
@@ -154,7 +155,7 @@ extension MetricName {
             + "unreadable."
     )
 
-    // MARK: Cluster
+    // MARK: =
 
     package static let auditDivergentNodes = MetricName(
         .gauge,
@@ -216,7 +217,7 @@ extension MetricName {
             + "store."
     )
 
-    // MARK: Disk and keys
+    // MARK: =
 
     package static let diskFreeBytes = MetricName(
         .gauge,
@@ -236,7 +237,7 @@ extension MetricName {
             + "with each key rotation."
     )
 
-    // MARK: Backups
+    // MARK: =
 
     package static let backupHealthy = MetricName(
         .gauge,

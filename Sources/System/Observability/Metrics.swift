@@ -1,14 +1,14 @@
 import Synchronization
 
-/// All instruments of a node, found by name and label values.
+/// The registry of a node's metrics, indexed by name and label values.
 ///
-/// Look an instrument up once where that is possible and keep it: the look-up takes a lock. A
-/// family keeps at most `labelSetsMax` sets of label values; later ones are counted together under
-/// the value `other`, so that a client cannot make the server remember without bound.
+/// A lookup takes a lock, so keep the returned instrument where possible. Each metric has at most
+/// `labelSetsMax` label sets. Further ones are counted under the value `other`, so that clients
+/// cannot cause unbounded memory use.
 package final class Metrics: Sendable {
     package static let labelSetsMax = 1_024
 
-    /// One of a family's values, with those of its labels.
+    /// One value of a metric family, with its label values.
     package struct Sample: Sendable {
         package var values: [String]
         package var value: Double
@@ -63,7 +63,7 @@ package final class Metrics: Sendable {
         return histogram
     }
 
-    /// A gauge that is asked when somebody reads the metrics, on the reader's thread.
+    /// Registers a gauge whose value is computed on each scrape, on the scraping thread.
     package func gauge(
         _ name: MetricName,
         _ values: String...,
@@ -76,7 +76,7 @@ package final class Metrics: Sendable {
         }
     }
 
-    /// A counter that something else keeps: asked when somebody reads the metrics.
+    /// Registers a counter that is maintained elsewhere and read on each scrape.
     package func counter(
         _ name: MetricName,
         _ values: String...,
@@ -89,8 +89,8 @@ package final class Metrics: Sendable {
         }
     }
 
-    /// All values of something of which there are more or fewer by the hour, such as nodes. Asked when
-    /// somebody reads the metrics.
+    /// Registers a metric whose label sets change over time, such as one per node. It is read on
+    /// each scrape.
     package func family(_ name: MetricName, reading: @escaping @Sendable () -> [Sample]) {
         state.withLock { $0.instruments[Key(name: name.name, values: [])] = .family(reading) }
     }
@@ -116,7 +116,7 @@ package final class Metrics: Sendable {
         }
     }
 
-    // MARK: Reading
+    // MARK: Exposition
 
     package static let contentType = "text/plain; version=0.0.4; charset=utf-8"
 

@@ -1,18 +1,19 @@
 import Glibc
 
 extension Metrics {
-    /// Adds what the kernel knows about this process, and the build.
+    /// Registers the build information and the standard process metrics.
     package func registerProcess(version: String) {
         gauge(.buildInfo, version).set(1)
         gauge(.startTime).set(Double(time(nil)))
-        gauge(.residentBytes) { Double(ProcessFigures.residentBytes) }
-        counter(.cpuSeconds) { ProcessFigures.cpuSeconds }
-        gauge(.openFiles) { Double(ProcessFigures.openFiles) }
+        gauge(.residentBytes) { Double(ProcessUsage.residentBytes) }
+        counter(.cpuSeconds) { ProcessUsage.cpuSeconds }
+        gauge(.openFiles) { Double(ProcessUsage.openFiles) }
     }
 }
 
-package enum ProcessFigures {
-    /// 0 where /proc is missing.
+/// The resource usage of this process, as reported by the kernel.
+package enum ProcessUsage {
+    /// The resident memory in bytes, or 0 if `/proc` is unavailable.
     package static var residentBytes: Int {
         guard let file = fopen("/proc/self/statm", "r") else { return 0 }
         defer { fclose(file) }
@@ -32,11 +33,11 @@ package enum ProcessFigures {
     }
 
     package static var openFiles: Int {
-        guard let folder = opendir("/proc/self/fd") else { return 0 }
-        defer { closedir(folder) }
+        guard let directory = opendir("/proc/self/fd") else { return 0 }
+        defer { closedir(directory) }
         var count = 0
-        while readdir(folder) != nil { count += 1 }
-        // ".", ".." and the folder itself.
+        while readdir(directory) != nil { count += 1 }
+        // The listing includes ".", ".." and the descriptor of the open directory.
         return max(0, count - 3)
     }
 }

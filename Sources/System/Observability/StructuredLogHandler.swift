@@ -2,7 +2,7 @@ package import Glibc
 package import Logging
 import Synchronization
 
-/// From which level on lines are written, for all loggers at once: it may change while they run.
+/// The minimum log level, which all loggers share and which can change at run time.
 package final class LogThreshold: Sendable {
     private let state: Mutex<Logger.Level>
     package init(_ level: Logger.Level) { state = Mutex(level) }
@@ -12,19 +12,21 @@ package final class LogThreshold: Sendable {
     }
 }
 
-/// Writes each event as one line of text or one JSON object:
+/// A log handler that writes each event as one line of text or one JSON object.
 ///
-///     2026-11-21T10:15:02.031Z info  [gateway] request done method=PUT status=200
-///     {"time":"2026-11-21T10:15:02.031Z","level":"info","logger":"gateway","message":…}
+/// A text line looks like `2026-11-21T10:15:02.031Z info [gateway] request done method=PUT
+/// status=200`. A JSON line has the keys `time`, `level`, `logger` and `message`, followed by the
+/// fields.
 ///
-/// Control characters are escaped and values cut at 300 characters, so that nothing a client
-/// sends can forge a line or flood the log.
+/// Control characters are escaped and values are truncated to 300 characters, so that a client
+/// cannot forge lines or flood the log.
 package struct StructuredLogHandler: LogHandler {
+    /// The output format.
     package enum Format: String, Sendable { case text, json }
 
     package static let valueCharactersMax = 300
 
-    /// The threshold's, unless this logger was given one of its own.
+    /// The shared threshold's level, unless this logger has its own.
     package var logLevel: Logger.Level {
         get { ownLevel ?? threshold.level }
         set { ownLevel = newValue }
@@ -42,7 +44,7 @@ package struct StructuredLogHandler: LogHandler {
         self.init(label: label, format: format, threshold: threshold, sink: sink, now: wallClock)
     }
 
-    /// With a clock of the caller's, for tests.
+    /// Creates a handler with a custom clock, for tests.
     package init(
         label: String,
         format: Format,
@@ -79,10 +81,10 @@ package struct StructuredLogHandler: LogHandler {
 
     private func allowed(_ key: String, _ value: Logger.MetadataValue) -> String {
         guard let key = LogKey(rawValue: key) else { return "[unlisted]" }
-        return key.isPersonal ? pseudonym(value.description) : cut(value.description)
+        return key.isPersonal ? pseudonym(value.description) : truncated(value.description)
     }
 
-    private func cut(_ text: String) -> String {
+    private func truncated(_ text: String) -> String {
         text.count <= Self.valueCharactersMax
             ? text : text.prefix(Self.valueCharactersMax) + "…"
     }
@@ -93,7 +95,8 @@ package struct StructuredLogHandler: LogHandler {
         _ fields: [(key: String, text: String)]
     ) -> String {
         let name = level.rawValue.padded(to: 8)
-        var line = "\(timestamp(now())) \(name) [\(label)] \(escaped(cut(message), quotes: false))"
+        var line =
+            "\(timestamp(now())) \(name) [\(label)] \(escaped(truncated(message), quotes: false))"
         for field in fields {
             let plain = field.text.unicodeScalars.allSatisfy {
                 $0.value > 0x20 && $0 != "\"" && $0 != "\\" && $0.value != 0x7F
@@ -101,7 +104,7 @@ package struct StructuredLogHandler: LogHandler {
             let text =
                 plain && !field.text.isEmpty
                 ? field.text : "\"\(escaped(field.text, quotes: true))\""
-            line += " \(escaped(cut(field.key), quotes: false))=\(text)"
+            line += " \(escaped(truncated(field.key), quotes: false))=\(text)"
         }
         return line + "\n"
     }
@@ -113,8 +116,8 @@ package struct StructuredLogHandler: LogHandler {
     ) -> String {
         func json(_ text: String) -> String { "\"\(escaped(text, quotes: true))\"" }
         var line = "{\"time\":\"\(timestamp(now()))\",\"level\":\"\(level.rawValue)\""
-        line += ",\"logger\":\(json(label)),\"message\":\(json(cut(message)))"
-        for field in fields { line += ",\(json(cut(field.key))):\(json(field.text))" }
+        line += ",\"logger\":\(json(label)),\"message\":\(json(truncated(message)))"
+        for field in fields { line += ",\(json(truncated(field.key))):\(json(field.text))" }
         return line + "}\n"
     }
 }
@@ -125,7 +128,8 @@ private func wallClock() -> timespec {
     return time
 }
 
-/// The process's own hash seed keeps a log of one run from being joined with another's.
+/// Returns a pseudonym for `text`. The per-process hash seed prevents correlating the logs of
+/// different runs.
 private func pseudonym(_ text: String) -> String {
     var hasher = Hasher()
     hasher.combine(text)

@@ -1,8 +1,9 @@
 import Synchronization
 
-/// Runs `body` as a task and blocks until it has ended: for threads of their own, never for one that runs tasks.
+/// Runs `body` as a task and blocks until it finishes. Call this only from a dedicated thread,
+/// never from one that runs tasks.
 ///
-/// - Parameter executor: where it runs; the cooperative pool unless given.
+/// - Parameter executor: The executor for the task. The default is the cooperative pool.
 package func blocking<Value: Sendable>(
     on executor: (any TaskExecutor)? = nil,
     _ body: @escaping @Sendable () async throws -> Value

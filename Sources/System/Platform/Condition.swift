@@ -1,16 +1,17 @@
 import Glibc
 package import Primitives
 
-/// A lock that one thread can sleep on until somebody signals, by the monotonic clock: nobody oversleeps because
-/// somebody sets the machine's time.
+/// A lock and condition variable for one waiter. Deadlines use the monotonic clock, so changes to
+/// the system time do not affect them.
 ///
-/// No POSIX condition: who returns from one releases its lock by a system call each time, and is woken
-/// while the lock is still held.
+/// A POSIX condition variable is avoided because its waiter is woken while the lock is still held,
+/// and needs a system call for each following unlock.
 ///
-/// `@unchecked Sendable`: what varies is touched under the lock, which never moves.
+/// The type is `@unchecked Sendable` because the mutex, which has a stable address, protects all
+/// mutable state.
 package final class Condition: @unchecked Sendable {
     private let mutex: UnsafeMutablePointer<pthread_mutex_t>
-    private let bell = Semaphore()
+    private let semaphore = Semaphore()
     private var isWaiting = false
     private var isSignalled = false
 
@@ -26,22 +27,23 @@ package final class Condition: @unchecked Sendable {
 
     package func lock() { pthread_mutex_lock(mutex) }
 
-    /// Wakes the thread that waits if it was signalled.
+    /// Releases the lock, and wakes the waiter if `signal()` was called.
     package func unlock() {
         let wakes = isWaiting && isSignalled
         if wakes { isWaiting = false }
         isSignalled = false
         pthread_mutex_unlock(mutex)
-        if wakes { bell.signal() }
+        if wakes { semaphore.signal() }
     }
 
-    /// Under the lock: whoever waits is woken once that is free.
+    /// Wakes the waiter at the next `unlock()`. The caller must hold the lock.
     package func signal() { isSignalled = true }
 
-    /// Gives the lock up until it is signalled or the time has come, and has it again on return;
-    /// it may also return for no reason. False once the time has come. One thread at a time.
+    /// Releases the lock, waits for a signal or the deadline, and reacquires the lock. Spurious
+    /// wake-ups are possible, and only one thread may wait at a time.
     ///
     /// - Parameter deadline: The time at which to stop waiting, or nil to wait indefinitely.
+    /// - Returns: False if the deadline has passed.
     package func wait(until deadline: MonotonicTime?) -> Bool {
         isWaiting = true
         pthread_mutex_unlock(mutex)
@@ -52,8 +54,8 @@ package final class Condition: @unchecked Sendable {
     }
 
     private func sleep(until deadline: MonotonicTime?) -> Bool {
-        if let deadline { return bell.wait(until: deadline) }
-        bell.wait()
+        if let deadline { return semaphore.wait(until: deadline) }
+        semaphore.wait()
         return true
     }
 }

@@ -1,5 +1,5 @@
-/// Runs tasks on threads of our own, so that request handlers may read the store without holding
-/// up the cooperative pool or an event loop.
+/// A task executor backed by a `WorkerPool`, so that request handlers can read the store without
+/// blocking the cooperative pool or an event loop.
 package final class RequestExecutor: TaskExecutor {
     private let pool: WorkerPool
 
@@ -9,8 +9,8 @@ package final class RequestExecutor: TaskExecutor {
         let job = UnownedJob(job)
         let executor = asUnownedTaskExecutor()
         let isTaken = pool.submit { job.runSynchronously(on: executor) }
-        // A task cannot be refused half-way. The pool is unbounded and is stopped last of all,
-        // when only tasks are left that nobody waits for: those run where they woke.
+        // A running task cannot be rejected. The pool is unbounded and stops last, when only
+        // unawaited tasks remain. Those run on the thread that resumed them.
         if !isTaken { job.runSynchronously(on: executor) }
     }
 }

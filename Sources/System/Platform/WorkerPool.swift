@@ -3,14 +3,14 @@ import Glibc
 package import Primitives
 import Synchronization
 
-/// A few threads of our own for work that blocks: store reads, password hashes. Jobs run in the
-/// order they came. Nothing here runs on Swift's cooperative pool, which must never be blocked.
+/// A fixed-size FIFO thread pool for blocking work, such as store reads and password hashing, which
+/// must not run on Swift's cooperative pool.
 package final class WorkerPool: Sendable {
     package typealias Job = @Sendable () -> Void
 
     private struct State: Sendable {
         var jobs: [Job] = []
-        /// Jobs before this index are taken.
+        /// The index of the first job that has not been dequeued.
         var next = 0
         var isStopped = false
 
@@ -32,48 +32,51 @@ package final class WorkerPool: Sendable {
     }
 
     private let state = Mutex(State())
-    private let bell = Semaphore()
+    private let semaphore = Semaphore()
     private let waitingMax: Int
     private let threads: Int
     private let niceness: Int32
-    private let together: @Sendable (() -> Void) -> Void
+    private let batchScope: @Sendable (() -> Void) -> Void
 
-    /// - Parameters:
-    ///   - waitingMax: jobs that may wait; more are refused.
-    ///   - niceness: how far its threads stand back behind the others of the machine, up to 19.
-    ///   - together: runs a few jobs of those that came at once, so that what they send can leave at once.
+    /// Creates the pool and starts its threads.
+    ///
+    /// - Parameter waitingMax: The maximum number of queued jobs. Further jobs are rejected.
+    /// - Parameter niceness: The nice value of the threads, up to 19.
+    /// - Parameter batchScope: Wraps each slice of a batch, so that the output of its jobs can be
+    ///   sent together.
     package init(
         threads: Int,
         waitingMax: Int = .max,
         niceness: Int32 = 0,
-        together: @escaping @Sendable (() -> Void) -> Void = { $0() }
+        batchScope: @escaping @Sendable (() -> Void) -> Void = { $0() }
     ) {
         precondition(threads > 0, "a pool needs a thread")
         self.waitingMax = waitingMax
         self.threads = threads
         self.niceness = niceness
-        self.together = together
+        self.batchScope = batchScope
         for _ in 0..<threads {
-            let thread = OwnThread { [self] in run() }
+            let thread = DedicatedThread { [self] in run() }
             thread.start()
             thread.detach()
         }
     }
 
-    /// False where too many jobs wait already, or the pool was stopped: the job will not run.
+    /// Queues a job. Returns false, and does not run the job, if the queue is full or the pool has
+    /// stopped.
     @discardableResult
     package func submit(_ job: @escaping Job) -> Bool {
-        let isTaken = state.withLock { state in
+        let isAccepted = state.withLock { state in
             guard !state.isStopped, state.waiting < waitingMax else { return false }
             state.jobs.append(job)
             return true
         }
-        if isTaken { bell.signal() }
-        return isTaken
+        if isAccepted { semaphore.signal() }
+        return isAccepted
     }
 
-    /// Takes many jobs at once, whatever waits already, and spreads them over the threads. Who
-    /// comes after them waits for a few of them, not for all.
+    /// Distributes a batch of jobs over the threads, ignoring the queue limit. A later job waits
+    /// for only a slice of the batch.
     package func submit(all jobs: [Job]) {
         let batch = Batch(jobs)
         for _ in 0..<min(batch.threads, threads) { submit(batch) }
@@ -81,32 +84,33 @@ package final class WorkerPool: Sendable {
 
     @discardableResult
     private func submit(_ batch: Batch) -> Bool {
-        let isTaken = state.withLock { state in
+        let isAccepted = state.withLock { state in
             guard !state.isStopped else { return false }
             state.jobs.append { [self] in run(batch) }
             return true
         }
-        if isTaken { bell.signal() }
-        return isTaken
+        if isAccepted { semaphore.signal() }
+        return isAccepted
     }
 
     private func run(_ batch: Batch) {
         while let slice = batch.take() {
-            together { for job in slice { job() } }
+            batchScope { for job in slice { job() } }
             if waiting > 0, submit(batch) { return }
         }
     }
 
-    /// Jobs that came together, shared by the threads that run them.
+    /// A list of jobs from which several threads take slices.
     private final class Batch: Sendable {
         private let jobs: [Job]
         private let next = Atomic<Int>(0)
-        /// Few enough to keep others waiting for a moment only, enough to share the lock's cost.
+        /// A slice is small enough to delay other jobs only briefly, and large enough to amortise
+        /// locking.
         private static let sliceCount = 16
 
         init(_ jobs: [Job]) { self.jobs = jobs }
 
-        /// How many threads are worth waking: one that comes late finds nothing to do.
+        /// The number of threads that are worth waking. Additional threads would find no work left.
         var threads: Int { (jobs.count - 1) / (2 * Self.sliceCount) + 1 }
 
         func take() -> ArraySlice<Job>? {
@@ -116,23 +120,23 @@ package final class WorkerPool: Sendable {
         }
     }
 
-    /// Jobs that wait for a thread.
+    /// The number of queued jobs.
     package var waiting: Int { state.withLock { $0.waiting } }
 
-    /// Runs what was submitted, then ends the threads. Later jobs are refused.
+    /// Stops the threads after the queued jobs have run. Later jobs are rejected.
     package func stop() {
         state.withLock { $0.isStopped = true }
-        bell.signal()
+        semaphore.signal()
     }
 
     private func run() {
-        if niceness > 0 { standBack(by: niceness) }
+        if niceness > 0 { lowerThreadPriority(by: niceness) }
         while true {
-            bell.wait()
+            semaphore.wait()
             while let job = state.withLock({ $0.take() }) { job() }
             if state.withLock({ $0.isStopped }) {
-                // The next thread must learn of it too.
-                bell.signal()
+                // Wakes the next thread so that it exits too.
+                semaphore.signal()
                 return
             }
         }
@@ -157,12 +161,12 @@ package final class Semaphore: @unchecked Sendable {
 
     package func wait() { while sem_wait(raw) != 0 {} }
 
-    /// Waits until then at most, in nanoseconds of the monotonic clock; it may also return for no reason. False
-    /// once the time has come.
+    /// Waits for a signal until `deadline`, and returns false if it has passed. Spurious wake-ups
+    /// are possible.
     package func wait(until deadline: MonotonicTime) -> Bool {
         semaphore_wait_until(raw, deadline.nanoseconds) != 0
     }
 }
 
-/// Processors that the machine has.
+/// The number of online processors.
 package var processorCount: Int { max(1, sysconf(Int32(_SC_NPROCESSORS_ONLN))) }

@@ -1,50 +1,52 @@
-/// Repeats a run that broke a promise without more and more of its faults, for as long as it breaks
-/// the same one: what is left is what it takes.
+/// A test case minimiser. It repeats a failing run with fewer and fewer faults, as long as the same
+/// invariant is violated.
 package struct Shrinker {
-    package struct Found: Sendable {
-        /// Faults that it happens without.
+    /// The smallest set of faults found to reproduce a violation, with the trace of that run.
+    package struct ShrinkResult: Sendable {
+        /// The numbers of the faults that the violation does not need.
         package var without: Set<Int>
-        /// How many are left.
+        /// The number of remaining faults.
         package var faults: Int
         package var trace: [String]
     }
 
-    /// A run costs seconds: groups go first, single faults after.
+    /// The maximum number of runs. Each takes seconds, so groups of faults are removed before
+    /// single faults.
     private static var runsMax: Int { 40 }
 
     private let options: SimulationOptions
 
     package init(_ options: SimulationOptions) { self.options = options }
 
-    package func run() -> Found {
+    package func run() -> ShrinkResult {
         var runs = 0
-        guard var best = attempt(options.without), let promise = best.promise else {
-            return Found(without: options.without, faults: 0, trace: [])
+        guard var best = attempt(options.without), let invariant = best.invariant else {
+            return ShrinkResult(without: options.without, faults: 0, trace: [])
         }
         var left = best.faults
         var size = max(1, left.count / 2)
         while true {
-            var place = 0
-            while place < left.count, runs < Self.runsMax {
-                let group = left[place..<min(place + size, left.count)]
+            var position = 0
+            while position < left.count, runs < Self.runsMax {
+                let group = left[position..<min(position + size, left.count)]
                 runs += 1
-                if let next = attempt(best.without.union(group)), next.promise == promise {
+                if let next = attempt(best.without.union(group)), next.invariant == invariant {
                     best = next
                     left.removeSubrange(group.indices)
                 } else {
-                    place += size
+                    position += size
                 }
             }
             guard size > 1, runs < Self.runsMax else { break }
             size /= 2
         }
-        return Found(without: best.without, faults: left.count, trace: best.trace)
+        return ShrinkResult(without: best.without, faults: left.count, trace: best.trace)
     }
 
     private struct Attempt {
         var without: Set<Int>
-        var promise: String?
-        /// Those that had begun by then.
+        var invariant: String?
+        /// The faults that had begun when the run ended.
         var faults: [Int]
         var trace: [String]
     }
@@ -53,9 +55,9 @@ package struct Shrinker {
         var options = options
         options.without = without
         guard let simulation = try? Simulation(options) else { return nil }
-        var promise: String?
+        var invariant: String?
         do { try simulation.run() } catch {
-            promise = (error as? Violation)?.promise ?? "\(error)"
+            invariant = (error as? Violation)?.invariant ?? "\(error)"
         }
         let begun = simulation.faults.filter {
             $0.begins <= simulation.now && !without.contains($0.number)
@@ -63,7 +65,7 @@ package struct Shrinker {
         let later = simulation.faults.filter { $0.begins > simulation.now }.map(\.number)
         return Attempt(
             without: without.union(later),
-            promise: promise,
+            invariant: invariant,
             faults: begun.map(\.number),
             trace: simulation.trace.lines
         )

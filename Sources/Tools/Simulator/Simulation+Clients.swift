@@ -4,34 +4,34 @@ import MatrixModel
 import MultiRaft
 import Partitions
 import Primitives
-import Reading
+import Queries
 
-/// Requests and what becomes of them.
+/// Client requests, their retries and their results.
 extension Simulation {
-    private static var patience: UInt64 { Span.seconds(10) }
+    private static var requestTimeout: UInt64 { Span.seconds(10) }
 
-    func beginErrand(_ number: Int) throws {
-        guard people.clients[number].errand == nil else { return }
-        if people.isClosing {
-            guard !people.clients[number].isDone else { return }
-            people.beginLast(number, at: now)
+    func beginOperation(_ number: Int) throws {
+        guard population.clients[number].operation == nil else { return }
+        if population.isClosing {
+            guard !population.clients[number].isDone else { return }
+            population.beginLast(number, at: now)
         } else {
             guard try findKey(of: number) else {
-                events.add(.client(number), at: now + people.rest())
+                events.add(.client(number), at: now + population.retryDelay())
                 return
             }
-            people.begin(number, at: now)
+            population.begin(number, at: now)
         }
         try send(number)
     }
 
-    /// Between a client and a node, one way.
-    func wayToClient() -> UInt64 { disks.within(100_000...2_000_000) }
+    /// Returns a random one-way latency between a client and a node, in nanoseconds.
+    func clientLatency() -> UInt64 { diskRandom.within(100_000...2_000_000) }
 
-    /// Whoever has an account needs their key, which any node that has heard of it can tell. False
-    /// while none can.
+    /// Looks up the user key of a client that has an account, on any node. Returns false while no
+    /// node has applied the account.
     private func findKey(of number: Int) throws -> Bool {
-        let client = people.clients[number]
+        let client = population.clients[number]
         guard client.hasAccount, client.keyID == nil else { return true }
         for node in nodes {
             guard let process = node.process else { continue }
@@ -40,8 +40,10 @@ extension Simulation {
             guard !view.withheld.contains(home) else { continue }
             let rows = view.reader(home)
             if let account = try rows.account(client.user) {
-                people.clients[number].keyID = account.keyID
-                people.clients[number].follower = Follower(node: present[number % present.count])
+                population.clients[number].keyID = account.keyID
+                population.clients[number].syncClient = SimulatedSyncClient(
+                    node: present[number % present.count]
+                )
                 events.add(.poll(client: number), at: now)
                 return true
             }
@@ -49,137 +51,143 @@ extension Simulation {
         return false
     }
 
-    /// The next attempt of an errand is on its way to a node.
-    private func send(_ number: Int, after rest: UInt64 = 0) throws {
-        people.clients[number].tryAgain()
-        guard let errand = people.clients[number].errand else { return }
+    /// Sends the next attempt of an operation to a node.
+    private func send(_ number: Int, after delay: UInt64 = 0) throws {
+        population.clients[number].startAttempt()
+        guard let operation = population.clients[number].operation else { return }
         events.add(
-            .attempt(client: number, number: errand.attempt),
-            at: now + rest + wayToClient()
+            .attempt(client: number, number: operation.attempt),
+            at: now + delay + clientLatency()
         )
     }
 
     func attempt(_ number: Int, _ attempt: UInt64) {
-        let client = people.clients[number]
-        guard let errand = client.errand, errand.attempt == attempt else { return }
+        let client = population.clients[number]
+        guard let operation = client.operation, operation.attempt == attempt else { return }
         guard let process = nodes[client.node].process else {
             let refused = NodeOutput.Outcome(
                 client: number,
                 attempt: attempt,
                 outcome: .unavailable("nobody listens")
             )
-            events.add(.answer(refused), at: now + Span.milliseconds(1))
+            events.add(.response(refused), at: now + Span.milliseconds(1))
             return
         }
-        people.clients[number].errand?.isAtNode = true
-        people.clients[number].errand?.asked = now
-        people.clients[number].errand?.reign = histories[places[errand.partition]].leader?.term
-        process.submit(errand.command, to: errand.partition, for: number, attempt: attempt)
+        population.clients[number].operation?.isAtNode = true
+        population.clients[number].operation?.submittedAt = now
+        population.clients[number].operation?.leaderTerm =
+            histories[slots[operation.partition]].leader?.term
+        process.submit(operation.command, to: operation.partition, for: number, attempt: attempt)
         wake(client.node)
-        events.add(.impatience(client: number, attempt: attempt), at: now + Self.patience)
+        events.add(.timeout(client: number, attempt: attempt), at: now + Self.requestTimeout)
     }
 
     func answer(_ outcome: NodeOutput.Outcome) throws {
-        guard outcome.client != Operator.client else { return try hearAsOperator(outcome) }
+        guard outcome.client != Operator.client else { return try receiveOperatorOutcome(outcome) }
         let number = outcome.client
-        let client = people.clients[number]
-        guard let errand = client.errand, errand.attempt == outcome.attempt else { return }
+        let client = population.clients[number]
+        guard let operation = client.operation, operation.attempt == outcome.attempt else { return }
         switch outcome.outcome {
         case .answered(let answer, let index):
-            guard index <= histories[places[errand.partition]].lastCommitted else {
+            guard index <= histories[slots[operation.partition]].lastCommitted else {
                 throw Violation(
                     "what is answered is committed",
-                    "\(errand.goal) was answered at \(index) of \(errand.partition), which nobody "
+                    "\(operation.goal) was answered at \(index) of \(operation.partition), which nobody "
                         + "has applied"
                 )
             }
-            people.acknowledge(number, answer, at: now)
-            try checkKeys(errand, answer)
-            expect(errand, answer, of: number)
+            population.acknowledge(number, answer, at: now)
+            try checkKeys(operation, answer)
+            expect(operation, answer, of: number)
             report.requests += 1
-            if options.clients.roams { moveOn(number) }
-            events.add(.client(number), at: now + people.pause())
+            if options.clients.roams { switchNode(number) }
+            events.add(.client(number), at: now + population.pause())
         case .rejected(let error) where isForSpace(error):
-            moveOn(number)
-            try send(number, after: people.rest())
+            switchNode(number)
+            try send(number, after: population.retryDelay())
         case .rejected(let error):
-            // Everybody does only what they may, and what nobody else does.
+            // Clients make only permitted requests that do not conflict with each other.
             throw Violation(
                 "nothing is refused that was allowed",
-                "\(client.user): \(errand.goal) was refused: \(error.message)"
+                "\(client.user): \(operation.goal) was refused: \(error.message)"
             )
         case .unavailable, .outcomeUnknown:
             if case .outcomeUnknown = outcome.outcome {
-                note("\(client.user) does not know what became of \(errand.goal)")
+                note("\(client.user) does not know what became of \(operation.goal)")
             }
-            moveOn(number)
-            try send(number, after: people.rest())
+            switchNode(number)
+            try send(number, after: population.retryDelay())
         }
     }
 
-    func losePatience(_ number: Int, _ attempt: UInt64) {
-        guard people.clients[number].errand?.attempt == attempt else { return }
+    func timeOut(_ number: Int, _ attempt: UInt64) {
+        guard population.clients[number].operation?.attempt == attempt else { return }
         let lost = NodeOutput.Outcome(client: number, attempt: attempt, outcome: .outcomeUnknown)
-        events.add(.answer(lost), at: now)
+        events.add(.response(lost), at: now)
     }
 
     // MARK: Long polls
 
     private static var pollMilliseconds: UInt64 { 10_000 }
 
-    /// A device asks what is new.
+    /// Starts a long poll for a client's device.
     func poll(_ number: Int) {
-        // A sync may ask leaders, which have to be right without. What is left to tell is told at the end.
-        guard !isMended else { return }
+        // A sync can contact leaders, and they must converge without that help. The final checks
+        // fetch the remaining updates.
+        guard !isHealed else { return }
         if options.clients.roams {
-            let node = people.anyNode(of: present)
-            people.clients[number].follower?.node = node
+            let node = population.anyNode(of: present)
+            population.clients[number].syncClient?.node = node
         }
-        guard let follower = people.clients[number].follower else { return }
-        guard let reading = nodes[follower.node].process?.reading else {
-            // It may be gone for good.
-            if !nodes[follower.node].standing.isThere {
-                people.clients[number].follower?.node = next(after: follower.node)
+        guard let syncClient = population.clients[number].syncClient else { return }
+        guard let readPath = nodes[syncClient.node].process?.readPath else {
+            // The node may have been removed permanently.
+            if !nodes[syncClient.node].state.isPresent {
+                population.clients[number].syncClient?.node = next(after: syncClient.node)
             }
             events.add(.poll(client: number), at: now + Span.milliseconds(300))
             return
         }
-        let poll = people.clients[number].follower?.ask(at: now) ?? 0
-        let request = request(of: people.clients[number], follower, waiting: Self.pollMilliseconds)
-        reading.sync(request, for: number, poll: poll)
-        // What it left is taken with the node's next turn.
-        wake(follower.node)
+        let poll = population.clients[number].syncClient?.beginPoll(at: now) ?? 0
+        let request = request(
+            of: population.clients[number],
+            syncClient,
+            waiting: Self.pollMilliseconds
+        )
+        readPath.sync(request, for: number, poll: poll)
+        // The output of the call is collected in the node's next iteration.
+        wake(syncClient.node)
     }
 
     func request(
         of client: Client,
-        _ follower: Follower,
+        _ syncClient: SimulatedSyncClient,
         waiting milliseconds: UInt64 = 0
     ) -> SyncRequest {
         SyncRequest(
             requester: Requester(userID: client.user, deviceID: client.device),
-            since: follower.since,
+            since: syncClient.since,
             timeout: milliseconds
         )
     }
 
-    func hear(_ answer: NodeOutput.Sync) throws {
+    func receive(_ answer: NodeOutput.Sync) throws {
         let number = answer.client
-        guard people.clients[number].follower?.poll == answer.poll else { return }
-        var rest = people.pause()
+        guard population.clients[number].syncClient?.poll == answer.poll else { return }
+        var delay = population.pause()
         switch answer.result {
         case .success(let body):
-            try people.clients[number].follower?.hear(body, at: now)
+            try population.clients[number].syncClient?.receive(body, at: now)
             try checkOwnWrites(number)
             report.requests += 1
         case .failure:
-            // A key is not there yet: it says so, and the client comes again.
-            rest = Span.milliseconds(500)
+            // The node reports that a key is not available yet, so the client retries.
+            delay = Span.milliseconds(500)
         }
-        events.add(.poll(client: number), at: now + rest)
+        events.add(.poll(client: number), at: now + delay)
     }
 
-    private func moveOn(_ number: Int) {
-        people.clients[number].node = next(after: people.clients[number].node)
+    private func switchNode(_ number: Int) {
+        population.clients[number].node = next(after: population.clients[number].node)
     }
 }

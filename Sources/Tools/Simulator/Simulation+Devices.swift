@@ -3,43 +3,47 @@ import Keyspace
 import MatrixModel
 import MultiRaft
 import Primitives
-import Reading
+import Queries
 
-/// What people's other devices do, at any node, and what they must be able to rely on.
+/// The requests of the users' additional devices to arbitrary nodes, and the checks of their
+/// guarantees.
 extension Simulation {
-    private static var patience: UInt64 { Span.seconds(12) }
+    private static var deviceTimeout: UInt64 { Span.seconds(12) }
 
     func beginRequest(_ number: Int) {
         let device = devices.all[number]
-        let owner = people.clients[device.owner]
+        let owner = population.clients[device.owner]
         guard device.request == nil else { return }
         guard owner.keyID != nil else {
-            if !people.isClosing { events.add(.device(number), at: now + devices.pause()) }
+            if !population.isClosing { events.add(.device(number), at: now + devices.pause()) }
             return
         }
-        if let void = devices.anyVoidToken() {
-            events.add(.request(void, node: devices.anyNode(of: present)), at: now + wayToClient())
+        if let revoked = devices.anyRevokedToken() {
+            events.add(
+                .request(revoked, node: devices.anyNode(of: present)),
+                at: now + clientLatency()
+            )
         }
-        guard !people.isClosing else { return }
+        guard !population.isClosing else { return }
         let work = devices.nextWork(of: device, owner)
         devices.all[number].begin(work, of: owner, home: map.partition(of: owner.user))
         send(number, after: 0)
     }
 
-    private func send(_ number: Int, after rest: UInt64) {
+    private func send(_ number: Int, after delay: UInt64) {
         devices.all[number].repeatRequest()
         guard let request = devices.all[number].request else { return }
-        let arrival = now + rest + wayToClient()
+        let arrival = now + delay + clientLatency()
         events.add(.request(request, node: devices.anyNode(of: present)), at: arrival)
-        let lost = DeviceAnswer(request: request, result: .unavailable)
-        events.add(.told(lost), at: arrival + Self.patience)
+        let lost = DeviceResponse(request: request, result: .unavailable)
+        events.add(.deviceResponse(lost), at: arrival + Self.deviceTimeout)
     }
 
-    /// A request reaches a node.
+    /// Delivers a request to a node.
     func serve(_ request: Device.Request, _ number: Int) {
-        guard let gateway = nodes[number].process?.reading?.gateway else {
-            let refused = DeviceAnswer(request: request, result: .unavailable)
-            events.add(.told(refused), at: now + Span.milliseconds(1))
+        guard let gateway = nodes[number].process?.readPath?.gateway else {
+            let refused = DeviceResponse(request: request, result: .unavailable)
+            events.add(.deviceResponse(refused), at: now + Span.milliseconds(1))
             return
         }
         guard nodes[number].pausedUntil <= now else {
@@ -49,43 +53,44 @@ extension Simulation {
         wake(number)
     }
 
-    func hear(_ answer: DeviceAnswer) throws {
-        let request = answer.request
+    func handleResponse(_ response: DeviceResponse) throws {
+        let request = response.request
         let number = request.device
-        guard request.voidSince == nil else { return }
+        guard request.revokedSince == nil else { return }
         guard devices.all[number].request == request else { return }
-        switch answer.result {
-        case .unavailable: return send(number, after: people.rest())
+        switch response.result {
+        case .unavailable: return send(number, after: population.retryDelay())
         case .unknownToken where request.work != .logout:
             throw Violation(
                 "who logged in stays logged in",
                 "\(request.user) was logged out on \(request.name) by nobody"
             )
-        case .refused(let error) where isForSpace(error): return send(number, after: people.rest())
+        case .refused(let error) where isForSpace(error):
+            return send(number, after: population.retryDelay())
         case .refused(let error):
             throw Violation(
                 "nothing is refused that was allowed",
                 "\(request.user) on \(request.name): \(request.work) was refused: \(error.message)"
             )
-        // A logout that was asked for twice finds the token void.
+        // A retried logout finds the token already revoked.
         case .done, .unknownToken: break
         }
         devices.all[number].request = nil
         report.requests += 1
         switch request.work {
-        case .login: devices.all[number].standing = .loggedIn
+        case .login: devices.all[number].loginState = .loggedIn
         case .logout:
-            devices.all[number].standing = .loggedOut
-            var void = request
-            void.voidSince = now
-            void.work = .look
-            devices.void.append(void)
+            devices.all[number].loginState = .loggedOut
+            var revoked = request
+            revoked.revokedSince = now
+            revoked.work = .look
+            devices.revoked.append(revoked)
         case .tag(let tag, let room):
             devices.tags[request.user, default: [:]][room, default: []].insert(tag)
         case .receipt(let event, let room):
             devices.receipts[request.user, default: [:]][room, default: []].append(event)
         case .typing(_, let milliseconds):
-            // A date that was wrong may make it longer.
+            // A wrong wall clock can extend the typing timeout.
             devices.typingEnds = now + Span.milliseconds(milliseconds) + Span.seconds(5)
         case .look: break
         }
@@ -94,15 +99,17 @@ extension Simulation {
 
     // MARK: Tokens that are void
 
-    /// A node in touch with the others lets nobody in a second after they were logged out; one out of touch
-    /// may take as long as it is allowed to.
-    func checkToken(_ answer: DeviceAnswer, at node: SimulatedNode) throws {
-        guard let since = answer.request.voidSince, case .done = answer.result else { return }
+    /// Checks that a connected node rejects a token within a second of its logout. A node that has
+    /// lost contact may accept it up to the configured limit.
+    func checkToken(_ response: DeviceResponse, at node: SimulatedNode) throws {
+        guard let since = response.request.revokedSince, case .done = response.result else {
+            return
+        }
         let contact = options.contact
-        // Nobody tells a node any more that was removed.
+        // A removed node no longer receives updates.
         let isInTouch =
-            options.network.lost.perMille == 0 && !isMended && node.troubledUntil < now
-            && node.standing != .leaving
+            options.network.lost.perMille == 0 && !isHealed && node.impairedUntil < now
+            && node.state != .leaving
         let most =
             isInTouch
             ? contact.freshMilliseconds : max(contact.freshMilliseconds, contact.lostMilliseconds)
@@ -110,39 +117,41 @@ extension Simulation {
         throw Violation(
             "who is logged out stays out",
             "node \(node.id)\(isInTouch ? ", which was in touch," : "") took a token of "
-                + "\(answer.request.user) \(Span.text(now - since)) after it had become void"
+                + "\(response.request.user) \(Span.text(now - since)) after it had become void"
         )
     }
 
-    /// Whom a fault may keep from hearing of what others record, and for how long after it is mended.
-    func trouble(_ fault: Fault, of target: Int) {
+    /// Records which nodes a fault may prevent from receiving new entries, and until when after the
+    /// fault ends.
+    func markImpaired(_ fault: Fault, of target: Int) {
         let leads = histories.contains { $0.leader?.replica.node == nodes[target].id }
         for (number, node) in nodes.enumerated() {
             var ends = now + fault.lasts + Span.seconds(3)
             switch fault.kind {
             case .crash, .isolation, .deafness, .pause, .slowDisk, .hungDisk, .lateMail,
                 .damagedRecords, .lostDisks, .rolledBackDisks, .fullDisk, .deadDisk:
-                // Without it the others go on, once they have another leader.
+                // The other nodes continue without the target once they have elected another
+                // leader.
                 if number != target { ends = leads ? min(ends, now + Span.seconds(6)) : 0 }
             default: break
             }
-            node.troubledUntil = max(node.troubledUntil, ends)
+            node.impairedUntil = max(node.impairedUntil, ends)
         }
     }
 
     // MARK: The accounts at the end
 
-    /// What devices were told to have happened is there for whoever looks anew.
+    /// Checks that an initial sync contains every change that was acknowledged to the devices.
     func checkDevices() throws {
-        guard let reading = nodes[present[0]].process?.reading else { return }
+        guard let readPath = nodes[present[0]].process?.readPath else { return }
         for user in Set(devices.tags.keys).union(devices.receipts.keys).sorted() {
             let first = SyncRequest(
                 requester: Requester(userID: user, deviceID: DeviceID(trusted: "new")),
                 timeout: 0
             )
-            let answer = try JSONDocument(parsing: try reading.look(first)).root
+            let response = try JSONDocument(parsing: try readPath.syncNow(first)).root
             for (room, tags) in (devices.tags[user] ?? [:]).sorted(by: { $0.key < $1.key }) {
-                let items = answer["rooms"]?["join"]?[room.raw]?["account_data"]?["events"]
+                let items = response["rooms"]?["join"]?[room.raw]?["account_data"]?["events"]
                 let stored = items?.elements.first { $0["type"]?.string == "m.tag" }
                 let found = Set(
                     stored?["content"]?["tags"]?.members.map { ByteString($0.key) } ?? []
@@ -154,7 +163,7 @@ extension Simulation {
                 )
             }
             for (room, events) in (devices.receipts[user] ?? [:]).sorted(by: { $0.key < $1.key }) {
-                try check(events, readBy: user, in: room, answer)
+                try check(events, readBy: user, in: room, response)
             }
         }
     }
@@ -163,18 +172,18 @@ extension Simulation {
         _ events: [EventID],
         readBy user: UserID,
         in roomID: RoomID,
-        _ answer: JSONView
+        _ response: JSONView
     ) throws {
         guard let rows = nodes[present[0]].process?.node.view(),
-            let room = people.rooms.first(where: { $0.id == roomID })
+            let room = population.rooms.first(where: { $0.id == roomID })
         else { return }
         let timeline = try timeline(of: room, rows.reader(room.partition))
-        let items = answer["rooms"]?["join"]?[roomID.raw]?["ephemeral"]?["events"]
+        let items = response["rooms"]?["join"]?[roomID.raw]?["ephemeral"]?["events"]
         let stored = items?.elements.first { $0["type"]?.string == "m.receipt" }
         let receipt = stored?["content"]?.members.first { $0.value["m.read"]?[user.raw] != nil }
         let last = receipt.map { EventID(trusted: $0.key) }
-        let place = last.flatMap { timeline.firstIndex(of: $0) } ?? -1
-        guard let lost = events.first(where: { timeline.firstIndex(of: $0) ?? 0 > place }) else {
+        let position = last.flatMap { timeline.firstIndex(of: $0) } ?? -1
+        guard let lost = events.first(where: { timeline.firstIndex(of: $0) ?? 0 > position }) else {
             return
         }
         throw Violation(

@@ -2,41 +2,44 @@ import Homeserver
 import MatrixModel
 import Primitives
 
-/// What people who encrypt rest on: whatever of it is broken, somebody can never read a message.
+/// Checks of the guarantees on which end-to-end encryption relies. A violation would leave a user
+/// unable to decrypt a message.
 extension Simulation {
-    /// An errand is done that had to do with keys.
-    func checkKeys(_ errand: Client.Errand, _ answer: CommandAnswer) throws {
-        guard case .claim(let other) = errand.goal, case .text(let text) = answer else { return }
-        let device = people.clients[other].device
+    /// Checks that a completed claim did not return a one-time key that was claimed before.
+    func checkKeys(_ operation: Client.ClientOperation, _ result: CommandResult) throws {
+        guard case .claim(let other) = operation.goal, case .text(let text) = result else { return }
+        let device = population.clients[other].device
         let keys = try JSONDocument(parsing: Array(text.utf8)).root[device.raw]?.members.map(\.key)
-        for key in keys ?? [] where !people.keysHandedOut.insert(ByteString(key)).inserted {
+        for key in keys ?? [] where !population.keysHandedOut.insert(ByteString(key)).inserted {
             throw Violation(
                 "a one-time key is handed out once",
-                "\(key) of \(people.clients[other].user) was handed out again"
+                "\(key) of \(population.clients[other].user) was handed out again"
             )
         }
     }
 
-    /// All that was sent to a device came, and it was told of everybody's keys that are others now.
-    func checkCorrespondence(of client: Client, _ correspondence: Correspondence) throws {
-        for (sender, sent) in (people.letters[client.number] ?? [:]).sorted(by: { $0.key < $1.key })
-        {
-            let heard = Set(correspondence.letters[sender] ?? [])
-            guard let lost = sent.first(where: { !heard.contains($0) }) else { continue }
+    /// Checks that a device received all its to-device messages and was notified of all relevant
+    /// key changes.
+    func checkE2EEInbox(of client: Client, _ inbox: E2EEInbox) throws {
+        for (sender, sent) in (population.toDeviceMessages[client.number] ?? [:]).sorted(by: {
+            $0.key < $1.key
+        }) {
+            let received = Set(inbox.messages[sender] ?? [])
+            guard let lost = sent.first(where: { !received.contains($0) }) else { continue }
             throw Violation(
                 "no message to a device is lost",
                 "letter \(lost) of \(sender) never came to \(client.user)"
             )
         }
-        for other in people.clients {
+        for other in population.clients {
             guard let since = other.keysSince,
                 other.number == client.number || !Set(other.rooms).isDisjoint(with: client.rooms)
             else { continue }
-            let looked = correspondence.lastLook(at: other.user)
-            guard looked < since else { continue }
+            let queried = inbox.lastKeyQuery(at: other.user)
+            guard queried < since else { continue }
             throw Violation(
                 "whoever encrypts for somebody hears of other keys",
-                "\(client.user) last looked at the keys of \(other.user) at \(Span.text(looked)), "
+                "\(client.user) last looked at the keys of \(other.user) at \(Span.text(queried)), "
                     + "and they are others since \(Span.text(since)) or later"
             )
         }

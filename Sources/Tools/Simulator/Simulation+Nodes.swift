@@ -5,26 +5,27 @@ import Partitions
 import Primitives
 import Raft
 
-/// Steps of machines, and what they lead to elsewhere.
+/// The steps of the simulated machines and their effects on the rest of the cluster.
 extension Simulation {
-    /// A thread sleeps until something comes in, and takes this long to wake up.
+    /// The time that a sleeping thread takes to wake up after input arrives, in nanoseconds.
     private static var wakeUp: ClosedRange<UInt64> { 20_000...120_000 }
 
     func start(_ number: Int) throws {
         let node = nodes[number]
-        guard !node.isUp, node.standing.isThere, !node.disk.isFull else { return }
+        guard !node.isUp, node.state.isPresent, !node.disk.isFull else { return }
         guard now >= node.diskHangsUntil else {
             return events.add(.start(node: number), at: node.diskHangsUntil)
         }
-        let damage = node.disk.damaged.isEmpty ? "" : " with damage: \(node.disk.damaged)"
-        note("node \(node.id) starts\(damage)")
+        let corruption =
+            node.disk.corruptRows.isEmpty ? "" : " with damage: \(node.disk.corruptRows)"
+        note("node \(node.id) starts\(corruption)")
         try checkMembers(on: node.disk)
-        node.disk.judgeEnds()
+        node.disk.markCorruptLogEnds()
         report.restarts += 1
         do {
             try node.start(
                 cluster,
-                Chance(options.seed, .secrets, UInt64(number) << 32 | node.life),
+                RandomStreams(options.seed, .secrets, UInt64(number) << 32 | node.processEpoch),
                 peers: present.filter { $0 != number }.map { nodes[$0].id },
                 awaySeconds: options.awaySeconds
             )
@@ -32,110 +33,113 @@ extension Simulation {
             throw Violation("a node starts from what its disks hold", "node \(node.id): \(error)")
         }
         for finding in node.process?.stepped.findings ?? [] {
-            note("node \(node.id) found \(finding.partition) to be \(finding.verdict)")
+            note("node \(node.id) found \(finding.partition) to be \(finding.result)")
         }
         wake(number)
-        scheduleWatch(number)
+        scheduleLivenessCheck(number)
     }
 
-    /// The power of a machine fails, between any two steps of anything.
+    /// Cuts the power of a machine. This can happen between any two steps.
     func crash(_ number: Int) throws {
         let node = nodes[number]
-        try halt(number, keeping: disks.below(node.disk.unsyncedCount + 1))
+        try halt(number, keeping: diskRandom.below(node.disk.unsyncedCount + 1))
         note("node \(node.id) lost its power")
     }
 
-    /// A process is gone, and of what its disk was given and had not confirmed, so many writes are there.
+    /// Ends a process and preserves only the first `kept` of its unsynced writes.
     func halt(_ number: Int, keeping kept: Int) throws {
         let node = nodes[number]
         try node.crash(keeping: kept)
         try checkHardStates(of: node)
-        // Sometimes the machine is there still, and says so to whoever calls.
+        // Sometimes the machine is still reachable and refuses connections, so peers learn of the
+        // exit immediately.
         for other in nodes.indices where now.isMultiple(of: 2) && other != number {
-            nodes[other].process?.stepped.node.noteEnd(of: node.id)
-            scheduleWatch(other)
+            nodes[other].process?.stepped.node.recordExit(of: node.id)
+            scheduleLivenessCheck(other)
         }
-        for client in people.clients where client.follower?.node == number {
+        for client in population.clients where client.syncClient?.node == number {
             events.add(.poll(client: client.number), at: now + Span.milliseconds(500))
         }
-        for client in people.clients where client.node == number {
-            guard let errand = client.errand, errand.isAtNode else { continue }
-            // Its connection breaks.
+        for client in population.clients where client.node == number {
+            guard let operation = client.operation, operation.isAtNode else { continue }
+            // The client's connection breaks.
             let lost = NodeOutput.Outcome(
                 client: client.number,
-                attempt: errand.attempt,
+                attempt: operation.attempt,
                 outcome: .outcomeUnknown
             )
-            events.add(.answer(lost), at: now + Span.milliseconds(1))
+            events.add(.response(lost), at: now + Span.milliseconds(1))
         }
     }
 
     // MARK: The host
 
-    /// Something came in for a node: its next turn is soon.
+    /// Schedules an iteration soon, because input has arrived for the node.
     func wake(_ number: Int) {
-        schedule(number, at: max(now, nodes[number].busyUntil) + machines.within(Self.wakeUp))
+        schedule(number, at: max(now, nodes[number].busyUntil) + machineRandom.within(Self.wakeUp))
     }
 
     private func schedule(_ number: Int, at time: UInt64) {
         let node = nodes[number]
-        guard node.isUp, time < node.nextTurn ?? .max else { return }
-        node.nextTurn = time
-        events.add(.turn(node: number, life: node.life), at: time)
+        guard node.isUp, time < node.nextIteration ?? .max else { return }
+        node.nextIteration = time
+        events.add(.iteration(node: number, epoch: node.processEpoch), at: time)
     }
 
-    func turn(_ number: Int, _ life: UInt64) throws {
+    func runIteration(_ number: Int, _ epoch: UInt64) throws {
         let node = nodes[number]
-        guard let process = node.process, node.life == life, node.nextTurn == now else { return }
-        node.nextTurn = nil
+        guard let process = node.process, node.processEpoch == epoch, node.nextIteration == now
+        else { return }
+        node.nextIteration = nil
         guard now >= node.pausedUntil else { return schedule(number, at: node.pausedUntil) }
-        guard now >= node.hostHangsUntil else {
-            // Looked at again and again: whoever mends everything ends it sooner.
-            return schedule(number, at: min(node.hostHangsUntil, now + Span.milliseconds(500)))
+        guard now >= node.schedulerHangsUntil else {
+            // Poll, because the hang ends early when all faults are healed.
+            return schedule(number, at: min(node.schedulerHangsUntil, now + Span.milliseconds(500)))
         }
-        report.turns += 1
-        guard try goesOn(number, process.stepped.pass) else { return }
+        report.iterations += 1
+        guard try runStep(number, process.stepped.pass) else { return }
         try take(process.takeOutput(), from: number)
-        node.busyUntil = now + machines.within(20_000...200_000)
+        node.busyUntil = now + machineRandom.within(20_000...200_000)
         try write(number)
-        // It may have found out who the others are.
-        scheduleWatch(number)
+        // The iteration may have discovered peers.
+        scheduleLivenessCheck(number)
         let due = process.stepped.due
-        schedule(number, at: max(node.busyUntil, due == .zero ? 0 : node.clock.moment(of: due)))
+        schedule(number, at: max(node.busyUntil, due == .zero ? 0 : node.clock.instant(of: due)))
     }
 
     // MARK: Liveness
 
-    /// A node looks after the others on a thread of its own, which wakes when it is due, or when they
-    /// or its disk said something.
-    private func scheduleWatch(_ number: Int) {
+    /// Schedules the node's liveness thread, which wakes at its deadline or on input from peers or
+    /// the disk.
+    private func scheduleLivenessCheck(_ number: Int) {
         let node = nodes[number]
         guard let due = node.process?.stepped.livenessDue, due != .distantFuture else { return }
-        let soon = now + machines.within(Self.wakeUp)
-        let time = due == .zero ? soon : max(soon, node.clock.moment(of: due))
-        guard time < node.nextWatch ?? .max else { return }
-        node.nextWatch = time
-        events.add(.watch(node: number, life: node.life), at: time)
+        let soon = now + machineRandom.within(Self.wakeUp)
+        let time = due == .zero ? soon : max(soon, node.clock.instant(of: due))
+        guard time < node.nextLivenessCheck ?? .max else { return }
+        node.nextLivenessCheck = time
+        events.add(.livenessCheck(node: number, epoch: node.processEpoch), at: time)
     }
 
-    func watch(_ number: Int, _ life: UInt64) throws {
+    func runLivenessCheck(_ number: Int, _ epoch: UInt64) throws {
         let node = nodes[number]
-        guard let process = node.process, node.life == life, node.nextWatch == now else { return }
-        node.nextWatch = nil
+        guard let process = node.process, node.processEpoch == epoch, node.nextLivenessCheck == now
+        else { return }
+        node.nextLivenessCheck = nil
         guard now >= node.pausedUntil else {
-            node.nextWatch = node.pausedUntil
-            events.add(.watch(node: number, life: life), at: node.pausedUntil)
+            node.nextLivenessCheck = node.pausedUntil
+            events.add(.livenessCheck(node: number, epoch: epoch), at: node.pausedUntil)
             return
         }
-        guard try goesOn(number, process.stepped.passLiveness) else { return }
+        guard try runStep(number, process.stepped.passLiveness) else { return }
         try take(process.takeOutput(), from: number)
-        // It may have asked the disk for a sign of life, and told the host what it learned.
+        // The check may have requested a probe write and sent its findings to the Raft scheduler.
         try write(number)
         wake(number)
-        scheduleWatch(number)
+        scheduleLivenessCheck(number)
     }
 
-    /// What a node's turn did to the world, each thing held against the promises.
+    /// Checks the output of a node's step against the invariants and delivers it.
     private func take(_ output: NodeOutput, from number: Int) throws {
         let node = nodes[number]
         if let failure = output.failure { throw failure }
@@ -143,58 +147,58 @@ extension Simulation {
         case .failure(let error)?: throw error
         case .success?:
             note("node \(node.id) serves")
-            node.process?.beginReading(options.contact)
+            node.process?.startReadPath(options.contact)
         case nil: break
         }
-        // Before it is taken in what the leader itself has applied by then.
+        // Check the announced commit indexes before recording what the leader itself has applied.
         for case .raft(let partition, let content) in output.messages.lazy.map(\.message)
         where content.kind == .append {
-            let place = places[partition]
-            let disks = nodes.map { $0.disk.durable[place] }
-            try histories[place].hear(committed: content.commit, in: content.term, disks)
+            let slot = slots[partition]
+            let disks = nodes.map { $0.disk.durable[slot] }
+            try histories[slot].observe(committed: content.commit, in: content.term, disks)
         }
         for (partition, index) in output.applied {
-            let place = places[partition]
-            let before = histories[place].membersSince
-            try histories[place].apply(
-                // One that was made anew begins at the beginning.
-                from: index < node.applied[place] ? .zero : node.applied[place],
+            let slot = slots[partition]
+            let before = histories[slot].membersSince
+            try histories[slot].apply(
+                // A rebuilt replica starts from the beginning of the log.
+                from: index < node.applied[slot] ? .zero : node.applied[slot],
                 to: index,
                 rows: node.disk.state.digest(of: partition),
                 at: node.id,
-                nodes.map { $0.disk.durable[place] },
+                nodes.map { $0.disk.durable[slot] },
                 own: number
             )
-            node.applied[place] = index
-            if histories[place].membersSince != before {
-                note("members of \(partition): \(histories[place].members)")
+            node.applied[slot] = index
+            if histories[slot].membersSince != before {
+                note("members of \(partition): \(histories[slot].members)")
             }
         }
-        try checkClosedTimes(at: number)
+        try checkClosedTimestamps(at: number)
         for read in output.reads { try check(read, at: number) }
         for (receiver, message) in output.messages { try send(message, from: number, to: receiver) }
-        for outcome in output.outcomes { events.add(.answer(outcome), at: now + wayToClient()) }
-        for answer in output.told {
-            try checkToken(answer, at: node)
-            events.add(.told(answer), at: now + wayToClient())
+        for outcome in output.outcomes { events.add(.response(outcome), at: now + clientLatency()) }
+        for response in output.deviceResponses {
+            try checkToken(response, at: node)
+            events.add(.deviceResponse(response), at: now + clientLatency())
         }
-        for answer in output.syncs { events.add(.sync(answer), at: now + wayToClient()) }
+        for response in output.syncs { events.add(.sync(response), at: now + clientLatency()) }
         for job in output.jobs {
-            let start = now + machines.within(Self.wakeUp)
-            events.add(.job(job, node: number, life: node.life), at: start)
+            let start = now + machineRandom.within(Self.wakeUp)
+            events.add(.job(job, node: number, epoch: node.processEpoch), at: start)
         }
         for timer in output.timers {
             let start = now + Span.milliseconds(timer.milliseconds)
-            events.add(.job(timer.job, node: number, life: node.life), at: start)
+            events.add(.job(timer.job, node: number, epoch: node.processEpoch), at: start)
         }
     }
 
-    /// A thread of the reading pool does something.
-    func run(_ job: @escaping NodeReading.Job, _ number: Int, _ life: UInt64) throws {
+    /// Runs a job of the node's read thread pool.
+    func run(_ job: @escaping SimulatedReadPath.Job, _ number: Int, _ epoch: UInt64) throws {
         let node = nodes[number]
-        guard let process = node.process, node.life == life else { return }
+        guard let process = node.process, node.processEpoch == epoch else { return }
         guard now >= node.pausedUntil else {
-            events.add(.job(job, node: number, life: life), at: node.pausedUntil)
+            events.add(.job(job, node: number, epoch: epoch), at: node.pausedUntil)
             return
         }
         job()
@@ -206,127 +210,129 @@ extension Simulation {
     private func send(_ message: PeerMessage, from number: Int, to receiver: NodeID) throws {
         switch message {
         case .raft(let partition, let content):
-            try check(content, in: places[partition], from: nodes[number])
-        case .pulse(let pulse): try check(pulse)
+            try check(content, in: slots[partition], from: nodes[number])
+        case .heartbeat(let heartbeat): try check(heartbeat)
         default: break
         }
         let target = Int(receiver.raw) - 1
         guard nodes.indices.contains(target) else { return }
         let delays = network.send(from: number, to: target)
         guard delays.once != nil || delays.again != nil else { return }
-        let letter = message.encoded
-        if let once = delays.once { events.add(.arrival(letter, node: target), at: now + once) }
-        if let again = delays.again { events.add(.arrival(letter, node: target), at: now + again) }
+        let bytes = message.encoded
+        if let once = delays.once { events.add(.arrival(bytes, node: target), at: now + once) }
+        if let again = delays.again { events.add(.arrival(bytes, node: target), at: now + again) }
     }
 
-    private func check(_ message: Message, in place: Int, from node: SimulatedNode) throws {
+    private func check(_ message: Message, in slot: Int, from node: SimulatedNode) throws {
         switch message.kind {
         case .append, .heartbeat, .snapshot:
-            let before = histories[place].leader?.replica
-            try histories[place].hear(leader: message.from, in: message.term)
-            if histories[place].leader?.replica != before {
-                note("\(message.from) leads \(places.partitions[place]) in term \(message.term)")
-                endReign(of: Int(message.from.node.raw) - 1)
+            let before = histories[slot].leader?.replica
+            try histories[slot].observe(leader: message.from, in: message.term)
+            if histories[slot].leader?.replica != before {
+                note("\(message.from) leads \(slots.partitions[slot]) in term \(message.term)")
+                interruptLeadership(of: Int(message.from.node.raw) - 1)
             }
-        default: try histories[place].justify(message, by: node.disk.durable[place])
+        default: try histories[slot].justify(message, by: node.disk.durable[slot])
         }
     }
 
-    func arrive(_ letter: [UInt8], _ number: Int) throws {
-        let held = nodes[number].mailHeldUntil
+    func arrive(_ bytes: [UInt8], _ number: Int) throws {
+        let held = nodes[number].messagesHeldUntil
         guard now >= held else {
-            let arrival = held + machines.within(0...Span.milliseconds(3))
-            events.add(.arrival(letter, node: number), at: arrival)
+            let arrival = held + machineRandom.within(0...Span.milliseconds(3))
+            events.add(.arrival(bytes, node: number), at: arrival)
             return
         }
         guard let process = nodes[number].process else { return }
-        let message = try PeerMessage(letter[...])
+        let message = try PeerMessage(bytes[...])
         if case .support(.request(let request)) = message {
-            let known = nodes[number].heardFloors[request.from] ?? .zero
-            nodes[number].heardFloors[request.from] = max(known, request.floor)
+            let known = nodes[number].receivedFloors[request.from] ?? .zero
+            nodes[number].receivedFloors[request.from] = max(known, request.floor)
         }
         process.node.receive(message)
         wake(number)
-        scheduleWatch(number)
+        scheduleLivenessCheck(number)
     }
 
     // MARK: The disk
 
-    /// Gives the disk its next write, if it is free and there is one.
+    /// Starts the next write, if the disk is idle and one is pending.
     private func write(_ number: Int) throws {
         let node = nodes[number]
         guard let write = node.process?.stepped.nextWrite() else { return }
-        guard try goesOn(number, { try node.disk.write(write) }) else { return }
+        guard try runStep(number, { try node.disk.write(write) }) else { return }
         let time = write.mustSync ? diskTime(node) : Span.microseconds(5)
-        events.add(.written(write, node: number, life: node.life), at: now + time)
+        events.add(.written(write, node: number, epoch: node.processEpoch), at: now + time)
     }
 
     private func diskTime(_ node: SimulatedNode) -> UInt64 {
-        // One that takes longer hangs, and is another fault.
-        min(options.disk.draw(&disks) * (node.diskIsSlow ? 40 : 1), Span.seconds(1))
+        // A longer delay counts as a hang, which is a separate fault.
+        min(options.disk.draw(&diskRandom) * (node.diskIsSlow ? 40 : 1), Span.seconds(1))
     }
 
-    /// When a node that is stopped, or whose disk hangs, gets to hear that something is done.
+    /// Returns the time at which to retry a completion for a suspended node or a hanging disk, or
+    /// nil if it can be delivered now.
     private func heldUp(_ node: SimulatedNode) -> UInt64? {
         let until = max(node.pausedUntil, node.diskHangsUntil)
-        // Looked at again and again: whoever mends everything ends it sooner.
+        // Poll, because the hang ends early when all faults are healed.
         return until > now ? min(until, now + Span.milliseconds(500)) : nil
     }
 
-    func written(_ write: StorageWrite, _ number: Int, _ life: UInt64) throws {
+    func written(_ write: StorageWrite, _ number: Int, _ epoch: UInt64) throws {
         let node = nodes[number]
-        guard let process = node.process, node.life == life else { return }
+        guard let process = node.process, node.processEpoch == epoch else { return }
         if let later = heldUp(node) {
-            events.add(.written(write, node: number, life: life), at: later)
+            events.add(.written(write, node: number, epoch: epoch), at: later)
             return
         }
         if write.mustSync {
-            guard try goesOn(number, { try node.disk.sync() }) else { return }
+            guard try runStep(number, { try node.disk.sync() }) else { return }
             try checkHardStates(of: node)
             try checkOutboxes()
-            for place in histories.indices {
-                try histories[place].checkElectable(nodes.map { $0.disk.durable[place] })
+            for slot in histories.indices {
+                try histories[slot].checkElectable(nodes.map { $0.disk.durable[slot] })
             }
         }
-        mark(process.stepped.wrote(write), number)
+        writeWatermark(process.stepped.wrote(write), number)
         try self.write(number)
         wake(number)
-        scheduleWatch(number)
+        scheduleLivenessCheck(number)
     }
 
     private func checkHardStates(of node: SimulatedNode) throws {
-        for place in histories.indices where node.disk.durable[place].loss == nil {
-            try histories[place].store(node.disk.durable[place].hardState)
+        for slot in histories.indices where node.disk.durable[slot].loss == nil {
+            try histories[slot].store(node.disk.durable[slot].hardState)
         }
     }
 
-    private func mark(_ entries: [MarkEntry], _ number: Int) {
+    private func writeWatermark(_ entries: [WatermarkEntry], _ number: Int) {
         guard !entries.isEmpty else { return }
         let node = nodes[number]
         events.add(
-            .marked(entries, node: number, life: node.life),
+            .watermarkWritten(entries, node: number, epoch: node.processEpoch),
             at: now + diskTime(node)
         )
     }
 
-    func marked(_ entries: [MarkEntry], _ number: Int, _ life: UInt64) throws {
+    func watermarkWritten(_ entries: [WatermarkEntry], _ number: Int, _ epoch: UInt64) throws {
         let node = nodes[number]
-        guard let process = node.process, node.life == life else { return }
+        guard let process = node.process, node.processEpoch == epoch else { return }
         if let later = heldUp(node) {
-            events.add(.marked(entries, node: number, life: life), at: later)
+            events.add(.watermarkWritten(entries, node: number, epoch: epoch), at: later)
             return
         }
-        node.disk.keep(entries)
-        mark(process.stepped.marked(), number)
+        node.disk.storeWatermark(entries)
+        writeWatermark(process.stepped.watermarkWritten(), number)
         try write(number)
         wake(number)
     }
 
-    /// Rows reach the disk now and then: a start folds the rest again.
+    /// Flushes the state store periodically. After a restart, the node replays the entries since
+    /// the last flush.
     func flush(_ number: Int) throws {
-        events.add(.flush(node: number), at: now + machines.within(options.flushGap))
+        events.add(.flush(node: number), at: now + machineRandom.within(options.flushGap))
         let node = nodes[number]
-        guard let process = node.process, try goesOn(number, { try process.node.flush() }) else {
+        guard let process = node.process, try runStep(number, { try process.node.flush() }) else {
             return
         }
         try node.disk.copy()

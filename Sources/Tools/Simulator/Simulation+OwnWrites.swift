@@ -5,54 +5,61 @@ import Partitions
 import Primitives
 import Raft
 
-/// Whoever was told that something happened finds it in what they are told next.
+/// The read-your-writes check: an acknowledged write must appear in the user's next `/sync`
+/// response.
 extension Simulation {
-    /// A sync that has to ask other nodes for so long tells what there is.
-    private static var confirmation: UInt64 { Span.milliseconds(1_900) }
-    /// An answer waits no longer for other partitions to fold what it means for them.
-    private static var spread: UInt64 { Span.milliseconds(900) }
+    /// The time after which a sync stops waiting for other nodes and returns what it has.
+    private static var confirmationTimeout: UInt64 { Span.milliseconds(1_900) }
+    /// The maximum time that a response waits for other partitions to apply the command's effects.
+    private static var propagationTimeout: UInt64 { Span.milliseconds(900) }
 
-    /// A client hears that its errand is done.
-    func expect(_ errand: Client.Errand, _ answer: CommandAnswer, of number: Int) {
-        guard let follower = people.clients[number].follower else { return }
+    /// Records the write that a client expects to see after its operation was acknowledged.
+    func expect(_ operation: Client.ClientOperation, _ result: CommandResult, of number: Int) {
+        guard let syncClient = population.clients[number].syncClient else { return }
         let write: OwnWrites.Write
-        switch (errand.goal, answer) {
+        switch (operation.goal, result) {
         case (.message(let room, _), .event(let id)):
-            // One that the account has yet to hear of comes whole then.
-            let roomID = people.rooms[room].id
-            guard follower.rooms[roomID] != nil else { return }
+            // A room that the account does not list yet is sent in full later.
+            let roomID = population.rooms[room].id
+            guard syncClient.rooms[roomID] != nil else { return }
             write = .event(id, room: roomID)
         case (.join(let room), _), (.room(let room), _):
-            // That somebody is in a room is their account's to say.
-            guard now - errand.asked < Self.spread, isLed(errand.partition, in: errand.reign) else {
+            // The user's account partition determines whether a room appears in a sync.
+            guard now - operation.submittedAt < Self.propagationTimeout,
+                isLed(operation.partition, in: operation.leaderTerm)
+            else {
                 return
             }
-            write = .room(people.rooms[room].id)
-        // What it wrote is how many errands there had been before this one.
-        case (.accountData, _): write = .item(people.clients[number].errands - 1)
+            write = .room(population.rooms[room].id)
+        // The value written is the number of operations before this one.
+        case (.accountData, _): write = .item(population.clients[number].operationCount - 1)
         default: return
         }
-        people.clients[number].follower?.add(write, began: errand.began)
+        population.clients[number].syncClient?.add(write, began: operation.began)
     }
 
-    /// Whoever loses the lead waits no longer for others to fold what it told them: what it recorded stays, and
-    /// the next leader tells them.
-    private func isLed(_ partition: PartitionID, in reign: Term?) -> Bool {
-        guard let (leader, term) = histories[places[partition]].leader, term == reign else {
+    /// Returns whether the partition still has its leader of the given term.
+    ///
+    /// A leader that steps down stops waiting for other partitions to apply its messages. The entry
+    /// remains, and the next leader delivers them.
+    private func isLed(_ partition: PartitionID, in expectedTerm: Term?) -> Bool {
+        guard let (leader, term) = histories[slots[partition]].leader, term == expectedTerm else {
             return false
         }
-        let pictures = nodes[Int(leader.node.raw) - 1].process?.stepped.pictures() ?? []
-        return pictures.contains { $0.partition == partition && $0.isLeader }
+        let statuses = nodes[Int(leader.node.raw) - 1].process?.stepped.partitionStatuses() ?? []
+        return statuses.contains { $0.partition == partition && $0.isLeader }
     }
 
-    /// A client has taken in what it was told.
+    /// Checks the `/sync` response that a client has just processed.
     func checkOwnWrites(_ number: Int) throws {
-        guard let follower = people.clients[number].follower else { return }
-        let writes = follower.own
-        guard now - writes.asked < Self.confirmation, !writes.missing.isEmpty else { return }
-        // What is out of service there is left out.
-        let withheld = nodes[follower.node].process?.node.view().withheld ?? []
-        let user = people.clients[number].user
+        guard let syncClient = population.clients[number].syncClient else { return }
+        let writes = syncClient.ownWrites
+        guard now - writes.pollStart < Self.confirmationTimeout, !writes.missing.isEmpty else {
+            return
+        }
+        // A sync omits the partitions that are out of service on that node.
+        let withheld = nodes[syncClient.node].process?.node.view().withheld ?? []
+        let user = population.clients[number].user
         let missing = writes.missing.filter { write in
             let home =
                 switch write {
@@ -64,8 +71,8 @@ extension Simulation {
         guard let first = missing.first else { return }
         throw Violation(
             "one's own writes are seen",
-            "\(user) was told by node \(nodes[follower.node].id) what is new since "
-                + "\(Span.text(writes.asked)), without \(first), which had been answered"
+            "\(user) was told by node \(nodes[syncClient.node].id) what is new since "
+                + "\(Span.text(writes.pollStart)), without \(first), which had been answered"
         )
     }
 }

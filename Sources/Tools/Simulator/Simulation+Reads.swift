@@ -1,30 +1,30 @@
 import MultiRaft
 import Primitives
 
-/// Reads that ask for nothing but to be up to date (ReadIndex). Every request of a client begins with one.
+/// Linearisable read barriers (ReadIndex). Every client request begins with one.
 extension Simulation {
-    /// Somebody wants to read at a node; whoever holds all strings knows what is committed by then.
+    /// Starts a read on a node and records the true commit index, which only the simulation knows.
     func read(_ number: Int) {
-        // A read wakes a leader that is silent, which has to be right without.
-        guard !isMended else { return }
+        // A read wakes a quiesced leader, and the leader must converge without that help.
+        guard !isHealed else { return }
         events.add(
             .read(node: number),
-            at: now + machines.within(Span.milliseconds(20)...Span.milliseconds(300))
+            at: now + machineRandom.within(Span.milliseconds(20)...Span.milliseconds(300))
         )
-        guard let process = nodes[number].process, process.reading != nil else { return }
-        let place = machines.below(histories.count)
-        process.read(places.partitions[place], knowing: histories[place].lastCommitted)
+        guard let process = nodes[number].process, process.readPath != nil else { return }
+        let slot = machineRandom.below(histories.count)
+        process.read(slots.partitions[slot], knowing: histories[slot].lastCommitted)
         wake(number)
     }
 
     func check(_ read: NodeOutput.Read, at number: Int) throws {
-        let place = places[read.partition]
-        // Without an answer, the client is told to try again.
-        guard read.isConfirmed, nodes[number].applied[place] < read.known else { return }
+        let slot = slots[read.partition]
+        // If the read is not confirmed, the client is asked to retry.
+        guard read.isConfirmed, nodes[number].applied[slot] < read.known else { return }
         throw Violation(
             "a read sees all that was committed before it",
             "node \(nodes[number].id) served a read of \(read.partition) at "
-                + "\(nodes[number].applied[place]); \(read.known) was committed when it came"
+                + "\(nodes[number].applied[slot]); \(read.known) was committed when it came"
         )
     }
 }

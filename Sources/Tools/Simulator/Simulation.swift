@@ -6,110 +6,124 @@ import MultiRaft
 import Partitions
 import Primitives
 import Projections
-import Reading
+import Queries
 
-/// A whole cluster in one thread: production nodes, and around them a network, disks, clocks and people
-/// that a seed makes up. The same seed gives the same run, event for event.
+/// A deterministic simulation of a whole cluster on one thread. Production nodes run against a
+/// network, disks, clocks and users that are generated from a seed.
+///
+/// The same seed produces the same run, event for event.
 package final class Simulation {
-    /// What happens next somewhere. What is for a process names its life: a later one ignores it.
-    /// Small ones are moved at less cost, and most are small.
+    /// A scheduled event. An event for a process carries its epoch, so that a later process ignores
+    /// it.
+    ///
+    /// Large cases are `indirect`, because most events are small and small values are cheaper to
+    /// move.
     enum Event {
-        case turn(node: Int, life: UInt64)
-        case watch(node: Int, life: UInt64)
-        indirect case written(StorageWrite, node: Int, life: UInt64)
-        case marked([MarkEntry], node: Int, life: UInt64)
+        case iteration(node: Int, epoch: UInt64)
+        case livenessCheck(node: Int, epoch: UInt64)
+        indirect case written(StorageWrite, node: Int, epoch: UInt64)
+        case watermarkWritten([WatermarkEntry], node: Int, epoch: UInt64)
         case flush(node: Int)
         case start(node: Int)
-        /// What another node said, as it travels.
+        /// An encoded message from another node arrives.
         case arrival([UInt8], node: Int)
         case faultBegins(Int)
         case faultEnds(Int)
-        /// Somebody began to lead a moment ago, which is enough.
-        case reignEnds(node: Int, fault: Int)
+        /// A leader that was elected a moment ago is isolated.
+        case leadershipEnds(node: Int, fault: Int)
         case client(Int)
         case attempt(client: Int, number: UInt64)
-        indirect case answer(NodeOutput.Outcome)
-        /// A client has waited long enough for an answer.
-        case impatience(client: Int, attempt: UInt64)
-        /// Something for the reading pool of a node.
-        case job(NodeReading.Job, node: Int, life: UInt64)
+        indirect case response(NodeOutput.Outcome)
+        /// A client's request times out.
+        case timeout(client: Int, attempt: UInt64)
+        /// A job of a node's read thread pool runs.
+        case job(SimulatedReadPath.Job, node: Int, epoch: UInt64)
         case poll(client: Int)
         indirect case sync(NodeOutput.Sync)
-        /// Another device of somebody does something.
+        /// An additional device starts a request.
         case device(Int)
         indirect case request(Device.Request, node: Int)
-        indirect case told(DeviceAnswer)
-        /// Somebody reads something at a node.
+        indirect case deviceResponse(DeviceResponse)
+        /// A read barrier starts on a node.
         case read(node: Int)
-        case mending
-        case look
-        /// The cluster's operator tries the next thing, or the last one again.
-        case staff(attempt: UInt64)
-        /// A node that was removed goes, if it may.
-        case farewell(node: Int)
-        /// A disk may have hung since then.
-        case hanging(node: Int, life: UInt64, since: UInt64)
-        /// So may a host.
-        case hostHanging(node: Int, life: UInt64, since: UInt64)
+        case heal
+        case checkConvergence
+        /// The operator starts the next request or retries the current one.
+        case clusterOperator(attempt: UInt64)
+        /// A removed node is shut down if it is no longer needed.
+        case decommission(node: Int)
+        /// Checks a node whose disk may have hung since the given time.
+        case hanging(node: Int, epoch: UInt64, since: UInt64)
+        /// Checks a node whose Raft scheduler may have hung since the given time.
+        case schedulerHanging(node: Int, epoch: UInt64, since: UInt64)
     }
 
     package let options: SimulationOptions
-    let truth = TrueTime()
-    let places: Places
+    let trueTime = TrueTime()
+    let slots: PartitionSlots
     let map: PartitionMap
     let cluster: ClusterRing
     var events = EventHeap<Event>()
     var network: Network
     var nodes: [SimulatedNode] = []
     var histories: [ReplicaHistory]
-    /// What all disks were ever given.
-    let witness = RecordWitness()
-    var people: Population
-    var staff = Operator()
+    /// The observer of all writes to all disks.
+    let observer = LogEntryObserver()
+    var population: Population
+    var clusterOperator = Operator()
     var devices: Devices
     let faults: [Fault]
-    /// Those that join later among them.
+    /// The number of machines, including those that join later.
     private let machineCount: Int
-    /// What each fault that lasts did, for its end to undo.
-    var underWay: [Int: FaultEffect] = [:]
-    /// When everything is mended, and whether it was.
-    let storm: UInt64
-    var isMended = false
-    /// Since when nothing new is asked for but what everybody asks last.
+    /// The effects to undo when each active fault ends, by fault number.
+    var activeFaults: [Int: FaultEffect] = [:]
+    /// The time at which all faults are healed, in nanoseconds.
+    let faultPhaseEnd: UInt64
+    var isHealed = false
+    /// The start of the current round of final operations.
     private var closesSince: UInt64 = 0
-    /// How often everybody asks for something last, and then lets the cluster fall silent.
-    private var silences = 3
+    /// The remaining rounds in which every client runs a final operation and the cluster then
+    /// quiesces.
+    private var finalRoundsLeft = 3
     package internal(set) var report = SimulationReport()
-    /// What happened last, for whoever has to understand it.
+    /// The most recent events, for debugging.
     package internal(set) var trace = Trace()
-    /// Stands for all events so far, in their order.
+    /// An order-sensitive hash of the times of all events so far.
     var fingerprint: UInt64 = 0
-    var disks: Chance
-    var machines: Chance
-    /// The last node whose disk has lost something.
-    var wounded: Int?
-    /// When the last disk that was full has room again.
+    var diskRandom: RandomStreams
+    var machineRandom: RandomStreams
+    /// The last node whose disk lost data.
+    var lastNodeWithLoss: Int?
+    /// The time at which the last full disk has free space again.
     var spaceReturns: UInt64 = 0
 
     package init(_ options: SimulationOptions) throws {
         self.options = options
-        places = Places(dataPartitions: options.partitions)
+        slots = PartitionSlots(dataPartitions: options.partitions)
         map = PartitionMap(count: options.partitions)
-        storm = Span.seconds(options.seconds)
-        disks = Chance(options.seed, .disks)
-        machines = Chance(options.seed, .machines)
-        let usual = FaultPlan.draw(options.faults, until: storm, Chance(options.seed, .faults))
+        faultPhaseEnd = Span.seconds(options.seconds)
+        diskRandom = RandomStreams(options.seed, .disks)
+        machineRandom = RandomStreams(options.seed, .machines)
+        let usual = FaultPlan.draw(
+            options.faults,
+            until: faultPhaseEnd,
+            RandomStreams(options.seed, .faults)
+        )
         let changes = MemberPlan.draw(
             options.members,
-            founders: options.nodes,
-            behind: usual,
-            until: storm,
-            Chance(options.seed, .members)
+            initialNodes: options.nodes,
+            after: usual,
+            until: faultPhaseEnd,
+            RandomStreams(options.seed, .members)
         )
         faults = usual + changes
         machineCount = options.nodes + changes.count { $0.machine != nil }
-        network = Network(options.network, nodes: machineCount, Chance(options.seed, .network))
-        let secret = Shared(Chance(options.seed, .secrets))
+        network = Network(
+            options.network,
+            nodes: machineCount,
+            RandomStreams(options.seed, .network)
+        )
+        let secret = Shared(RandomStreams(options.seed, .secrets))
         func random(_ count: Int) -> [UInt8] {
             secret.change { secret in
                 (0..<count).map { _ in UInt8(truncatingIfNeeded: secret.next()) }
@@ -120,75 +134,77 @@ package final class Simulation {
             milliseconds: MachineClock.firstDate.milliseconds,
             random: random
         )
-        people = Population(
+        population = Population(
             options.clients,
             map,
             nodes: options.nodes,
-            Chance(options.seed, .clients)
+            RandomStreams(options.seed, .clients)
         )
         devices = Devices(
             clients: options.clients.clients,
-            Chance(options.seed, .devices)
+            RandomStreams(options.seed, .devices)
         )
-        histories = places.partitions.map { ReplicaHistory($0) }
-        try found()
+        histories = slots.partitions.map { ReplicaHistory($0) }
+        try bootstrap()
     }
 
-    /// All nodes begin one cluster together, each on its own disk.
-    private func found() throws {
+    /// Bootstraps the cluster on the disks of the initial nodes and schedules the first events.
+    private func bootstrap() throws {
         let id = ClusterID(bytes: cluster.clusterID)
         let voters = (1...options.nodes).map { ReplicaID(of: NodeID(UInt32($0))) }
         for number in 0..<machineCount {
-            let drift = Int64(machines.below(options.driftPerMillion * 2 + 1))
+            let drift = Int64(machineRandom.below(options.driftPerMillion * 2 + 1))
             let clock = MachineClock(
-                truth,
+                trueTime,
                 driftPerMillion: drift - Int64(options.driftPerMillion),
-                first: Span.seconds(machines.within(1...100_000))
+                first: Span.seconds(machineRandom.within(1...100_000))
             )
             let node = SimulatedNode(
                 NodeID(UInt32(number) + 1),
-                places,
+                slots,
                 clock,
-                witness,
+                observer,
                 appendBytes: options.appendBytes
             )
             nodes.append(node)
             guard number < voters.count else { continue }
             try node.disk.found(id, as: voters[number], of: voters)
-            node.standing = .member
-            events.add(.start(node: number), at: Span.milliseconds(machines.below(500)))
-            events.add(.flush(node: number), at: machines.within(options.flushGap))
+            node.state = .member
+            events.add(.start(node: number), at: Span.milliseconds(machineRandom.below(500)))
+            events.add(.flush(node: number), at: machineRandom.within(options.flushGap))
             events.add(.read(node: number), at: Span.seconds(2))
         }
         for fault in faults where !options.without.contains(fault.number) {
             events.add(.faultBegins(fault.number), at: fault.begins)
         }
-        for client in people.clients.indices {
-            events.add(.client(client), at: Span.seconds(2) + people.pause())
+        for client in population.clients.indices {
+            events.add(.client(client), at: Span.seconds(2) + population.pause())
         }
         for device in devices.all.indices {
             events.add(.device(device), at: Span.seconds(3) + devices.pause())
         }
-        events.add(.mending, at: storm)
+        events.add(.heal, at: faultPhaseEnd)
     }
 
     // MARK: Running
 
-    /// Runs until everything was mended and all agree. Throws the first promise that was broken.
+    /// Runs until all faults are healed and all nodes have converged.
+    ///
+    /// - Throws: The first `Violation` of an invariant.
     package func run() throws {
         while !report.isSettled {
             guard let (time, event) = events.next() else {
                 preconditionFailure("clocks never stand still")
             }
-            truth.advance(to: time)
+            trueTime.advance(to: time)
             report.events += 1
             RowDigests.mix(time, into: &fingerprint)
             try handle(event)
         }
-        try settleAccounts()
-        try checkFollowers()
+        try checkFinalLogs()
+        try checkSyncClients()
         try checkDevices()
-        report.nanoseconds = truth.now
+        report.nanoseconds = trueTime.now
         report.leaderChanges = histories.reduce(0) { $0 + $1.leaderChanges }
         report.fingerprint = fingerprint
         for node in nodes { node.end() }
@@ -196,38 +212,39 @@ package final class Simulation {
 
     private func handle(_ event: Event) throws {
         switch event {
-        case .turn(let node, let life): try turn(node, life)
-        case .watch(let node, let life): try watch(node, life)
-        case .written(let write, let node, let life): try written(write, node, life)
-        case .marked(let entries, let node, let life): try marked(entries, node, life)
+        case .iteration(let node, let epoch): try runIteration(node, epoch)
+        case .livenessCheck(let node, let epoch): try runLivenessCheck(node, epoch)
+        case .written(let write, let node, let epoch): try written(write, node, epoch)
+        case .watermarkWritten(let entries, let node, let epoch):
+            try watermarkWritten(entries, node, epoch)
         case .flush(let node): try flush(node)
         case .start(let node): try start(node)
-        case .arrival(let letter, let node): try arrive(letter, node)
+        case .arrival(let bytes, let node): try arrive(bytes, node)
         case .faultBegins(let number): try begin(faults[number - 1])
         case .faultEnds(let number): try end(number)
-        case .reignEnds(let node, let fault): cutOff(node, by: fault)
-        case .client(let client): try beginErrand(client)
+        case .leadershipEnds(let node, let fault): cutOff(node, by: fault)
+        case .client(let client): try beginOperation(client)
         case .attempt(let client, let number): attempt(client, number)
-        case .answer(let outcome): try answer(outcome)
-        case .impatience(let client, let attempt): losePatience(client, attempt)
-        case .job(let job, let node, let life): try run(job, node, life)
+        case .response(let outcome): try answer(outcome)
+        case .timeout(let client, let attempt): timeOut(client, attempt)
+        case .job(let job, let node, let epoch): try run(job, node, epoch)
         case .poll(let client): poll(client)
-        case .sync(let answer): try hear(answer)
+        case .sync(let response): try receive(response)
         case .device(let number): beginRequest(number)
         case .request(let request, let node): serve(request, node)
-        case .told(let answer): try hear(answer)
+        case .deviceResponse(let response): try handleResponse(response)
         case .read(let node): read(node)
-        case .mending: try mend()
-        case .look: try look()
-        case .staff(let attempt): administer(attempt)
-        case .farewell(let node): try dismiss(node)
-        case .hanging(let node, let life, let since): try checkHanging(node, life, since: since)
-        case .hostHanging(let node, let life, let since):
-            try checkHostHanging(node, life, since: since)
+        case .heal: try healFaults()
+        case .checkConvergence: try checkConvergence()
+        case .clusterOperator(let attempt): administer(attempt)
+        case .decommission(let node): try decommission(node)
+        case .hanging(let node, let epoch, let since): try checkHanging(node, epoch, since: since)
+        case .schedulerHanging(let node, let epoch, let since):
+            try checkSchedulerHanging(node, epoch, since: since)
         }
     }
 
-    var now: UInt64 { truth.now }
+    var now: UInt64 { trueTime.now }
 
     package var faultCount: Int { faults.count }
 
@@ -235,44 +252,45 @@ package final class Simulation {
 
     // MARK: After the storm
 
-    /// Nothing goes wrong any more: from here on, everything has to come right in bounded time.
-    private func mend() throws {
+    /// Ends all faults. From this point the cluster must converge in bounded time.
+    private func healFaults() throws {
         note("everything is mended")
-        isMended = true
+        isHealed = true
         for node in nodes {
             node.diskHangsUntil = min(node.diskHangsUntil, now)
-            node.hostHangsUntil = min(node.hostHangsUntil, now)
+            node.schedulerHangsUntil = min(node.schedulerHangsUntil, now)
         }
-        for number in underWay.keys.sorted() { try end(number) }
+        for number in activeFaults.keys.sorted() { try end(number) }
         for (number, node) in nodes.enumerated() where !node.isUp { try start(number) }
-        people.isClosing = true
+        population.isClosing = true
         closesSince = now
-        // No network is perfect, and nobody may count on the next request to make up for what was lost.
+        // Keep losing some messages, because no component may rely on a later request to make up
+        // for a loss.
         network.losesAtLeast(.perMille(50))
-        events.add(.look, at: now + Span.milliseconds(500))
+        events.add(.checkConvergence, at: now + Span.milliseconds(500))
     }
 
-    /// Looks whether it has.
-    private func look() throws {
+    /// Checks whether the cluster has converged, and throws if a deadline has passed.
+    private func checkConvergence() throws {
         let passed = now - closesSince
-        if people.isIdle, devices.isIdle(at: now), areMembersSettled, isEqual, areDisksSound,
-            isAllClosed, try areMessagesFolded
+        if population.isIdle, devices.isIdle(at: now), areMembersSettled, isEqual, areDisksHealthy,
+            isAllClosed, try areMessagesApplied
         {
             if report.settledAfter == 0 { report.settledAfter = passed }
-            silences -= 1
-            report.isSettled = silences == 0
+            finalRoundsLeft -= 1
+            report.isSettled = finalRoundsLeft == 0
             guard !report.isSettled else { return }
             closesSince = now
-            people.closeAgain()
-            for client in people.clients.indices {
-                events.add(.client(client), at: now + people.pause())
+            population.closeAgain()
+            for client in population.clients.indices {
+                events.add(.client(client), at: now + population.pause())
             }
-            // A new round: what is asked below is asked of this one.
-            return events.add(.look, at: now + Span.milliseconds(500))
+            // A new round has started, so the deadlines below apply to it from the next check.
+            return events.add(.checkConvergence, at: now + Span.milliseconds(500))
         }
-        guard people.isIdle || passed < Span.seconds(30) else {
-            let waiting = people.clients.filter { $0.errand != nil }
-                .map { "\($0.user): \($0.errand!.goal) of \($0.errand!.partition)" }
+        guard population.isIdle || passed < Span.seconds(30) else {
+            let waiting = population.clients.filter { $0.operation != nil }
+                .map { "\($0.user): \($0.operation!.goal) of \($0.operation!.partition)" }
             throw Violation(
                 "all requests are answered once all is mended",
                 "after 30 s without a fault these wait: \(waiting.joined(separator: ", "))"
@@ -296,9 +314,10 @@ package final class Simulation {
                 "after 120 s without a fault: \(positions)"
             )
         }
-        // What nobody reads is damaged all the same, until a node has read its whole log once more.
-        for place in present where nodes[place].disk.isDamaged { try nodes[place].process?.scrub() }
-        events.add(.look, at: now + Span.milliseconds(500))
+        // Corruption in entries that are never read remains until the node has scrubbed its whole
+        // log.
+        for place in present where nodes[place].disk.isCorrupt { try nodes[place].process?.scrub() }
+        events.add(.checkConvergence, at: now + Span.milliseconds(500))
     }
 
     private var isEqual: Bool {
@@ -307,25 +326,26 @@ package final class Simulation {
         }
     }
 
-    /// Whether a cut at the closed time of any node has all records: that is what backups ship.
+    /// Whether a cut at any node's closed timestamp includes all entries. Backups upload such a
+    /// cut.
     private var isAllClosed: Bool {
         let last = histories.map(\.lastClock).max() ?? .zero
         return present.count < 2
             || present.allSatisfy { number in
                 guard let node = nodes[number].process?.node else { return false }
-                return places.partitions.allSatisfy { node.closed($0) >= last }
+                return slots.partitions.allSatisfy { node.closedTimestamp($0) >= last }
             }
     }
 
-    private var areDisksSound: Bool { present.allSatisfy { nodes[$0].disk.isSound } }
+    private var areDisksHealthy: Bool { present.allSatisfy { nodes[$0].disk.isHealthy } }
 
-    /// Whether every partition has folded what others told it.
-    private var areMessagesFolded: Bool {
+    /// Whether every partition has applied all outbox messages addressed to it.
+    private var areMessagesApplied: Bool {
         get throws {
             guard let view = nodes[present[0]].process?.node.view() else { return true }
-            // What it lost is on its way to it.
+            // The node is still fetching the data that it lost.
             guard view.withheld.isEmpty else { return false }
-            for source in places.partitions {
+            for source in slots.partitions {
                 for (target, last) in try view.reader(source).outboxNumbers() {
                     let rows = view.reader(target)
                     guard try rows.counter(rows.keys.inboxSequence(source)) == last else {
@@ -340,12 +360,13 @@ package final class Simulation {
     private var positions: String {
         present.map { nodes[$0] }.map { node in
             "node \(node.id) applied \(node.applied)"
-                + (node.disk.isSound ? "" : ", and its disk is not sound: \(node.disk.damaged)")
+                + (node.disk.isHealthy
+                    ? "" : ", and its disk is not sound: \(node.disk.corruptRows)")
         }.joined(separator: "; ")
     }
 }
 
-/// The last things that happened, as lines.
+/// A bounded buffer of text lines that describe the most recent events.
 package struct Trace: Sendable {
     private static var linesMax: Int { 80 }
     package private(set) var lines: [String] = []
@@ -356,26 +377,26 @@ package struct Trace: Sendable {
     }
 }
 
-/// What a run was made of.
+/// The statistics of a run, or the sum of several runs.
 package struct SimulationReport: Sendable {
     package var nanoseconds: UInt64 = 0
     package var events = 0
-    package var turns = 0
+    package var iterations = 0
     package var requests = 0
     package var faults = 0
     package var leaderChanges = 0
     package var restarts = 0
-    /// From the last fault until all agreed.
+    /// The time from the end of the faults until convergence, in nanoseconds.
     package var settledAfter: UInt64 = 0
     package var isSettled = false
-    /// The same for the same seed and options, whatever else changes.
+    /// A hash that is identical for runs with the same seed and options.
     package var fingerprint: UInt64 = 0
 
     package init() {}
 
     package var minutes: Double { Double(nanoseconds) / 60e9 }
 
-    /// Whether enough happened for a run to mean anything, on average over a minute.
+    /// Whether the run had enough requests, faults and leader changes per minute to be meaningful.
     package var hasEnoughLoad: Bool {
         Double(requests) >= 600 * minutes && Double(faults) >= 6 * minutes
             && Double(leaderChanges) >= minutes
@@ -385,7 +406,7 @@ package struct SimulationReport: Sendable {
         var sum = one
         sum.nanoseconds += other.nanoseconds
         sum.events += other.events
-        sum.turns += other.turns
+        sum.iterations += other.iterations
         sum.requests += other.requests
         sum.faults += other.faults
         sum.leaderChanges += other.leaderChanges

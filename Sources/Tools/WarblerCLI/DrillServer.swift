@@ -7,65 +7,73 @@ import Primitives
 import Synchronization
 import Platform
 
-/// A server that is restored and started in a folder of its own, and leaves nothing behind.
+/// A temporary server for a restore drill. It is restored and started in its own directory, which
+/// is deleted afterwards.
 final class DrillServer {
-    struct Trouble: Error { let message: String }
+    struct DrillError: Error { let message: String }
 
     private static let prefix = "warbler-drill-"
     private static let keyVariable = "WARBLER_DRILL_KEY"
     private static let signals = [SIGINT, SIGTERM, SIGHUP]
     private static let interruption = Atomic(false)
-    /// Somebody ended the drill: it says nothing about the backup.
+    /// Whether a signal interrupted the drill. An interrupted drill is not evidence about the
+    /// backup.
     static var wasInterrupted: Bool { interruption.load(ordering: .relaxed) }
 
-    private let folder: String
-    /// In the environment of its processes only: what a killed drill leaves behind, nobody can read.
+    private let directory: String
+    /// The root key, which is passed only in the environment of the child processes. Data that a
+    /// killed drill leaves behind is therefore unreadable.
     private let rootKey = hexadecimal(Entropy.bytes(32))
     private var child: Subprocess?
 
-    /// - Parameter parent: Where there is room for it.
+    /// Creates the temporary directory and removes those that earlier drills abandoned.
+    ///
+    /// - Parameter parent: A directory with enough free space for the restored data.
     init(in parent: String) throws {
         for name in try fileNames(in: parent) where name.hasPrefix(Self.prefix) {
-            Self.removeIfLeft("\(parent)/\(name)")
+            Self.removeIfAbandoned("\(parent)/\(name)")
         }
         var template = Array("\(parent)/\(Self.prefix)XXXXXX".utf8CString)
         guard mkdtemp(&template) != nil else {
-            throw Trouble(
+            throw DrillError(
                 message: "Cannot create a temporary directory in \(parent): "
                     + "\(String(cString: strerror(errno)))"
             )
         }
-        folder = String(decoding: template.dropLast().map(UInt8.init(bitPattern:)), as: UTF8.self)
-        // A drill that is interrupted ends by its children's end, and tidies up.
+        directory = String(
+            decoding: template.dropLast().map(UInt8.init(bitPattern:)),
+            as: UTF8.self
+        )
+        // An interrupted drill ends when its child processes exit, and then cleans up.
         _ = Self.wasInterrupted
         for number in Self.signals {
             signal(number) { _ in DrillServer.interruption.store(true, ordering: .relaxed) }
         }
     }
 
-    /// Whoever uses it holds a lock in it.
-    private static func removeIfLeft(_ folder: String) {
-        let lock = open(folder + "/data/lock", O_RDWR | O_CLOEXEC)
+    /// Deletes the directory of an earlier drill, unless a running process holds the lock in it.
+    private static func removeIfAbandoned(_ directory: String) {
+        let lock = open(directory + "/data/lock", O_RDWR | O_CLOEXEC)
         defer { if lock >= 0 { close(lock) } }
         guard lock >= 0, flock(lock, LOCK_EX | LOCK_NB) == 0 else { return }
-        try? removeTree(folder)
+        try? removeTree(directory)
     }
 
-    private var socket: String { folder + "/admin" }
-    private var messages: String { folder + "/messages" }
+    private var socket: String { directory + "/admin" }
+    private var messages: String { directory + "/messages" }
 
-    /// Restores everything, and returns what it says of it.
-    func restore(with recoveryFile: String, from place: String?) throws -> AdminValue {
+    /// Restores the whole backup and returns the result that `warblerd` reports.
+    func restore(with recoveryFile: String, from location: String?) throws -> AdminValue {
         try configure(serverName: "drill", partitions: nil)
-        var words = ["--restore", fullPath(recoveryFile)]
-        if let place { words += ["--from", place] }
-        let output = folder + "/answer"
-        let status = wait(for: try start(words, output: output))
-        let answer = String(decoding: try readSmallFile(output) ?? [], as: UTF8.self)
-        guard status == .exited(0), let line = answer.split(separator: "\n").last,
+        var arguments = ["--restore", fullPath(recoveryFile)]
+        if let location { arguments += ["--from", location] }
+        let output = directory + "/answer"
+        let status = wait(for: try start(arguments, output: output))
+        let response = String(decoding: try readSmallFile(output) ?? [], as: UTF8.self)
+        guard status == .exited(0), let line = response.split(separator: "\n").last,
             case .result(let value)? = try? AdminReply(line: Array(line.utf8)),
             let name = value["server_name"]?.string, let partitions = value["partitions"]?.integer
-        else { throw Trouble(message: lastMessage) }
+        else { throw DrillError(message: lastMessage) }
         try configure(serverName: name, partitions: partitions)
         return value
     }
@@ -75,45 +83,45 @@ final class DrillServer {
         var settings: [AdminValue.Member] = [
             .init("server", ["name": .string(serverName)]),
             .init("listen", [["address": "127.0.0.1", "port": .integer(Int64(port))]]),
-            .init("data", ["directory": .string(folder + "/data")]),
+            .init("data", ["directory": .string(directory + "/data")]),
             .init("keys", ["provider": "env", "variable": .string(Self.keyVariable)]),
             .init("admin", ["socket_path": .string(socket)]),
         ]
         if let partitions { settings.append(.init("partitions", ["count": .integer(partitions)])) }
-        // JSON is YAML.
+        // JSON is valid YAML.
         let text = AdminValue.object(settings).json(indented: true) + "\n"
-        try replaceFile(Array(text.utf8), at: folder + "/warbler.yaml")
+        try replaceFile(Array(text.utf8), at: directory + "/warbler.yaml")
     }
 
-    /// Starts it, and returns its answer to a question once it serves.
-    func ask<Response>(_ key: CommandKey<NoArguments, Response>) throws -> Response {
+    /// Starts the server, waits until it is ready, and returns its response to a command.
+    func startAndCall<Response>(_ key: CommandKey<NoArguments, Response>) throws -> Response {
         let request = AdminRequest(key, NoArguments())
-        let child = try start([], output: folder + "/output")
+        let child = try start([], output: directory + "/output")
         self.child = child
         while true {
-            try Self.goOn()
+            try Self.checkInterruption()
             do {
                 return try AdminClient(socketPath: socket).call(request).decode()
             } catch AdminClient.Problem.refused(let failure) where failure.code != "E-NODE-REPLAY" {
-                throw Trouble(message: "\(failure.message) [\(failure.code)]")
+                throw DrillError(message: "\(failure.message) [\(failure.code)]")
             } catch is AdminClient.Problem {
-                // It is still starting.
+                // The server is still starting.
                 guard !child.hasExited() else {
                     self.child = nil
-                    throw Trouble(message: lastMessage)
+                    throw DrillError(message: lastMessage)
                 }
                 usleep(100_000)
             }
         }
     }
 
-    /// Ends it, and removes all that there was of it.
+    /// Stops the server and deletes its directory.
     func remove() {
         if let child {
             child.send(SIGTERM)
             _ = wait(for: child)
         }
-        try? removeTree(folder)
+        try? removeTree(directory)
     }
 
     // MARK: Processes
@@ -131,21 +139,21 @@ final class DrillServer {
         }
     }
 
-    private static func goOn() throws {
-        if wasInterrupted { throw Trouble(message: "the drill was interrupted") }
+    private static func checkInterruption() throws {
+        if wasInterrupted { throw DrillError(message: "the drill was interrupted") }
     }
 
-    private func start(_ words: [String], output: String) throws -> Subprocess {
-        try Self.goOn()
+    private func start(_ arguments: [String], output: String) throws -> Subprocess {
+        try Self.checkInterruption()
         setenv(Self.keyVariable, rootKey, 1)
         defer { unsetenv(Self.keyVariable) }
         do throws(Subprocess.Failure) {
             return try Subprocess(
-                [OfflineNode.daemonPath, "--config", folder + "/warbler.yaml"] + words,
+                [OfflineNode.daemonPath, "--config", directory + "/warbler.yaml"] + arguments,
                 output: .outputFile(output),
                 error: .outputFile(messages),
                 diesWithThread: true
             )
-        } catch { throw Trouble(message: "cannot run \(error)") }
+        } catch { throw DrillError(message: "cannot run \(error)") }
     }
 }

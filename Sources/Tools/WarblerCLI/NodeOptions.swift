@@ -6,7 +6,8 @@ import Glibc
 import Primitives
 import Platform
 
-/// How to find the node and how to show what it says.
+/// The options that select the node to connect to and the output format, with the functions that
+/// send commands.
 struct NodeOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
@@ -27,18 +28,19 @@ struct NodeOptions: ParsableArguments {
     @Flag(help: "Print the result as JSON, with unformatted sizes and times.")
     var json = false
 
-    /// The file named, or the usual place if there is a file.
+    /// The configuration file that was specified, or else the first readable file in a default
+    /// location.
     var configurationFile: String? {
         if let file = config ?? environmentValue("WARBLER_CONFIG") { return file }
         var candidates: [String] = []
-        if let folder = environmentValue("XDG_CONFIG_HOME") {
-            candidates.append("\(folder)/warbler/warbler.yaml")
+        if let directory = environmentValue("XDG_CONFIG_HOME") {
+            candidates.append("\(directory)/warbler/warbler.yaml")
         }
         if let home = environmentValue("HOME") {
             candidates.append("\(home)/.config/warbler/warbler.yaml")
         }
-        let everyone = "/etc/warbler/warbler.yaml"
-        candidates.insert(everyone, at: geteuid() == 0 ? 0 : candidates.count)
+        let systemFile = "/etc/warbler/warbler.yaml"
+        candidates.insert(systemFile, at: geteuid() == 0 ? 0 : candidates.count)
         return candidates.first { access($0, R_OK) == 0 }
     }
 
@@ -62,10 +64,11 @@ struct NodeOptions: ParsableArguments {
         }
     }
 
-    /// They name a node of this machine.
+    /// The environment variables that select a local node.
     static let variables = ["WARBLER_SOCKET", "WARBLER_CONFIG"]
 
-    /// Where commands go; nil for the node of this machine. The first time, a server is named on standard error.
+    /// Returns the remote login that commands use, or nil if they go to a local node. The first
+    /// call prints the remote server's address to standard error.
     func login() throws -> RemoteLogin? {
         guard socket == nil, config == nil,
             Self.variables.allSatisfy({ environmentValue($0) == nil })
@@ -73,10 +76,11 @@ struct NodeOptions: ParsableArguments {
         return try Self.chosen.get()
     }
 
-    /// Read once: a login in another terminal does not send the rest of this command elsewhere.
+    /// The saved login. It is read once, so that a login in another terminal cannot redirect the
+    /// rest of this command.
     private static let chosen = Result<RemoteLogin?, any Error> {
         let login = try RemoteLogin.current()
-        if let login { Terminal.note("Using \(login.server.address) as \(login.person).\n") }
+        if let login { Terminal.note("Using \(login.server.address) as \(login.user).\n") }
         return login
     }
 
@@ -94,22 +98,23 @@ struct NodeOptions: ParsableArguments {
 
     private static func decode<Response: Decodable>(_ result: AdminValue) throws -> Response {
         guard let response = try? result.decode(Response.self) else {
-            throw Outcome.brokeOff("the node sent a malformed response")
+            throw Outcome.incompleteResponse("the node sent a malformed response")
         }
         return response
     }
 
     private func send(_ request: AdminRequest) throws -> AdminValue {
         if let login = try login() {
-            // An export that the witness is ahead of would look cut off.
+            // Update the witness before the export starts. If the witness were ahead of the export,
+            // the export would appear truncated.
             if request.matches(\.auditExport) {
-                if request.flag("sign") { login.bearWitness() }
+                if request.flag("sign") { login.updateWitness() }
                 return try call(request, by: login)
             }
-            let answer = try call(request, by: login)
-            // Afterwards, so that it has seen this act's line.
-            login.bearWitness()
-            return answer
+            let response = try call(request, by: login)
+            // Update the witness afterwards, so that it includes the audit entry of this command.
+            login.updateWitness()
+            return response
         }
         let path = try socketPath()
         let progress = ProgressLine(isShown: !json)
@@ -131,26 +136,27 @@ struct NodeOptions: ParsableArguments {
         } catch { throw login.server.outcome(of: error, json: json) }
     }
 
-    /// Waits for a node that starts again to serve: it folds its log, which takes as long as it takes.
+    /// Waits until a restarting node is ready. The replay of its log has no time limit, but the
+    /// wait fails if the node does not respond for `startSeconds`.
     func awaitStart() throws {
         let path = try socketPath()
         let progress = ProgressLine(isShown: !json)
         defer { progress.end() }
-        // It has not ended yet.
+        // At first, the previous process may still be running.
         var isGone = false
         var silentSince = WallTime.now
         while WallTime.now < silentSince.adding(milliseconds: Self.startSeconds * 1_000) {
             usleep(200_000)
             do throws(AdminClient.Problem) {
                 let request = AdminRequest(\.status, NoArguments())
-                let answer = try AdminClient(socketPath: path).call(request)
+                let response = try AdminClient(socketPath: path).call(request)
                 silentSince = WallTime.now
-                if answer["ready"]?.bool == true {
+                if response["ready"]?.bool == true {
                     if isGone { return }
                     continue
                 }
                 isGone = true
-                if let replay = answer["replay"] { progress.show(replay) }
+                if let replay = response["replay"] { progress.show(replay) }
             } catch { isGone = true }
         }
         throw Outcome.fail(
@@ -162,7 +168,8 @@ struct NodeOptions: ParsableArguments {
 
     private static var startSeconds: UInt64 { 60 }
 
-    /// Like `call`; when no node runs, the daemon's program is run on the data instead.
+    /// Sends a command like `call`. If no node is running, runs `warblerd` on the data directory
+    /// instead.
     func callOrRunOffline<Request, Response>(
         _ key: CommandKey<Request, Response>,
         _ request: Request
@@ -202,12 +209,12 @@ struct NodeOptions: ParsableArguments {
                 ? "Run this command as root or as the user that runs the node."
                 : "Check that the node is running."
             return Outcome.fail("The node is unreachable: \(error). \(hint)", Outcome.unreachable)
-        case .interrupted(let why): return Outcome.brokeOff(why)
+        case .interrupted(let reason): return Outcome.incompleteResponse(reason)
         case .refused(let failure): return Outcome.refusal(failure, json: json)
         }
     }
 
-    /// Prints an answer as JSON or as lines for people.
+    /// Prints a response as JSON or as human-readable text.
     func show(_ value: AdminValue) {
         Terminal.show(json ? value.json(indented: true) : Report.text(value))
     }
@@ -249,7 +256,7 @@ func environmentValue(_ name: String) -> String? {
     return text.isEmpty ? nil : text
 }
 
-/// The whole environment of this process.
+/// Returns all environment variables of this process.
 func environment() -> [String: String] {
     var result: [String: String] = [:]
     var entry = environ

@@ -2,8 +2,11 @@ import AdminProtocol
 import Glibc
 import Platform
 
-/// A stopped node: the daemon's program, which lies beside this one, is run for one command. It
-/// prints the lines that the socket would carry, and refuses when another process has the data.
+/// A client that runs one command on a stopped node by starting `warblerd` from the directory of
+/// this executable.
+///
+/// `warblerd` prints the same lines as the admin socket would send. It refuses the command if
+/// another process is using the data directory.
 struct OfflineNode {
     let configurationFile: String
 
@@ -24,9 +27,9 @@ struct OfflineNode {
             throw .interrupted("cannot read the output of warblerd")
         }
         defer { fclose(stream) }
-        let answer = read(stream, progress)
+        let response = read(stream, progress)
         child.wait()
-        switch answer {
+        switch response {
         case .result(let value): return value
         case .failure(let failure): throw .refused(failure)
         default: throw .interrupted("warblerd exited without a result (see its message above)")
@@ -52,7 +55,7 @@ struct OfflineNode {
         }
     }
 
-    /// `warblerd` in the folder of this program.
+    /// The path of `warblerd` in the directory of this executable.
     static var daemonPath: String {
         var buffer = [UInt8](repeating: 0, count: 4_096)
         let count = buffer.withUnsafeMutableBytes {
@@ -64,7 +67,7 @@ struct OfflineNode {
         }
         guard count > 0 else { return "warblerd" }
         let path = String(decoding: buffer[..<count], as: UTF8.self)
-        let folder = path.prefix(through: path.lastIndex(of: "/") ?? path.startIndex)
-        return folder + "warblerd"
+        let directory = path.prefix(through: path.lastIndex(of: "/") ?? path.startIndex)
+        return directory + "warblerd"
     }
 }

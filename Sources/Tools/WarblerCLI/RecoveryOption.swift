@@ -7,7 +7,7 @@ import Glibc
 import KeyFiles
 import Primitives
 
-/// The file with the recovery key.
+/// The `--recovery-file` option, with the functions that read and write the recovery file.
 struct RecoveryOption: ParsableArguments {
     @Option(
         name: .customLong("recovery-file"),
@@ -38,7 +38,7 @@ struct RecoveryOption: ParsableArguments {
         return file
     }
 
-    func readKnown() throws -> RecoveryFile {
+    func readExisting() throws -> RecoveryFile {
         if let known = try read() { return known }
         throw Outcome.fail(
             "The recovery file \(path) does not exist. Specify its location with "
@@ -47,8 +47,9 @@ struct RecoveryOption: ParsableArguments {
         )
     }
 
-    /// Makes the file where there is none: before anything is closed with its key.
-    func readOrMake(for node: NodeOptions) throws -> RecoveryFile {
+    /// Reads the recovery file, or creates it if it does not exist. The file must exist before any
+    /// data is encrypted with its key.
+    func readOrCreate(for node: NodeOptions) throws -> RecoveryFile {
         let cluster = try node.call(\.backupSigner)
         let name = cluster.serverName
         let signer = hexadecimalBytes(cluster.signer).flatMap { BackupSigner.PublicKey($0) }
@@ -65,7 +66,7 @@ struct RecoveryOption: ParsableArguments {
         }
         do {
             let made = RecoveryFile(try RecoveryKey(), signer: signer)
-            try writeOwnFile(Array(made.text(for: name).utf8), to: path)
+            try createPrivateFile(Array(made.text(for: name).utf8), to: path)
             Terminal.note(
                 "Created a new recovery key in \(path). Backups and snapshots cannot "
                     + "be decrypted without this key. Store the file separately from the "
@@ -75,8 +76,9 @@ struct RecoveryOption: ParsableArguments {
         } catch { throw Outcome.fail("\(error)", Outcome.refused) }
     }
 
-    /// Has the file say where backups are, and how a store is reached now.
-    func note(_ target: String, section: String?) throws {
+    /// Writes the location of a backup target and its current rclone configuration to the recovery
+    /// file.
+    func recordTarget(_ target: String, section: String?) throws {
         do {
             let text = String(decoding: try readSmallFile(path) ?? [], as: UTF8.self)
             let changed = RecoveryFile.text(text, naming: target, section: section)
@@ -85,9 +87,10 @@ struct RecoveryOption: ParsableArguments {
     }
 }
 
-/// The node writes it, which has another folder of its own.
+/// Returns an absolute path. The node has a different working directory, so it cannot resolve a
+/// relative path.
 func fullPath(_ path: String) -> String {
-    guard !path.hasPrefix("/"), let folder = getcwd(nil, 0) else { return path }
-    defer { free(folder) }
-    return String(cString: folder) + "/" + path
+    guard !path.hasPrefix("/"), let directory = getcwd(nil, 0) else { return path }
+    defer { free(directory) }
+    return String(cString: directory) + "/" + path
 }

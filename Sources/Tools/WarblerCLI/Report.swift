@@ -132,7 +132,8 @@ enum Report {
         }
     }
 
-    /// Names come from users: control characters could rewrite the terminal.
+    /// Replaces control characters. Users choose names, and a control character in a name could
+    /// manipulate the terminal.
     private static func printable(_ text: String) -> String {
         String(
             String.UnicodeScalarView(

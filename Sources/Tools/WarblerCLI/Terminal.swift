@@ -1,19 +1,21 @@
 import Glibc
 import Platform
 
-/// What a person sees and types.
+/// The CLI's terminal input and output.
 enum Terminal {
     static var hasErrorTerminal: Bool { isatty(STDERR_FILENO) == 1 }
 
-    static func complain(_ message: String) { write("warbler: \(message)\n", to: STDERR_FILENO) }
+    static func printError(_ message: String) { write("warbler: \(message)\n", to: STDERR_FILENO) }
 
     static func note(_ text: String) { write(text, to: STDERR_FILENO) }
 
     static func show(_ text: String) { write(text + "\n", to: STDOUT_FILENO) }
 
-    /// Ends the process by showing a text as a picture that phones read. Returns where there is no terminal or no
-    /// `qrencode`: the text itself was printed.
-    static func endWithCode(of text: String) {
+    /// Replaces this process with `qrencode`, which displays the text as a QR code.
+    ///
+    /// The function returns if there is no terminal or `qrencode` is not installed. The caller has
+    /// already printed the text.
+    static func endWithQRCode(of text: String) {
         guard isatty(STDOUT_FILENO) == 1 else { return }
         _ = withCStrings(["qrencode", "-t", "UTF8", "-m", "2", text]) { execvp("qrencode", $0) }
     }
@@ -31,8 +33,10 @@ enum Terminal {
         }
     }
 
-    /// A password typed twice without being shown, or the first line of standard input when that
-    /// is no terminal. Nil when both are empty or the two differ.
+    /// Prompts twice for a password without echo, or reads the first line of standard input if that
+    /// is not a terminal.
+    ///
+    /// Returns nil if the input ends or the two passwords differ.
     static func readPassword(for name: String) -> String? {
         guard isatty(STDIN_FILENO) == 1 else { return readLine(strippingNewline: true) }
         var saved = termios()
@@ -47,7 +51,7 @@ enum Terminal {
         let second = readLine(strippingNewline: true)
         note("\n")
         guard let first, first == second else {
-            complain("The passwords do not match.")
+            printError("The passwords do not match.")
             return nil
         }
         return first

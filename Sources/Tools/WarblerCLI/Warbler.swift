@@ -2,8 +2,10 @@ import AdminProtocol
 import ArgumentParser
 import Observability
 
-/// The command line of a running node. Everything but `explain` and `config` is asked of the
-/// daemon over its local socket, or after `warbler login` over HTTPS; this program opens no data itself.
+/// The root command of the `warbler` CLI.
+///
+/// Most commands are sent to the daemon over its local socket, or over HTTPS after `warbler login`.
+/// `explain` and `config` need no daemon. This program never opens a node's data directory itself.
 @main
 struct Warbler: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -37,7 +39,7 @@ struct Warbler: ParsableCommand {
         version: BuildInfo.versionLine(of: "warbler"),
         subcommands: [
             LoginCommand.self, LogoutCommand.self,
-            UserCommands.self, ReportCommands.self, MediaCommands.self, DirectoryCommands.self,
+            UserCommands.self, ReportCommands.self, MediaCommands.self, LDAPCommands.self,
             AuditCommands.self, StatusCommand.self,
             ClusterCommands.self,
             RoleCommands.self, AccessCommands.self, ApprovalCommands.self,
@@ -47,23 +49,23 @@ struct Warbler: ParsableCommand {
     )
 }
 
-/// Ends the program with one of the documented statuses, after it said why.
+/// The documented exit statuses, with functions that print an error and return the matching status.
 enum Outcome {
     static let refused = ExitCode(1)
-    static let damaged = ExitCode(2)
+    static let checkFailed = ExitCode(2)
     static let usage = ExitCode(64)
     static let unreachable = ExitCode(69)
     static let interrupted = ExitCode(76)
     static let configuration = ExitCode(78)
 
     static func fail(_ message: String, _ status: ExitCode) -> ExitCode {
-        Terminal.complain(message)
+        Terminal.printError(message)
         return status
     }
 
-    static func brokeOff(_ why: String) -> ExitCode {
+    static func incompleteResponse(_ reason: String) -> ExitCode {
         fail(
-            "No complete response was received: \(why). The command may or may not have taken "
+            "No complete response was received: \(reason). The command may or may not have taken "
                 + "effect. Check its result before you retry.",
             interrupted
         )
@@ -74,7 +76,7 @@ enum Outcome {
             failure.code.hasPrefix("E-")
             ? "\nFor details, run `warbler explain \(failure.code)`." : ""
         if json { Terminal.show(AdminReply.failure(failure).line) }
-        // No server rewrites the terminal of who asks it.
+        // Replace control characters, so that a server cannot manipulate the caller's terminal.
         let lines = "\(failure.message) [\(failure.code)]\(hint)".split(separator: "\n")
         return fail(
             lines.map { Report.oneLine(.string(String($0))) }.joined(separator: "\n"),

@@ -2,7 +2,8 @@ import ArgumentParser
 import Glibc
 import Simulator
 
-/// Runs whole clusters on virtual time, and says what broke.
+/// The `warbler-sim` command, which runs whole clusters on virtual time and reports violated
+/// invariants.
 @main
 struct WarblerSim: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -53,8 +54,8 @@ struct WarblerSim: ParsableCommand {
     var plant: String?
 
     func validate() throws {
-        if let plant, !Planting.bugs.contains(plant) {
-            let bugs = Planting.bugs.isEmpty ? "none" : Planting.bugs.joined(separator: ", ")
+        if let plant, !PlantedBugs.bugs.contains(plant) {
+            let bugs = PlantedBugs.bugs.isEmpty ? "none" : PlantedBugs.bugs.joined(separator: ", ")
             throw ValidationError("this build has no bug \(plant); it has \(bugs)")
         }
         guard seeds > 0 else { throw ValidationError("--seeds must be 1 or more") }
@@ -67,43 +68,43 @@ struct WarblerSim: ParsableCommand {
     }
 
     func run() throws {
-        if let plant { Planting.plant(plant) }
+        if let plant { PlantedBugs.plant(plant) }
         var total = SimulationReport()
         let began = processorTime()
         for seed in seed..<seed + seeds {
             let options = options(seed)
-            say("\(options)")
+            printLine("\(options)")
             let simulation = try Simulation(options)
             do {
                 try simulation.run()
             } catch {
                 if plant != nil {
-                    // That it is found is all there is to know.
-                    say("BROKEN: \(error)")
+                    // For a planted bug only the detection matters, so the run is not shrunk.
+                    printLine("BROKEN: \(error)")
                     throw ExitCode(1)
                 }
                 if whole {
-                    for line in simulation.trace.lines { say("    " + line) }
-                    say("BROKEN: \(error)")
+                    for line in simulation.trace.lines { printLine("    " + line) }
+                    printLine("BROKEN: \(error)")
                     throw ExitCode(1)
                 }
                 let found = Shrinker(options).run()
-                say("")
-                for line in found.trace.suffix(trace ? .max : 40) { say("    " + line) }
-                say("\nBROKEN: \(error)")
-                say(
+                printLine("")
+                for line in found.trace.suffix(trace ? .max : 40) { printLine("    " + line) }
+                printLine("\nBROKEN: \(error)")
+                printLine(
                     "\(found.faults) of \(simulation.faultCount) faults are needed. To see it again:"
                 )
-                say("    warbler-sim --seed \(seed) --minutes \(minutes)\(arguments(found))")
+                printLine("    warbler-sim --seed \(seed) --minutes \(minutes)\(arguments(found))")
                 throw ExitCode(1)
             }
-            if trace { for line in simulation.trace.lines { say("    " + line) } }
+            if trace { for line in simulation.trace.lines { printLine("    " + line) } }
             total = total + simulation.report
         }
         let spent = processorTime() - began
-        say(summary(of: total, seconds: spent))
+        printLine(summary(of: total, seconds: spent))
         guard total.hasEnoughLoad else {
-            say(
+            printLine(
                 "Too little happened: 600 requests, 6 faults and a change of leader a minute count."
             )
             throw ExitCode(2)
@@ -119,7 +120,7 @@ struct WarblerSim: ParsableCommand {
         return options
     }
 
-    private func arguments(_ found: Shrinker.Found) -> String {
+    private func arguments(_ found: Shrinker.ShrinkResult) -> String {
         var text = nodes.map { " --nodes \($0)" } ?? ""
         if let members { text += members ? " --members" : " --no-members" }
         if let plant { text += " --plant \(plant)" }
@@ -138,7 +139,7 @@ struct WarblerSim: ParsableCommand {
             \(tenths(Double(total.events) / seconds / 1_000)) thousand events a second
             per simulated minute: \(perMinute(total.requests)) requests, \
             \(perMinute(total.faults)) faults, \(perMinute(total.leaderChanges)) changes of leader, \
-            \(perMinute(total.restarts)) starts, \(perMinute(total.turns)) turns
+            \(perMinute(total.restarts)) starts, \(perMinute(total.iterations)) turns
             all agreed at most \(tenths(Double(total.settledAfter) / 1e9)) s after the last fault; \
             fingerprint \(String(total.fingerprint, radix: 16))
             """
@@ -146,15 +147,16 @@ struct WarblerSim: ParsableCommand {
 
     private func tenths(_ value: Double) -> String { "\((value * 10).rounded() / 10)" }
 
-    /// Seconds that this process has used of a core.
+    /// Returns the CPU time that this process has used, in seconds.
     private func processorTime() -> Double {
         var time = timespec()
         clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &time)
         return Double(time.tv_sec) + Double(time.tv_nsec) / 1e9
     }
 
-    /// At once, so that the last line names the seed when a node's own checks end the process.
-    private func say(_ line: String) {
+    /// Prints and flushes a line, so that the output names the seed even if an assertion in a node
+    /// terminates the process.
+    private func printLine(_ line: String) {
         print(line)
         fflush(nil)
     }

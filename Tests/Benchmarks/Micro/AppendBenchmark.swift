@@ -4,25 +4,30 @@ import MessageLog
 import Primitives
 import RocksKeyValue
 
-/// The log against the store below it: the same bytes in the same batches through the same
-/// encrypting file system, once by `MessageLog.append` and once as bare rows. Pairs alternate.
+/// A benchmark that compares the Raft log with the store beneath it.
+///
+/// It writes the same bytes in the same batches through the same encrypting file system,
+/// alternately with `MessageLog.append` and as plain rows.
 struct AppendBenchmark {
     private static let bodyBytes = 256
-    private let folder: String
+    private let directory: String
     private let key: [UInt8]
 
-    /// - Parameter folder: an existing folder on the disk to measure; what is made there is removed.
-    init(folder: String) {
-        self.folder = folder + "/append-\(getpid())"
+    /// Creates the benchmark.
+    ///
+    /// - Parameter directory: An existing directory on the disk to measure. The files created there
+    ///   are removed afterwards.
+    init(directory: String) {
+        self.directory = directory + "/append-\(getpid())"
         key = (0..<32).map { UInt8($0) }
     }
 
     func run(seconds: Double) throws {
         try FileManager.default.createDirectory(
-            atPath: folder,
+            atPath: directory,
             withIntermediateDirectories: true
         )
-        defer { try? FileManager.default.removeItem(atPath: folder) }
+        defer { try? FileManager.default.removeItem(atPath: directory) }
         for batch in [1, 8, 64] {
             var pairs: [(log: Sample, raw: Sample)] = []
             let each = seconds / 10
@@ -34,16 +39,16 @@ struct AppendBenchmark {
             report("append, synced, by \(batch)", median(pairs.map(\.log.rate)), "records/s")
             report("bare rows, synced, by \(batch)", median(pairs.map(\.raw.rate)), "records/s")
             let ratio = median(pairs.map { 100 * $0.log.rate / $0.raw.rate })
-            report("append over bare rows, by \(batch)", ratio, "%", bar: 50)
+            report("append over bare rows, by \(batch)", ratio, "%", target: 50)
             let work = median(pairs.map { 100 * $0.raw.cpu / $0.log.cpu })
             report("the same by CPU time, by \(batch)", work, "%")
         }
     }
 
     private struct Sample {
-        /// Records per second of the wall.
+        /// Entries per second of wall-clock time.
         var rate: Double
-        /// CPU seconds per record, of the whole process.
+        /// CPU seconds per entry, for the whole process.
         var cpu: Double
     }
 
@@ -53,11 +58,11 @@ struct AppendBenchmark {
         name: String,
         byLog: Bool
     ) throws -> Sample {
-        let store = try open(folder + "/" + name)
+        let store = try open(directory + "/" + name)
         defer { try? store.close() }
-        var log = try MessageLog.recover(PartitionID(1), from: store, mark: nil).log
+        var log = try MessageLog.recover(PartitionID(1), from: store, watermark: nil).log
         let body = (0..<Self.bodyBytes).map { UInt8(truncatingIfNeeded: $0 &* 131) }
-        // A bare row has the same key and as many bytes as the log's.
+        // A plain row has the same key and size as a row of the log.
         let row = body + [UInt8](repeating: 1, count: try overhead(body))
         var count = 0
         let (start, startWork) = (wallSeconds(), processSeconds())
@@ -97,10 +102,10 @@ struct AppendBenchmark {
         return writer.bytes
     }
 
-    /// How many bytes the log adds to a body.
+    /// Returns the number of bytes that the log adds to a body.
     private func overhead(_ body: [UInt8]) throws -> Int {
         let store = MemoryKeyValueStore(families: LogFamilies.all)
-        var log = try MessageLog.recover(PartitionID(1), from: store, mark: nil).log
+        var log = try MessageLog.recover(PartitionID(1), from: store, watermark: nil).log
         var batch = WriteBatch()
         try log.append([entry(LogIndex(1), body)], into: &batch)
         var bare = WriteBatch()
@@ -108,7 +113,7 @@ struct AppendBenchmark {
         return batch.byteSize - bare.byteSize
     }
 
-    /// As the daemon opens its log.
+    /// Opens a store with the options that the daemon uses for its log.
     private func open(_ path: String) throws -> RocksKeyValueStore {
         let encryption = try RocksOptions.Encryption.keys(
             current: 1,
@@ -126,7 +131,7 @@ struct AppendBenchmark {
                         insertHintPrefixBytes: 2,
                         compaction: .log
                     ),
-                    RocksFamily(LogFamilies.passing, compression: .none, bloomBitsPerKey: 0),
+                    RocksFamily(LogFamilies.compactable, compression: .none, bloomBitsPerKey: 0),
                     RocksFamily(LogFamilies.meta, bloomBitsPerKey: 0),
                 ],
                 encryption: encryption

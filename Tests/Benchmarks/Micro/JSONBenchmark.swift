@@ -1,11 +1,12 @@
 import MatrixModel
 
-/// Parsing and canonical form of what a homeserver reads all day: events of a timeline.
+/// A benchmark of JSON parsing and canonical encoding, using timeline events as a typical input.
 struct JSONBenchmark {
     private let text: [UInt8]
 
     init() {
-        // Unlike members, escapes, numbers and text beyond ASCII, as clients send them.
+        // The events have varied members, escapes, numbers and non-ASCII text, as clients send
+        // them.
         var events: [String] = []
         for number in 0..<400 {
             events.append(
@@ -28,13 +29,13 @@ struct JSONBenchmark {
             let document = try JSONDocument(parsing: text)
             return document.root.isNull ? 0 : text.count
         }
-        report("JSON parse", parsed, "MB/s of thread time", bar: 400)
+        report("JSON parse", parsed, "MB/s of thread time", target: 400)
         let document = try JSONDocument(parsing: text)
         let canonical = try megabytesPerSecond(seconds) { try document.root.canonical().count }
-        report("JSON canonical", canonical, "MB/s of thread time", bar: 200)
+        report("JSON canonical", canonical, "MB/s of thread time", target: 200)
     }
 
-    /// `body` says how many bytes it went through.
+    /// Returns the throughput of `body`, which returns the number of bytes that it processed.
     private func megabytesPerSecond(_ seconds: Double, _ body: () throws -> Int) rethrows -> Double
     {
         var bytes = 0

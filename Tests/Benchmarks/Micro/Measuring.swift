@@ -1,12 +1,12 @@
 import Glibc
 
-/// Time this thread spent working, so that a busy machine does not blur the result. Seconds.
+/// Returns this thread's CPU time in seconds, which other load on the machine does not distort.
 func threadSeconds() -> Double { seconds(of: CLOCK_THREAD_CPUTIME_ID) }
 
-/// Time of the whole process, RocksDB's threads included. Seconds.
+/// Returns the CPU time of the whole process in seconds, including RocksDB's threads.
 func processSeconds() -> Double { seconds(of: CLOCK_PROCESS_CPUTIME_ID) }
 
-/// Time of the wall, for what waits for a disk. Seconds.
+/// Returns the monotonic time in seconds, for measurements that include waiting for a disk.
 func wallSeconds() -> Double { seconds(of: CLOCK_MONOTONIC) }
 
 private func seconds(of clock: clockid_t) -> Double {
@@ -22,18 +22,19 @@ func median(_ values: [Double]) -> Double {
         ? sorted[sorted.count / 2] : (sorted[sorted.count / 2 - 1] + sorted[sorted.count / 2]) / 2
 }
 
-/// With one digit behind the point, and two below ten.
-func figure(_ value: Double) -> String {
+/// Formats a value with two decimal places below 10, one below 1,000 and none otherwise.
+func formatted(_ value: Double) -> String {
     let digits = value < 10 ? 100.0 : value < 1_000 ? 10.0 : 1.0
     let rounded = (value * digits).rounded() / digits
     return digits == 1 ? "\(Int(rounded))" : "\(rounded)"
 }
 
-/// "name   figure unit", and the bar it is to reach where there is one.
-func report(_ name: String, _ value: Double, _ unit: String, bar: Double? = nil) {
+/// Prints a measurement with its name and unit, and whether it reaches `target` if one is given.
+func report(_ name: String, _ value: Double, _ unit: String, target: Double? = nil) {
     let padding = String(repeating: " ", count: max(1, 44 - name.utf8.count))
-    let verdict = bar.map {
-        value >= $0 ? "  (at least \(figure($0)): reached)" : "  (at least \(figure($0)): MISSED)"
+    let comparison = target.map {
+        value >= $0
+            ? "  (at least \(formatted($0)): reached)" : "  (at least \(formatted($0)): MISSED)"
     }
-    print("\(name)\(padding)\(figure(value)) \(unit)\(verdict ?? "")")
+    print("\(name)\(padding)\(formatted(value)) \(unit)\(comparison ?? "")")
 }

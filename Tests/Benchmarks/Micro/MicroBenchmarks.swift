@@ -1,12 +1,14 @@
 import Glibc
 
-/// What single parts do, without a server. A bar of `Specs/Explanation/Performance.md` stands beside its
-/// figure; a run of two seconds on a busy machine says nothing about speed.
+/// A command that benchmarks individual components without a server.
+///
+/// Each result is printed with its target from `Specs/Explanation/Performance.md`, if it has one. A
+/// two-second run on a busy machine is not a meaningful measurement.
 @main
 enum MicroBenchmarks {
     static func main() throws {
         var seconds = 10.0
-        var folder = "."
+        var directory = "."
         var parts: [String] = []
         var arguments = CommandLine.arguments.dropFirst().makeIterator()
         while let argument = arguments.next() {
@@ -18,7 +20,7 @@ enum MicroBenchmarks {
                 seconds = number
             case "--folder":
                 guard let path = arguments.next() else { usage() }
-                folder = path
+                directory = path
             case "json", "raft", "append", "audit": parts.append(argument)
             default: usage()
             }
@@ -30,8 +32,8 @@ enum MicroBenchmarks {
             case "raft":
                 var benchmark = try ReplicationBenchmark()
                 try benchmark.run(seconds: seconds / 2)
-            case "audit": try measureAudit(seconds: seconds, in: folder)
-            default: try AppendBenchmark(folder: folder).run(seconds: seconds)
+            case "audit": try measureAudit(seconds: seconds, in: directory)
+            default: try AppendBenchmark(directory: directory).run(seconds: seconds)
             }
         }
     }

@@ -1,11 +1,11 @@
 import Primitives
 import Raft
 
-/// Three voters in one thread, no disk, no network: what the Raft core alone costs.
+/// A benchmark of the Raft core alone: three voters in one thread, with no disk or network.
 struct ReplicationBenchmark {
     private static let bodyBytes = 256
     private var nodes: [RaftNode<MemoryLog>]
-    /// `MsgApp` and `MsgAppResp` steps.
+    /// The number of `MsgApp` and `MsgAppResp` messages processed.
     private var steps = 0
 
     init() throws {
@@ -23,10 +23,11 @@ struct ReplicationBenchmark {
         settle()
     }
 
-    /// Replicates one entry at a time, the most expensive way, then sixteen.
+    /// Replicates entries one at a time, which is the most expensive case, and then in batches of
+    /// 16.
     mutating func run(seconds: Double) throws {
         let alone = try measure(seconds, batch: 1)
-        report("Raft, 3 voters, 256 B", alone.steps, "steps/s of thread time", bar: 1_000_000)
+        report("Raft, 3 voters, 256 B", alone.steps, "steps/s of thread time", target: 1_000_000)
         report("Raft, entries one at a time", alone.entries, "entries/s of thread time")
         let together = try measure(seconds, batch: 16)
         report("Raft, entries by sixteen", together.entries, "entries/s of thread time")
@@ -57,19 +58,20 @@ struct ReplicationBenchmark {
         return (Double(steps) / (end - start), Double(entries) / (end - start))
     }
 
-    /// Every disk and state machine is done at once.
+    /// Runs all nodes until they are idle. Disk writes and state machine updates complete
+    /// immediately.
     private mutating func settle() {
         var isBusy = true
         while isBusy {
             isBusy = false
             for node in nodes.indices where nodes[node].hasReady {
                 isBusy = true
-                turn(node)
+                processReady(node)
             }
         }
     }
 
-    private mutating func turn(_ node: Int) {
+    private mutating func processReady(_ node: Int) {
         let ready = nodes[node].takeReady()
         for message in ready.messages { deliver(message) }
         if let task = ready.append {

@@ -1,6 +1,6 @@
 #!/bin/bash
-# The log of one partition on three nodes as a peer of the benchmarks: `url` is where its leader appends what is
-# posted. Verbs and settings are those of warbler-one.sh.
+# Run three Warbler nodes to benchmark the log of one partition. `url` prints the leader's append endpoint.
+# The commands and settings are those of warbler-one.sh.
 set -eu
 HERE=$(cd "$(dirname "$0")" && pwd)
 export PORT=${PORT:-8228} NODES=3 PARTITIONS=1

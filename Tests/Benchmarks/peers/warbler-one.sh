@@ -7,7 +7,7 @@
 #   SERVER_NAME   The Matrix server name (default: bench.localhost).
 #   REGISTRATION  open, token or closed (default: open).
 #   RATE_LIMITS   on or off; off passes --bench (default: off).
-#   ENCRYPTION    on or off; off passes --bench-plain, which disables layer 1 (default: on).
+#   ENCRYPTION    on or off; off passes --bench-plain, which disables file encryption (default: on).
 #   NODES         The number of nodes (default: 1).
 #   PARTITIONS    The number of partitions (default: that of warblerd).
 # WARBLER_BIN is the directory that contains warblerd and warbler (default: .build-test). A data
@@ -33,10 +33,10 @@ if [ "$ENCRYPTION" = off ]; then FLAGS+=(--bench-plain); fi
 folder() { if [ "$1" = 1 ]; then echo "$DIR"; else echo "$DIR/node$1"; fi; }
 port() { echo $((PORT + $1 - 1)); }
 daemon() { if [ "$1" = 1 ]; then echo warblerd; else echo "warblerd$1"; fi; }
-# Words for a node's `warbler`, by its number; the answer's lines are those of indented JSON.
+# Runs `warbler` for the node with the given number. The output is indented JSON.
 ask() { "${WARBLERD%d}" "${@:2}" --socket "$(folder "$1")/admin.sock" --json; }
 
-# Until /readyz answers 200, the daemon's end, or a minute.
+# Waits until /readyz returns 200, the daemon exits or a minute has passed.
 wait_ready() {
     local answer
     for _ in $(seq 600); do
@@ -83,7 +83,7 @@ logging:
 Y
 }
 
-# Lets a further node in, the first time.
+# Joins an additional node to the cluster on its first start.
 join() {
     local at words=(cluster add "node$1")
     at=$(folder "$1")
@@ -99,7 +99,7 @@ start_node() {
         ${FLAGS[@]+"${FLAGS[@]}"}
 }
 
-# Until all nodes vote that are to.
+# Waits until all intended voters have become voters.
 wait_whole() {
     local seen
     for _ in $(seq 600); do
@@ -135,7 +135,7 @@ S
 start)
     cd "$DIR"
     for node in $(seq "$NODES"); do
-        # A node that was let in before needs another one to become ready.
+        # A node that has already joined needs another running node to become ready.
         if [ "$node" = 1 ] || [ -f "$(folder "$node")/data/peers" ]; then start_node "$node"; fi
     done
     wait_ready 1
@@ -154,7 +154,7 @@ pids)
     ;;
 url) for node in $(seq "$NODES"); do echo "http://127.0.0.1:$(port "$node")"; done | paste -sd, ;;
 append-url)
-    # Where partition 1 is led: clients of every system are pointed at its leader.
+    # Print the leader of partition 1, because the benchmarks send to the leader of every system.
     ask 1 user show log >/dev/null 2>&1 || ask 1 user create log --generate-password >/dev/null
     for node in $(seq "$NODES"); do
         ask "$node" status | grep -A1 '"partition": "1"' | grep -q true || continue

@@ -1,4 +1,4 @@
 #!/bin/bash
-# Three nodes of Warbler on loopback as a peer of the benchmarks: everything is on two disks before it is answered.
-# Verbs and settings are those of warbler-one.sh; `url` names all three.
+# Run three Warbler nodes on loopback. Every write is durable on two nodes before it is acknowledged.
+# The commands and settings are those of warbler-one.sh. `url` prints the URLs of all three nodes.
 PORT=${PORT:-8218} NODES=3 exec "$(dirname "$0")/warbler-one.sh" "$@"

@@ -13,38 +13,40 @@ private let accounts = PartitionID(2)
 private let alice: UserID = "@alice:t"
 private let room: RoomID = "!r:t"
 
+/// Tests of the change feed: subscriptions, wake-ups, room activity and typing notifications.
 @Suite("Change feed")
 struct ChangeFeedTests {
-    /// Runs what the feed hands over, and counts how often it did.
-    private final class Bells: Sendable {
+    /// A test double that runs the feed's wake callbacks and records the batches and the waiters
+    /// woken.
+    private final class WakeRecorder: Sendable {
         private let counts = Mutex<(handOvers: Int, rung: [String])>((0, []))
 
-        func takeOver(_ wakes: [ChangeFeed.Wake]) {
+        func runBatch(_ wakes: [ChangeFeed.Wake]) {
             counts.withLock { $0.handOvers += 1 }
             for wake in wakes { wake() }
         }
 
-        func bell(_ name: String) -> ChangeFeed.Wake {
+        func wake(_ name: String) -> ChangeFeed.Wake {
             { [self] in counts.withLock { $0.rung.append(name) } }
         }
 
-        var handOvers: Int { counts.withLock { $0.handOvers } }
-        var rung: [String] { counts.withLock { $0.rung } }
+        var batches: Int { counts.withLock { $0.handOvers } }
+        var woken: [String] { counts.withLock { $0.rung } }
     }
 
-    private let bells = Bells()
+    private let wakeRecorder = WakeRecorder()
     private let feed: ChangeFeed
 
     init() {
-        let bells = bells
-        feed = ChangeFeed { bells.takeOver($0) }
+        let wakeRecorder = wakeRecorder
+        feed = ChangeFeed { wakeRecorder.runBatch($0) }
         feed.publish([], partition: rooms, applied: LogIndex(10))
         feed.publish([], partition: accounts, applied: LogIndex(20))
     }
 
     private func position(_ index: UInt64) -> StreamPosition { StreamPosition(LogIndex(index), 0) }
 
-    private func say(_ index: UInt64, in room: RoomID = room) {
+    private func publishEvent(_ index: UInt64, in room: RoomID = room) {
         feed.publish(
             [.room(roomID: room, position: position(index))],
             partition: rooms,
@@ -52,23 +54,23 @@ struct ChangeFeedTests {
         )
     }
 
-    /// A subscription that follows rooms, and its serial.
-    private func listen(_ user: UserID = alice, in names: [RoomID] = [room]) -> FeedListening {
+    /// Returns a subscription that follows the given rooms, with its current serial number.
+    private func listen(_ user: UserID = alice, in names: [RoomID] = [room]) -> FeedListenResult {
         let first = feed.listen(userID: user, account: accounts, now: 0)
         if first.isNew { feed.follow(first.subscription, rooms: names) }
         return feed.listen(userID: user, account: accounts, now: 0)
     }
 
-    private func wait(_ listening: FeedListening, _ name: String = "bell") -> FeedWaiter? {
+    private func wait(_ listening: FeedListenResult, _ name: String = "bell") -> FeedWaiter? {
         feed.wait(
             listening.subscription,
             after: listening.serial,
             now: 0,
-            bells.bell(name)
+            wakeRecorder.wake(name)
         )
     }
 
-    @Test("The feed knows the only event between two places, and since when no receipt came")
+    @Test("The feed reports the only event between two positions and the index of the last receipt")
     func onlyEvent() {
         func only(_ from: UInt64, _ to: UInt64) -> StreamPosition? {
             feed.onlyEvent(
@@ -79,12 +81,12 @@ struct ChangeFeedTests {
             )
         }
         #expect(only(10, 12) == nil)
-        say(12)
+        publishEvent(12)
         #expect(only(10, 12) == position(12))
         #expect(only(12, 13) == nil)
-        // Before its time there may have been more.
+        // The feed has no information about events from before it started.
         #expect(only(9, 12) == nil)
-        say(14)
+        publishEvent(14)
         #expect(only(10, 14) == nil)
         #expect(only(10, 13) == nil)
         #expect(only(12, 14) == position(14))
@@ -99,123 +101,123 @@ struct ChangeFeedTests {
         #expect(feed.lastReceipt(in: room, of: PartitionID(3)) == nil)
     }
 
-    @Test("An event rings everybody who waits on its room, all with one hand-over")
-    func rings() throws {
+    @Test("An event wakes all waiters of its room in one batch")
+    func wakesRoomWaiters() throws {
         #expect(wait(listen(), "alice") != nil)
         #expect(wait(listen("@bob:t"), "bob") != nil)
         #expect(wait(listen("@carol:t", in: ["!other:t"]), "carol") != nil)
-        say(11)
-        #expect(bells.rung.sorted() == ["alice", "bob"])
-        #expect(bells.handOvers == 1)
+        publishEvent(11)
+        #expect(wakeRecorder.woken.sorted() == ["alice", "bob"])
+        #expect(wakeRecorder.batches == 1)
         #expect(feed.statistics.waiters == 1)
-        // Once is once.
-        say(12)
-        #expect(bells.rung.count == 2)
+        // A waiter is woken only once.
+        publishEvent(12)
+        #expect(wakeRecorder.woken.count == 2)
     }
 
-    @Test("Whoever looked before something happened may not wait for it")
-    func listenThenLook() {
+    @Test("A wait is refused if a change arrived after the serial number was read")
+    func staleSerial() {
         let listening = listen()
-        say(11)
+        publishEvent(11)
         #expect(wait(listening) == nil)
         #expect(wait(listen()) != nil)
-        #expect(bells.rung == [])
+        #expect(wakeRecorder.woken == [])
     }
 
-    @Test("A wait that is given up does not ring, and one that rang cannot be given up")
+    @Test("A cancelled wait is not woken, and a woken wait cannot be cancelled")
     func givingUp() throws {
         let one = try #require(wait(listen(), "one"))
         let two = try #require(wait(listen(), "two"))
-        #expect(feed.giveUp(one))
-        #expect(!feed.giveUp(one))
-        say(11)
-        #expect(bells.rung == ["two"])
-        #expect(!feed.giveUp(two))
+        #expect(feed.cancel(one))
+        #expect(!feed.cancel(one))
+        publishEvent(11)
+        #expect(wakeRecorder.woken == ["two"])
+        #expect(!feed.cancel(two))
         #expect(feed.statistics.waiters == 0)
     }
 
-    @Test("Whoever waits for positions is woken once, when the last of them is there")
+    @Test("A wait for several positions is woken once, when the last position is published")
     func milestones() throws {
-        func wait(_ bell: String, _ positions: [PartitionID: UInt64]) -> FeedMilestone? {
+        func wait(_ wake: String, _ positions: [PartitionID: UInt64]) -> FeedMilestone? {
             feed.whenPublished(
                 positions.map { (partition: $0.key, index: LogIndex($0.value)) },
-                bells.bell(bell)
+                wakeRecorder.wake(wake)
             )
         }
         feed.publish([], partition: rooms, applied: LogIndex(10))
         #expect(wait("none", [rooms: 10]) == nil)
         let both = try #require(wait("both", [rooms: 12, accounts: 100]))
         let given = try #require(wait("given up", [rooms: 11]))
-        #expect(feed.giveUp(given))
-        #expect(!feed.giveUp(given))
+        #expect(feed.cancel(given))
+        #expect(!feed.cancel(given))
         feed.publish([], partition: accounts, applied: LogIndex(100))
         feed.publish([], partition: rooms, applied: LogIndex(11))
-        #expect(bells.rung == [])
+        #expect(wakeRecorder.woken == [])
         feed.publish([], partition: rooms, applied: LogIndex(13))
         feed.publish([], partition: rooms, applied: LogIndex(14))
-        #expect(bells.rung == ["both"])
-        #expect(!feed.giveUp(both))
+        #expect(wakeRecorder.woken == ["both"])
+        #expect(!feed.cancel(both))
     }
 
-    @Test("Where people follow more rooms than it remembers, it seldom looks for some to forget")
+    @Test("The feed evicts rooms only rarely when users follow more rooms than its limit")
     func manyFollowed() {
         let followed = (0...ChangeFeed.roomsMax).map { number -> RoomID in "!\(number):t" }
         _ = listen(in: followed)
-        say(11, in: followed[0])
-        say(12, in: "!unfollowed:t")
-        say(13, in: followed[1])
+        publishEvent(11, in: followed[0])
+        publishEvent(12, in: "!unfollowed:t")
+        publishEvent(13, in: followed[1])
         #expect(feed.statistics.rooms == followed.count + 1)
         let known = feed.activity(of: [(followed[2], rooms, LogIndex(11))])
         #expect(known == [.quiet], "what it knew at the first look")
-        for number in 0...followed.count / 2 { say(14, in: "!other\(number):t") }
+        for number in 0...followed.count / 2 { publishEvent(14, in: "!other\(number):t") }
         #expect(
             feed.statistics.rooms <= followed.count + 1,
             "it does forget when there are many more"
         )
     }
 
-    @Test("A join is followed from then on, a leave no longer")
+    @Test("A subscription follows a room after a join and stops following it after a leave")
     func membership() {
         let listening = listen(in: [])
-        func change(_ word: String, _ index: UInt64) {
+        func change(_ membership: String, _ index: UInt64) {
             feed.publish(
-                [.membership(userID: alice, roomID: room, membership: word)],
+                [.membership(userID: alice, roomID: room, membership: membership)],
                 partition: rooms,
                 applied: LogIndex(index)
             )
         }
         #expect(wait(listening) != nil)
-        say(11)
-        #expect(bells.rung == [])
+        publishEvent(11)
+        #expect(wakeRecorder.woken == [])
         change("join", 12)
-        say(13)
-        #expect(bells.rung.count == 1)
+        publishEvent(13)
+        #expect(wakeRecorder.woken.count == 1)
         #expect(wait(listen()) != nil)
         change("leave", 14)
-        say(15)
-        #expect(bells.rung.count == 1)
+        publishEvent(15)
+        #expect(wakeRecorder.woken.count == 1)
     }
 
-    @Test("Account changes, lost devices and a deactivation ring too")
+    @Test("Account changes, revoked tokens, deactivation and receipts wake waiters")
     func accountChanges() {
         let changes: [Change] = [
-            .user(userID: alice, .memberships), .user(userID: alice, .wishes),
-            .user(userID: alice, .accountData), .tokensVoided(userID: alice, deviceIDs: ["D"]),
+            .user(userID: alice, .memberships), .user(userID: alice, .pushSettings),
+            .user(userID: alice, .accountData), .tokensRevoked(userID: alice, deviceIDs: ["D"]),
             .deactivated(userID: alice), .receipts(roomID: room, index: LogIndex(26)),
         ]
         for (number, change) in changes.enumerated() {
             #expect(wait(listen()) != nil)
             feed.publish([change], partition: accounts, applied: LogIndex(21 + UInt64(number)))
-            #expect(bells.rung.count == number + 1)
+            #expect(wakeRecorder.woken.count == number + 1)
         }
-        // Nothing of the account is unknown, and each part of it last changed at an index of its own.
+        // The feed tracks the index of the last change separately for each part of the account.
         let floors = listen().account
         #expect(floors.memberships == LogIndex(21))
-        #expect(floors.wishes == LogIndex(22))
+        #expect(floors.notificationSettings == LogIndex(22))
         #expect(floors.accountData == LogIndex(23))
     }
 
-    @Test("A room is quiet, talked in, changed or unknown, by index")
+    @Test("Room activity since an index is reported as quiet, new events only, changed or unknown")
     func activity() {
         func activity(
             _ index: UInt64,
@@ -224,12 +226,12 @@ struct ChangeFeedTests {
         ) -> FeedActivity {
             feed.activity(of: [(name, partition, LogIndex(index))])[0]
         }
-        // Nothing is known of what came before the node started.
+        // The feed has no information about changes from before the node started.
         #expect(activity(9) == .unknown)
         #expect(activity(10) == .quiet)
-        say(11)
+        publishEvent(11)
         #expect(activity(9) == .changed)
-        #expect(activity(10) == .said)
+        #expect(activity(10) == .eventsOnly)
         #expect(activity(11) == .quiet)
         #expect(activity(10, "!other:t") == .quiet)
         #expect(activity(50, in: PartitionID(9)) == .unknown)
@@ -244,50 +246,50 @@ struct ChangeFeedTests {
         #expect(all == [.changed, .quiet, .changed])
     }
 
-    @Test("Positions only grow, and bound what an answer may tell")
+    @Test("Published positions never decrease and are the upper bound of a response")
     func positions() {
         #expect(feed.published(rooms) == LogIndex(10))
         #expect(feed.published(PartitionID(9)) == nil)
-        say(15)
+        publishEvent(15)
         feed.publish([], partition: rooms, applied: LogIndex(12))
         let listening = listen()
         #expect(listening.bound(rooms) == LogIndex(15))
         #expect(listening.bound(PartitionID(9)) == LogIndex(.max))
     }
 
-    private func typingNews(
+    private func typingUpdates(
         _ known: [UInt64],
         roomsMax: Int = 64,
         now: WallTime
-    ) -> TypingNews {
-        feed.typingNews(listen().subscription, known: known, roomsMax: roomsMax, now: now)
+    ) -> TypingUpdates {
+        feed.typingUpdates(listen().subscription, known: known, roomsMax: roomsMax, now: now)
     }
 
-    @Test("Typing is told to who does not know it, and ends by itself")
+    @Test("Typing notifications are sent only to clients that lack them, and expire automatically")
     func typing() {
-        let silent = typingNews([], now: 0)
+        let silent = typingUpdates([], now: 0)
         #expect(silent.rooms == [] && silent.known == [])
         #expect(wait(listen()) != nil)
         feed.setTyping(roomID: room, userID: "@bob:t", until: 100, now: 0)
-        #expect(bells.rung.count == 1)
-        let begun = typingNews([], now: 50)
+        #expect(wakeRecorder.woken.count == 1)
+        let begun = typingUpdates([], now: 50)
         #expect(begun.rooms.map(\.roomID) == [room] && begun.rooms[0].userIDs == ["@bob:t"])
-        #expect(typingNews(begun.known, now: 50).rooms == [])
-        // The same again changes nothing but the end.
+        #expect(typingUpdates(begun.known, now: 50).rooms == [])
+        // Repeating a typing notification changes only its expiry time.
         feed.setTyping(roomID: room, userID: "@bob:t", until: 200, now: 60)
-        let same = typingNews(begun.known, now: 150)
+        let same = typingUpdates(begun.known, now: 150)
         #expect(same.rooms == [] && same.known == begun.known)
         #expect(wait(listen()) != nil)
         feed.sweep(now: 200)
-        #expect(bells.rung.count == 2)
-        let ended = typingNews(begun.known, now: 200)
+        #expect(wakeRecorder.woken.count == 2)
+        let ended = typingUpdates(begun.known, now: 200)
         #expect(ended.rooms.map(\.roomID) == [room] && ended.rooms[0].userIDs == [])
         #expect(ended.known == [])
-        #expect(typingNews([], now: 200).rooms == [])
+        #expect(typingUpdates([], now: 200).rooms == [])
         #expect(feed.typing(in: room, now: 200) == [])
     }
 
-    @Test("Nobody types for hours because the machine's time was set back")
+    @Test("A typing notification ends when the wall clock is set back")
     func typingSetBack() {
         let ahead: WallTime = 7_200_000
         feed.setTyping(
@@ -297,27 +299,27 @@ struct ChangeFeedTests {
             now: ahead
         )
         #expect(feed.typing(in: room, now: ahead.adding(milliseconds: 1)) == ["@bob:t"])
-        let begun = typingNews([], now: ahead.adding(milliseconds: 1))
+        let begun = typingUpdates([], now: ahead.adding(milliseconds: 1))
         #expect(feed.typing(in: room, now: 1_000) == [])
-        #expect(typingNews(begun.known, now: 1_000).rooms.map(\.userIDs) == [[]])
+        #expect(typingUpdates(begun.known, now: 1_000).rooms.map(\.userIDs) == [[]])
     }
 
-    @Test("Nobody is told of more typing than they can say again, and of every end")
+    @Test("Typing updates respect the room limit but always report that typing has ended")
     func muchTyping() {
         let rooms = (0..<3).map { number -> RoomID in "!r\(number):t" }
         feed.follow(listen().subscription, rooms: rooms)
         for room in rooms { feed.setTyping(roomID: room, userID: "@bob:t", until: 100, now: 0) }
-        let begun = typingNews([], roomsMax: 2, now: 0)
+        let begun = typingUpdates([], roomsMax: 2, now: 0)
         #expect(begun.rooms.map(\.roomID) == ["!r0:t", "!r1:t"] && begun.known.count == 2)
         feed.setTyping(roomID: "!r0:t", userID: "@bob:t", until: nil, now: 50)
         feed.setTyping(roomID: "!r1:t", userID: "@carol:t", until: 100, now: 50)
-        let next = typingNews(begun.known, roomsMax: 2, now: 50)
+        let next = typingUpdates(begun.known, roomsMax: 2, now: 50)
         #expect(next.rooms.map(\.roomID) == ["!r0:t", "!r1:t", "!r2:t"])
         #expect(next.rooms.map(\.userIDs.count) == [0, 2, 1])
-        #expect(typingNews(next.known, now: 100).rooms.map(\.userIDs) == [[], []])
+        #expect(typingUpdates(next.known, now: 100).rooms.map(\.userIDs) == [[], []])
     }
 
-    @Test("A subscription nobody uses is dropped, one that waits is not")
+    @Test("An idle subscription is dropped, but a subscription with a waiter is kept")
     func idle() {
         let gone = listen()
         let kept = listen("@bob:t")
@@ -325,61 +327,61 @@ struct ChangeFeedTests {
         feed.sweep(now: WallTime(milliseconds: ChangeFeed.idleLimit + 30_001))
         #expect(feed.statistics.subscriptions == 1)
         #expect(wait(gone) == nil)
-        say(11)
-        #expect(bells.rung == ["bob"])
-        // The place is used again, and the old ticket does not open it.
+        publishEvent(11)
+        #expect(wakeRecorder.woken == ["bob"])
+        // The slot is reused, and the old subscription handle is not valid for it.
         let fresh = listen("@carol:t")
         #expect(fresh.subscription != gone.subscription)
         #expect(wait(gone) == nil)
     }
 
-    @Test("Observers hear what caches must heed, and nothing else")
+    @Test("Observers receive only the changes that invalidate caches")
     func observers() {
-        let heard = Mutex<[Change]>([])
-        feed.observe { change in heard.withLock { $0.append(change) } }
-        let telling: [Change] = [
-            .keysDestroyed([4]), .tokensVoided(userID: alice, deviceIDs: ["D"]),
+        let observed = Mutex<[Change]>([])
+        feed.observe { change in observed.withLock { $0.append(change) } }
+        let relevant: [Change] = [
+            .keysDestroyed([4]), .tokensRevoked(userID: alice, deviceIDs: ["D"]),
             .deactivated(userID: alice),
         ]
         feed.publish(
-            telling + [
-                .user(userID: alice, .wishes), .keyBlock,
+            relevant + [
+                .user(userID: alice, .pushSettings), .keyBlock,
                 .room(roomID: room, position: position(11)),
             ],
             partition: rooms,
             applied: LogIndex(11)
         )
-        #expect(heard.withLock { $0 } == telling)
+        #expect(observed.withLock { $0 } == relevant)
     }
 
     @Test(
-        "Since when a room stands as it does is known up to where it was published, or not at all"
+        "A room's last event and redaction indexes are available only up to the published index"
     )
-    func standing() {
-        func standing(_ index: UInt64, of room: RoomID = room) -> [LogIndex]? {
-            feed.standing(of: room, in: rooms, asOf: LogIndex(index)).map {
+    func changeIndexes() {
+        func changeIndexes(_ index: UInt64, of room: RoomID = room) -> [LogIndex]? {
+            feed.changeIndexes(of: room, in: rooms, asOf: LogIndex(index)).map {
                 [$0.lastEvent, $0.lastRedaction]
             }
         }
-        #expect(standing(10) == [LogIndex(10), LogIndex(10)] && standing(11) == nil)
+        #expect(changeIndexes(10) == [LogIndex(10), LogIndex(10)] && changeIndexes(11) == nil)
         feed.publish(
             [.redaction(roomID: room, index: LogIndex(11))],
             partition: rooms,
             applied: LogIndex(11)
         )
-        say(12)
-        #expect(standing(12) == [LogIndex(12), LogIndex(11)] && standing(13) == nil)
-        #expect(standing(12, of: "!other:t") == [LogIndex(10), LogIndex(10)])
-        #expect(feed.standing(of: room, in: .keys, asOf: .zero) == nil)
+        publishEvent(12)
+        #expect(changeIndexes(12) == [LogIndex(12), LogIndex(11)] && changeIndexes(13) == nil)
+        #expect(changeIndexes(12, of: "!other:t") == [LogIndex(10), LogIndex(10)])
+        #expect(feed.changeIndexes(of: room, in: .keys, asOf: .zero) == nil)
     }
 
-    @Test("The key partition, whose number is the greatest, takes no more room than another")
+    @Test("The key partition uses only one slot although its ID is the largest")
     func keyPartition() {
         feed.publish([], partition: .keys, applied: LogIndex(3))
         feed.publish([], partition: .control, applied: LogIndex(4))
         #expect(feed.published(.keys) == LogIndex(3) && feed.published(.control) == LogIndex(4))
         let listening = listen()
         #expect(listening.bound(.keys) == LogIndex(3) && listening.bound(rooms) == LogIndex(10))
-        #expect(feed.statistics.places == 5)
+        #expect(feed.statistics.positionCount == 5)
     }
 }

@@ -6,362 +6,385 @@ import Synchronization
 import TestLiterals
 import Testing
 
-/// What the nodes of a cluster keep in memory of who is there. A second passes with each turn, and letters arrive
-/// between two, unless they are lost.
-private final class Town: Sendable {
+/// A simulated cluster of presence trackers. Each iteration advances the clock by one second and
+/// then delivers the messages that are not dropped.
+private final class PresenceCluster: Sendable {
     private let clock = Mutex<WallTime>(1_700_000_000_000)
-    private let post = Mutex<[(to: NodeID, letter: PeerPresence)]>([])
-    private let boards = Mutex<[NodeID: PresenceBoard]>([:])
-    private let lives = Mutex<UInt32>(0)
-    private let homes = Mutex<[UserID: [RoomID]]>([:])
-    /// Nodes from which nothing arrives.
+    private let inFlight = Mutex<[(to: NodeID, letter: PeerPresence)]>([])
+    private let trackers = Mutex<[NodeID: PresenceTracker]>([:])
+    private let bootCount = Mutex<UInt32>(0)
+    private let roomsByUser = Mutex<[UserID: [RoomID]]>([:])
+    /// The nodes whose outgoing messages are dropped.
     let mute = Mutex<Set<NodeID>>([])
-    let peopleSaid = Mutex<Int>(0)
-    let rung = Mutex<[UserID]>([])
+    let usersSent = Mutex<Int>(0)
+    let wokenUsers = Mutex<[UserID]>([])
 
     init(nodes: UInt32, rooms: [UserID: [RoomID]]) {
-        homes.withLock { $0 = rooms }
+        roomsByUser.withLock { $0 = rooms }
         for node in 1...nodes { start(NodeID(node)) }
         pass(seconds: 3)
     }
 
-    subscript(_ node: UInt32) -> PresenceBoard { boards.withLock { $0[NodeID(node)]! } }
+    subscript(_ node: UInt32) -> PresenceTracker { trackers.withLock { $0[NodeID(node)]! } }
 
-    /// Begins with nothing in mind, whatever was before.
+    /// Starts or restarts a node with empty presence state.
     func start(_ node: NodeID) {
-        let life = lives.withLock { lives -> UInt32 in
-            lives += 1
-            return lives
+        let life = bootCount.withLock { bootCount -> UInt32 in
+            bootCount += 1
+            return bootCount
         }
-        let board = PresenceBoard(
+        let tracker = PresenceTracker(
             of: node,
-            life: life,
+            instanceID: life,
             now: { [unowned self] in clock.withLock { $0 } },
             others: { [unowned self] in
-                boards.withLock { $0.keys.filter { $0 != node }.sorted() }
+                trackers.withLock { $0.keys.filter { $0 != node }.sorted() }
             },
-            send: { [unowned self] letters in
-                for case (let to, .presence(let letter)) in letters {
-                    post.withLock { $0.append((to, letter)) }
+            send: { [unowned self] messages in
+                for case (let to, .presence(let message)) in messages {
+                    inFlight.withLock { $0.append((to, message)) }
                 }
             }
         )
-        boards.withLock { $0[node] = board }
+        trackers.withLock { $0[node] = tracker }
     }
 
-    func end(_ node: NodeID) { _ = boards.withLock { $0.removeValue(forKey: node) } }
+    func end(_ node: NodeID) { _ = trackers.withLock { $0.removeValue(forKey: node) } }
 
     func enter(_ user: UserID, _ room: RoomID) {
-        homes.withLock { $0[user, default: []].append(room) }
-        for board in boards.withLock({ Array($0.values) }) { board.noteRooms(of: user) }
+        roomsByUser.withLock { $0[user, default: []].append(room) }
+        for tracker in trackers.withLock({ Array($0.values) }) { tracker.invalidateRooms(of: user) }
     }
 
-    func rooms(of user: UserID) -> [RoomID] { homes.withLock { $0[user] ?? [] } }
+    func rooms(of user: UserID) -> [RoomID] { roomsByUser.withLock { $0[user] ?? [] } }
 
-    private func acquaintances(of user: UserID) -> [UserID] {
+    private func roomPeers(of user: UserID) -> [UserID] {
         let mine = Set(rooms(of: user))
-        return homes.withLock { $0.filter { !mine.isDisjoint(with: $0.value) }.map(\.key) }
+        return roomsByUser.withLock { $0.filter { !mine.isDisjoint(with: $0.value) }.map(\.key) }
     }
 
-    /// - Parameter keep: done each second before the nodes' turns, as clients do that ask again and again.
-    func pass(seconds: Int, _ keep: () -> Void = {}) {
+    /// Advances the simulation.
+    ///
+    /// - Parameter eachSecond: Runs every second before the trackers do, to simulate clients that
+    ///   poll.
+    func pass(seconds: Int, _ eachSecond: () -> Void = {}) {
         for _ in 0..<seconds {
             clock.withLock { $0 = $0.adding(milliseconds: 1_000) }
-            keep()
-            for (_, board) in boards.withLock({ $0.sorted { $0.key < $1.key } }) {
-                let woken = board.turn(rooms: rooms, acquaintances: acquaintances)
-                rung.withLock { $0 += woken }
+            eachSecond()
+            for (_, tracker) in trackers.withLock({ $0.sorted { $0.key < $1.key } }) {
+                let woken = tracker.tick(rooms: rooms, usersSharingRooms: roomPeers)
+                wokenUsers.withLock { $0 += woken }
             }
-            let letters = post.withLock { post in
-                defer { post = [] }
-                return post
+            let messages = inFlight.withLock { inFlight in
+                defer { inFlight = [] }
+                return inFlight
             }
-            for (to, letter) in letters where !mute.withLock({ $0.contains(letter.from) }) {
-                peopleSaid.withLock { $0 += letter.people.count }
-                boards.withLock { $0[to] }?.hear(letter)
+            for (to, message) in messages where !mute.withLock({ $0.contains(message.from) }) {
+                usersSent.withLock { $0 += message.users.count }
+                trackers.withLock { $0[to] }?.receive(message)
             }
         }
     }
 }
 
-/// A client that remembers what it was told, and its place.
-private struct Reader {
+/// A client that stores its cursor and the presence that it has received.
+private struct SyncClient {
     let name: UserID
-    var place: PresenceMark?
-    var told: [UserID: Presence] = [:]
+    var cursor: PresenceCursor?
+    var received: [UserID: Presence] = [:]
     var status: [UserID: String] = [:]
-    var newsCount = 0
+    var updateCount = 0
 
     init(_ name: UserID) { self.name = name }
 
-    /// - Returns: Whether there was something that it had waited for.
+    /// Fetches presence updates from a node.
+    ///
+    /// - Returns: Whether there were updates that would end a long poll.
     @discardableResult
-    mutating func look(_ town: Town, at node: UInt32, newRooms: [RoomID] = []) -> Bool {
-        let news = town[node].news(for: name, since: place, newRooms: newRooms) {
-            town.rooms(of: name)
+    mutating func poll(_ cluster: PresenceCluster, at node: UInt32, newRooms: [RoomID] = []) -> Bool
+    {
+        let updates = cluster[node].updates(for: name, since: cursor, newRooms: newRooms) {
+            cluster.rooms(of: name)
         }
-        place = news.place
-        for person in news.people {
-            let user = UserID(trusted: person.userID)
-            told[user] = person.presence
-            status[user] = person.status
+        cursor = updates.cursor
+        for entry in updates.events {
+            let user = UserID(trusted: entry.userID)
+            received[user] = entry.presence
+            status[user] = entry.status
         }
-        newsCount += news.isNews ? 1 : 0
-        return news.isNews
+        updateCount += updates.isUnseen ? 1 : 0
+        return updates.isUnseen
     }
 }
 
+/// Tests of presence tracking and its propagation between nodes.
 @Suite("Presence")
 struct PresenceTests {
     private static let rooms: [UserID: [RoomID]] = [
         "anna": ["hall"], "bert": ["hall", "attic"], "carl": ["shed"],
     ]
 
-    private func town(nodes: UInt32 = 3) -> Town { Town(nodes: nodes, rooms: Self.rooms) }
-
-    @Test("Whoever shares a room with somebody is told, at another node too, and nobody else")
-    func told() {
-        let town = town()
-        var (bert, carl) = (Reader("bert"), Reader("carl"))
-        bert.look(town, at: 2)
-        carl.look(town, at: 2)
-        town[1].sync("anna", "A", saying: nil, waiting: 30_000)
-        town.pass(seconds: 3)
-        #expect(town.rung.withLock { $0 } == ["bert"])
-        bert.look(town, at: 2)
-        carl.look(town, at: 2)
-        #expect(bert.told == ["anna": .online] && carl.told.isEmpty)
-
-        town[1].set(.unavailable, status: "at lunch", of: "anna", "A")
-        town.pass(seconds: 10)
-        bert.look(town, at: 2)
-        #expect(bert.told == ["anna": .unavailable] && bert.status == ["anna": "at lunch"])
-        let isNews = bert.look(town, at: 2)
-        #expect(!isNews, "nothing comes twice")
-        var late = Reader("bert")
-        late.look(town, at: 3)
-        #expect(late.told == ["anna": .unavailable] && late.status == ["anna": "at lunch"])
+    private func cluster(nodes: UInt32 = 3) -> PresenceCluster {
+        PresenceCluster(nodes: nodes, rooms: Self.rooms)
     }
 
-    @Test("The most active device counts, wherever it is, and who does not come back is gone")
+    @Test("Presence is sent only to users who share a room, including users on other nodes")
+    func received() {
+        let cluster = cluster()
+        var (bert, carl) = (SyncClient("bert"), SyncClient("carl"))
+        bert.poll(cluster, at: 2)
+        carl.poll(cluster, at: 2)
+        cluster[1].sync("anna", "A", presence: nil, waiting: 30_000)
+        cluster.pass(seconds: 3)
+        #expect(cluster.wokenUsers.withLock { $0 } == ["bert"])
+        bert.poll(cluster, at: 2)
+        carl.poll(cluster, at: 2)
+        #expect(bert.received == ["anna": .online] && carl.received.isEmpty)
+
+        cluster[1].set(.unavailable, status: "at lunch", of: "anna", "A")
+        cluster.pass(seconds: 10)
+        bert.poll(cluster, at: 2)
+        #expect(bert.received == ["anna": .unavailable] && bert.status == ["anna": "at lunch"])
+        let hasUpdates = bert.poll(cluster, at: 2)
+        #expect(!hasUpdates, "nothing comes twice")
+        var late = SyncClient("bert")
+        late.poll(cluster, at: 3)
+        #expect(late.received == ["anna": .unavailable] && late.status == ["anna": "at lunch"])
+    }
+
+    @Test(
+        "The most active device on any node determines presence, and a user who stops syncing goes offline"
+    )
     func devices() {
-        let town = town()
-        var bert = Reader("bert")
-        town[1].sync("anna", "phone", saying: .unavailable, waiting: 30_000)
-        town[3].sync("anna", "desk", saying: .online, waiting: 0)
-        town.pass(seconds: 3)
-        bert.look(town, at: 2)
-        #expect(bert.told == ["anna": .online])
-        town.pass(seconds: 35)
-        bert.look(town, at: 2)
-        #expect(bert.told == ["anna": .unavailable], "the desk asked nothing for 30 s")
-        town.pass(seconds: 35)
-        bert.look(town, at: 2)
-        #expect(bert.told == ["anna": .offline])
-        #expect(town[2].seen("anna").presence == .offline)
+        let cluster = cluster()
+        var bert = SyncClient("bert")
+        cluster[1].sync("anna", "phone", presence: .unavailable, waiting: 30_000)
+        cluster[3].sync("anna", "desk", presence: .online, waiting: 0)
+        cluster.pass(seconds: 3)
+        bert.poll(cluster, at: 2)
+        #expect(bert.received == ["anna": .online])
+        cluster.pass(seconds: 35)
+        bert.poll(cluster, at: 2)
+        #expect(bert.received == ["anna": .unavailable], "the desk asked nothing for 30 s")
+        cluster.pass(seconds: 35)
+        bert.poll(cluster, at: 2)
+        #expect(bert.received == ["anna": .offline])
+        #expect(cluster[2].currentPresence("anna").presence == .offline)
     }
 
-    @Test("Who only asks for news is away after five minutes, and back with the first word")
+    @Test(
+        "A user who only syncs becomes unavailable after five minutes and online on the next action"
+    )
     func idle() {
-        let town = town(nodes: 2)
-        var bert = Reader("bert")
-        let polls = { town[1].sync("anna", "A", saying: nil, waiting: 30_000) }
-        town.pass(seconds: 290, polls)
-        bert.look(town, at: 2)
-        #expect(bert.told == ["anna": .online])
-        town.pass(seconds: 20, polls)
-        bert.look(town, at: 2)
-        #expect(bert.told == ["anna": .unavailable])
-        // Through another node than the one where she listens.
-        town[2].act("anna")
-        town.pass(seconds: 10, polls)
-        bert.look(town, at: 2)
-        #expect(bert.told == ["anna": .online])
-        town.pass(seconds: 600) { town[1].sync("anna", "A", saying: .online, waiting: 30_000) }
-        #expect(town[2].seen("anna").presence == .online, "her client says that she is there")
+        let cluster = cluster(nodes: 2)
+        var bert = SyncClient("bert")
+        let polls = { cluster[1].sync("anna", "A", presence: nil, waiting: 30_000) }
+        cluster.pass(seconds: 290, polls)
+        bert.poll(cluster, at: 2)
+        #expect(bert.received == ["anna": .online])
+        cluster.pass(seconds: 20, polls)
+        bert.poll(cluster, at: 2)
+        #expect(bert.received == ["anna": .unavailable])
+        // The action arrives at a different node from the one on which the user syncs.
+        cluster[2].recordActivity("anna")
+        cluster.pass(seconds: 10, polls)
+        bert.poll(cluster, at: 2)
+        #expect(bert.received == ["anna": .online])
+        cluster.pass(seconds: 600) {
+            cluster[1].sync("anna", "A", presence: .online, waiting: 30_000)
+        }
+        #expect(
+            cluster[2].currentPresence("anna").presence == .online,
+            "her client says that she is there"
+        )
     }
 
-    @Test("Who flips their presence all the time is told and heard of now and then")
+    @Test("Rapid presence changes are rate-limited towards clients and other nodes")
     func flipping() {
-        let town = town()
-        var bert = Reader("bert")
-        bert.look(town, at: 2)
+        let cluster = cluster()
+        var bert = SyncClient("bert")
+        bert.poll(cluster, at: 2)
         var count = 0
-        town.pass(seconds: 300) {
+        cluster.pass(seconds: 300) {
             for _ in 0..<100 {
                 count += 1
-                town[1].set(
+                cluster[1].set(
                     count % 2 == 0 ? .online : .offline,
                     status: "\(count)",
                     of: "anna",
                     "A"
                 )
             }
-            bert.look(town, at: 2)
+            bert.poll(cluster, at: 2)
         }
-        #expect((30...61).contains(bert.newsCount))
-        #expect(town.peopleSaid.withLock { $0 } <= 2 * 62, "to each of two nodes")
-        #expect(town.rung.withLock { $0.count } <= 31, "her own clients and his: one turn in 10 s")
-        town.pass(seconds: 10)
-        bert.look(town, at: 2)
+        #expect((30...61).contains(bert.updateCount))
+        #expect(cluster.usersSent.withLock { $0 } <= 2 * 62, "to each of two nodes")
+        #expect(
+            cluster.wokenUsers.withLock { $0.count } <= 31,
+            "her own clients and his: one turn in 10 s"
+        )
+        cluster.pass(seconds: 10)
+        bert.poll(cluster, at: 2)
         #expect(bert.status == ["anna": "\(count)"], "the last word is told")
     }
 
-    @Test("A node that dies takes its people with it, but for those who go to another")
+    @Test("The users of a failed node go offline unless they sync on another node")
     func deadNode() {
-        let town = town()
-        var bert = Reader("bert")
-        town.enter("dora", "hall")
-        town[1].sync("anna", "A", saying: nil, waiting: 3_600_000)
-        town[1].sync("dora", "D", saying: nil, waiting: 3_600_000)
-        town.pass(seconds: 5)
-        bert.look(town, at: 2)
-        #expect(bert.told == ["anna": .online, "dora": .online])
-        town.end(NodeID(1))
-        town.pass(seconds: 5)
-        town[3].sync("dora", "D", saying: nil, waiting: 60_000)
-        town.pass(seconds: 30)
-        bert.look(town, at: 2)
-        #expect(bert.told == ["anna": .offline, "dora": .online])
+        let cluster = cluster()
+        var bert = SyncClient("bert")
+        cluster.enter("dora", "hall")
+        cluster[1].sync("anna", "A", presence: nil, waiting: 3_600_000)
+        cluster[1].sync("dora", "D", presence: nil, waiting: 3_600_000)
+        cluster.pass(seconds: 5)
+        bert.poll(cluster, at: 2)
+        #expect(bert.received == ["anna": .online, "dora": .online])
+        cluster.end(NodeID(1))
+        cluster.pass(seconds: 5)
+        cluster[3].sync("dora", "D", presence: nil, waiting: 60_000)
+        cluster.pass(seconds: 30)
+        bert.poll(cluster, at: 2)
+        #expect(bert.received == ["anna": .offline, "dora": .online])
     }
 
     @Test(
-        "A node that starts anew knows what changed meanwhile, and its people are not taken for gone"
+        "A restarted node learns the changes that it missed, and its users stay online"
     )
     func restartedNode() {
-        let town = town()
-        var (bert, dora) = (Reader("bert"), Reader("dora"))
-        town.enter("dora", "hall")
-        town.enter("emil", "hall")
+        let cluster = cluster()
+        var (bert, dora) = (SyncClient("bert"), SyncClient("dora"))
+        cluster.enter("dora", "hall")
+        cluster.enter("emil", "hall")
         for user in ["anna", "dora"] as [UserID] {
-            town[1].sync(user, "1", saying: .online, waiting: 3_600_000)
+            cluster[1].sync(user, "1", presence: .online, waiting: 3_600_000)
         }
-        town[2].sync("emil", "E", saying: .online, waiting: 0)
-        town.pass(seconds: 5)
-        bert.look(town, at: 2)
-        dora.look(town, at: 1)
-        #expect(dora.told == ["anna": .online, "emil": .online])
-        town.end(NodeID(1))
-        // Emil goes while it is away.
-        town[2].set(.offline, status: "", of: "emil", "E")
-        town.pass(seconds: 15)
-        town.start(NodeID(1))
-        dora.look(town, at: 1)
-        #expect(dora.told["emil"] == .online, "nothing is known yet, and nothing passed over")
-        town.pass(seconds: 4) { bert.look(town, at: 2) }
-        dora.look(town, at: 1)
-        #expect(dora.told == ["anna": .online, "emil": .offline])
-        #expect(bert.told == ["anna": .online, "dora": .online, "emil": .offline])
-        // Who does not come back was there for the last time.
-        town.pass(seconds: 70) { town[1].sync("dora", "1", saying: .online, waiting: 30_000) }
-        bert.look(town, at: 2)
-        #expect(bert.told == ["anna": .offline, "dora": .online, "emil": .offline])
+        cluster[2].sync("emil", "E", presence: .online, waiting: 0)
+        cluster.pass(seconds: 5)
+        bert.poll(cluster, at: 2)
+        dora.poll(cluster, at: 1)
+        #expect(dora.received == ["anna": .online, "emil": .online])
+        cluster.end(NodeID(1))
+        // Emil goes offline while node 1 is down.
+        cluster[2].set(.offline, status: "", of: "emil", "E")
+        cluster.pass(seconds: 15)
+        cluster.start(NodeID(1))
+        dora.poll(cluster, at: 1)
+        #expect(dora.received["emil"] == .online, "nothing is known yet, and nothing passed over")
+        cluster.pass(seconds: 4) { bert.poll(cluster, at: 2) }
+        dora.poll(cluster, at: 1)
+        #expect(dora.received == ["anna": .online, "emil": .offline])
+        #expect(bert.received == ["anna": .online, "dora": .online, "emil": .offline])
+        // A user who does not sync again after the restart goes offline.
+        cluster.pass(seconds: 70) {
+            cluster[1].sync("dora", "1", presence: .online, waiting: 30_000)
+        }
+        bert.poll(cluster, at: 2)
+        #expect(bert.received == ["anna": .offline, "dora": .online, "emil": .offline])
     }
 
-    @Test("After a time that no node remembers, those who do not come back are said to be gone")
+    @Test("After all presence state is lost, users who do not sync again are reported offline")
     func forgottenTime() {
-        let town = town(nodes: 1)
-        var bert = Reader("bert")
-        town.enter("dora", "hall")
+        let cluster = cluster(nodes: 1)
+        var bert = SyncClient("bert")
+        cluster.enter("dora", "hall")
         for user in ["anna", "dora"] as [UserID] {
-            town[1].sync(user, "1", saying: nil, waiting: 30_000)
+            cluster[1].sync(user, "1", presence: nil, waiting: 30_000)
         }
-        town.pass(seconds: 2)
-        bert.look(town, at: 1)
-        #expect(bert.told == ["anna": .online, "dora": .online])
-        town.start(NodeID(1))
-        town.pass(seconds: 2)
-        var fresh = Reader("bert")
-        town.pass(seconds: 70) {
-            town[1].sync("dora", "1", saying: nil, waiting: 30_000)
-            bert.look(town, at: 1)
+        cluster.pass(seconds: 2)
+        bert.poll(cluster, at: 1)
+        #expect(bert.received == ["anna": .online, "dora": .online])
+        cluster.start(NodeID(1))
+        cluster.pass(seconds: 2)
+        var fresh = SyncClient("bert")
+        cluster.pass(seconds: 70) {
+            cluster[1].sync("dora", "1", presence: nil, waiting: 30_000)
+            bert.poll(cluster, at: 1)
         }
-        #expect(bert.told == ["anna": .offline, "dora": .online])
-        fresh.look(town, at: 1)
-        #expect(fresh.told == ["dora": .online])
+        #expect(bert.received == ["anna": .offline, "dora": .online])
+        fresh.poll(cluster, at: 1)
+        #expect(fresh.received == ["dora": .online])
     }
 
-    @Test("A letter that was lost is missed, and asked for")
-    func lostLetters() {
-        let town = town()
-        town.mute.withLock { $0 = [NodeID(1)] }
-        town[1].sync("anna", "A", saying: .online, waiting: 3_600_000)
-        town.pass(seconds: 2)
-        town.mute.withLock { $0 = [] }
-        #expect(town[2].seen("anna").presence == .offline)
-        town.pass(seconds: 15)
-        #expect(town[2].seen("anna").presence == .online)
+    @Test("A node detects a lost presence message and requests the state again")
+    func lostMessages() {
+        let cluster = cluster()
+        cluster.mute.withLock { $0 = [NodeID(1)] }
+        cluster[1].sync("anna", "A", presence: .online, waiting: 3_600_000)
+        cluster.pass(seconds: 2)
+        cluster.mute.withLock { $0 = [] }
+        #expect(cluster[2].currentPresence("anna").presence == .offline)
+        cluster.pass(seconds: 15)
+        #expect(cluster[2].currentPresence("anna").presence == .online)
     }
 
-    @Test("Who goes to and fro between nodes is told once, and waits in peace")
+    @Test("A client that alternates between nodes receives each presence update once")
     func changingNodes() {
-        let town = town()
-        var bert = Reader("bert")
-        bert.look(town, at: 2)
-        bert.look(town, at: 3)
-        #expect(bert.newsCount == 0)
-        town[1].sync("anna", "A", saying: nil, waiting: 600_000)
-        town.pass(seconds: 3)
+        let cluster = cluster()
+        var bert = SyncClient("bert")
+        bert.poll(cluster, at: 2)
+        bert.poll(cluster, at: 3)
+        #expect(bert.updateCount == 0)
+        cluster[1].sync("anna", "A", presence: nil, waiting: 600_000)
+        cluster.pass(seconds: 3)
         for turn in 0..<20 {
-            bert.look(town, at: turn % 2 == 0 ? 2 : 3)
-            town.pass(seconds: 1)
+            bert.poll(cluster, at: turn % 2 == 0 ? 2 : 3)
+            cluster.pass(seconds: 1)
         }
-        #expect(bert.told == ["anna": .online] && bert.newsCount == 1)
+        #expect(bert.received == ["anna": .online] && bert.updateCount == 1)
     }
 
-    @Test("Who comes into a room is told who is there, and is heard of")
+    @Test("A user who joins a room exchanges presence with its members")
     func newRoom() {
-        let town = town()
-        var (anna, carl) = (Reader("anna"), Reader("carl"))
+        let cluster = cluster()
+        var (anna, carl) = (SyncClient("anna"), SyncClient("carl"))
         for user in ["anna", "carl"] as [UserID] {
-            town[1].sync(user, "1", saying: nil, waiting: 600_000)
+            cluster[1].sync(user, "1", presence: nil, waiting: 600_000)
         }
-        town.pass(seconds: 5)
-        anna.look(town, at: 1)
-        carl.look(town, at: 1)
-        #expect(carl.told.isEmpty && anna.told.isEmpty)
-        town.enter("carl", "hall")
-        let isNews = carl.look(town, at: 1, newRooms: ["hall"])
-        #expect(isNews)
-        #expect(carl.told == ["anna": .online])
-        town.pass(seconds: 10)
-        anna.look(town, at: 1)
-        #expect(anna.told == ["carl": .online])
+        cluster.pass(seconds: 5)
+        anna.poll(cluster, at: 1)
+        carl.poll(cluster, at: 1)
+        #expect(carl.received.isEmpty && anna.received.isEmpty)
+        cluster.enter("carl", "hall")
+        let hasUpdates = carl.poll(cluster, at: 1, newRooms: ["hall"])
+        #expect(hasUpdates)
+        #expect(carl.received == ["anna": .online])
+        cluster.pass(seconds: 10)
+        anna.poll(cluster, at: 1)
+        #expect(anna.received == ["carl": .online])
     }
 
-    @Test("Of very many, some are told at a time, and few are woken at once")
+    @Test("In a large room, presence updates are paginated and wake-ups are rate-limited")
     func crowd() {
         let crowd: [UserID] = (0..<1_200).map { "p\($0)" }
-        let town = Town(
+        let cluster = PresenceCluster(
             nodes: 1,
             rooms: Dictionary(uniqueKeysWithValues: crowd.map { ($0, ["hall"]) })
         )
         for user in crowd {
-            town[1].sync(user, "1", saying: nil, waiting: 600_000)
-            var reader = Reader(user)
-            reader.look(town, at: 1)
+            cluster[1].sync(user, "1", presence: nil, waiting: 600_000)
+            var reader = SyncClient(user)
+            reader.poll(cluster, at: 1)
         }
-        var reader = Reader("p0")
+        var reader = SyncClient("p0")
         var woken = 0
         for _ in 0..<8 {
-            town.pass(seconds: 1)
-            let rung = town.rung.withLock { $0.count }
-            #expect(rung - woken <= 200)
-            woken = rung
+            cluster.pass(seconds: 1)
+            let wokenUsers = cluster.wokenUsers.withLock { $0.count }
+            #expect(wokenUsers - woken <= 200)
+            woken = wokenUsers
         }
         #expect(woken > 1_000)
-        var looks = 0
-        while reader.look(town, at: 1) { looks += 1 }
-        #expect(reader.told.count == 1_199 && looks == 3)
+        var polls = 0
+        while reader.poll(cluster, at: 1) { polls += 1 }
+        #expect(reader.received.count == 1_199 && polls == 3)
     }
 
-    @Test("Nobody learns when somebody did something whom they take for offline")
+    @Test("The activity of a user who appears offline is not disclosed")
     func hidden() {
-        let town = town(nodes: 1)
-        town[1].sync("anna", "A", saying: .online, waiting: 0)
-        town[1].set(.offline, status: "", of: "anna", "A")
-        town.pass(seconds: 100) { town[1].act("anna") }
-        #expect(town[1].seen("anna").presence == .offline)
-        #expect(town[1].seen("anna").activeAgo ?? .max > 90_000)
+        let cluster = cluster(nodes: 1)
+        cluster[1].sync("anna", "A", presence: .online, waiting: 0)
+        cluster[1].set(.offline, status: "", of: "anna", "A")
+        cluster.pass(seconds: 100) { cluster[1].recordActivity("anna") }
+        #expect(cluster[1].currentPresence("anna").presence == .offline)
+        #expect(cluster[1].currentPresence("anna").activeAgo ?? .max > 90_000)
     }
 }

@@ -9,7 +9,8 @@ import Testing
 
 import MultiRaft
 
-@Suite("Aliases reserved and confirmed")
+/// Tests of the two-step creation of room aliases, especially confirmations that arrive late.
+@Suite("Room alias reservation and confirmation")
 struct AliasTests {
     private let alias: RoomAlias = "#tea:test.example"
     private let anna: UserID = "@anna:test.example"
@@ -17,22 +18,22 @@ struct AliasTests {
     private let annasRoom: RoomID = "!annas:test.example"
     private let bensRoom: RoomID = "!bens:test.example"
 
-    /// Answers, and settles the turn.
+    /// Submits a command, completes all pending writes and returns the outcome.
     private func run(
         _ action: Command.Action,
         _ number: UInt64,
-        in world: inout TurnWorld
+        in world: inout SchedulerFixture
     ) throws -> CommandOutcome {
         let command = Command(
             id: CommandID(high: 9, low: number),
-            answerLifetime: 1_000,
+            resultLifetime: 1_000,
             action: action
         )
-        var answers = try world.run([
-            .command(TurnWorld.partition, command, token: number)
-        ]).answers
-        while !world.unwritten.isEmpty { answers += try world.sync().answers }
-        for case .command(number, let outcome) in answers { return outcome }
+        var responses = try world.run([
+            .command(SchedulerFixture.partition, command, token: number)
+        ]).responses
+        while !world.unwritten.isEmpty { responses += try world.sync().responses }
+        for case .command(number, let outcome) in responses { return outcome }
         Issue.record("command \(number) was not answered")
         return .outcomeUnknown
     }
@@ -41,7 +42,7 @@ struct AliasTests {
         _ room: RoomID,
         by user: UserID,
         _ number: UInt64,
-        in world: inout TurnWorld
+        in world: inout SchedulerFixture
     ) throws {
         let outcome = try run(
             .reserveAlias(ReserveAlias(alias: alias, roomID: room, creator: user, confirm: false)),
@@ -54,13 +55,13 @@ struct AliasTests {
         }
     }
 
-    /// As the outbox of the room's partition delivers it.
+    /// Delivers an alias confirmation as the outbox of the room's partition would.
     private func confirm(
         _ room: RoomID,
         by user: UserID,
         from source: UInt16,
         _ number: UInt64,
-        in world: inout TurnWorld
+        in world: inout SchedulerFixture
     ) throws {
         let fact = AliasConfirmed(alias: alias, roomID: room, creator: user)
         let outcome = try run(
@@ -79,21 +80,21 @@ struct AliasTests {
             Issue.record("a message of an outbox must not be refused: \(outcome)")
             return
         }
-        let reader = StateReader(.first(of: TurnWorld.partition), world.memory.state)
+        let reader = StateReader(.first(of: SchedulerFixture.partition), world.memory.state)
         #expect(
             try reader.counter(reader.keys.inboxSequence(PartitionID(source))) == 1,
             "what is not wanted is received all the same, or it would block the rest"
         )
     }
 
-    private func owner(in world: TurnWorld) throws -> (room: RoomID, isConfirmed: Bool)? {
-        try StateReader(.first(of: TurnWorld.partition), world.memory.state).alias(alias)
+    private func owner(in world: SchedulerFixture) throws -> (room: RoomID, isConfirmed: Bool)? {
+        try StateReader(.first(of: SchedulerFixture.partition), world.memory.state).alias(alias)
             .map { ($0.roomID, $0.isConfirmed) }
     }
 
-    @Test("Confirmed late, an alias stays with whoever owns it by then")
+    @Test("A late confirmation does not take an alias from its new owner")
     func lateAfterOwner() throws {
-        var world = try TurnWorld()
+        var world = try SchedulerFixture()
         try reserve(annasRoom, by: anna, 1, in: &world)
         world.wall = world.wall.adding(milliseconds: 61_000)
         try reserve(bensRoom, by: ben, 2, in: &world)
@@ -103,9 +104,9 @@ struct AliasTests {
         #expect(owner == (bensRoom, true))
     }
 
-    @Test("Confirmed late, an alias stays with whoever has reserved it by then")
+    @Test("A late confirmation does not override a newer reservation")
     func lateAfterReservation() throws {
-        var world = try TurnWorld()
+        var world = try SchedulerFixture()
         try reserve(annasRoom, by: anna, 1, in: &world)
         world.wall = world.wall.adding(milliseconds: 61_000)
         try reserve(bensRoom, by: ben, 2, in: &world)
@@ -115,29 +116,29 @@ struct AliasTests {
         #expect(try #require(try owner(in: world)) == (bensRoom, true))
     }
 
-    @Test("Confirmed late, an alias that nobody wanted is taken")
+    @Test("A late confirmation succeeds if the alias is still free")
     func lateAndFree() throws {
-        var world = try TurnWorld()
+        var world = try SchedulerFixture()
         try reserve(annasRoom, by: anna, 1, in: &world)
         world.wall = world.wall.adding(milliseconds: 61_000)
         try confirm(annasRoom, by: anna, from: 3, 2, in: &world)
         #expect(try #require(try owner(in: world)) == (annasRoom, true))
-        // Delivered once more under another number: the same owner.
+        // A second delivery from another source leaves the owner unchanged.
         try confirm(annasRoom, by: anna, from: 4, 3, in: &world)
         #expect(try #require(try owner(in: world)) == (annasRoom, true))
     }
 
-    @Test("The reservation of a room whose ID comes later names a placeholder")
+    @Test("An alias reserved with a placeholder room ID can be confirmed with the final ID")
     func placeholder() throws {
-        var world = try TurnWorld()
+        var world = try SchedulerFixture()
         try reserve("!placeholder", by: anna, 1, in: &world)
         try confirm("!hashed", by: anna, from: 3, 2, in: &world)
         #expect(try #require(try owner(in: world)) == ("!hashed", true))
     }
 
-    @Test("While a reservation holds, nobody else gets one")
+    @Test("A reserved alias cannot be reserved by another user")
     func held() throws {
-        var world = try TurnWorld()
+        var world = try SchedulerFixture()
         try reserve(annasRoom, by: anna, 1, in: &world)
         let outcome = try run(
             .reserveAlias(

@@ -10,10 +10,10 @@ import Testing
 
 import MultiRaft
 
-/// Clocks that come from elsewhere, and what is promised to others (architecture 2.7).
+/// Tests of how a node validates the clocks of other nodes and guarantees its own clock floor.
 @Suite("Hybrid clocks between nodes")
 struct ClockTests {
-    @Test("A clock more than 500 ms ahead of local time is not taken over")
+    @Test("A remote clock more than 500 ms ahead of local time is rejected")
     func rule() {
         let clock = HybridClock(last: HybridTimestamp(milliseconds: 1_000))
         func admits(_ milliseconds: UInt64, at wall: WallTime) -> Bool {
@@ -21,24 +21,25 @@ struct ClockTests {
         }
         #expect(admits(1_500, at: 1_000) && !admits(1_501, at: 1_000))
         #expect(admits(10, at: 1_000), "behind is no harm")
-        // Local time was set back: clocks that stand where this one does go on by counting.
+        // After local time is set back, clocks level with this one are still accepted and advance
+        // by their counter.
         #expect(admits(1_000, at: 100) && admits(1_001, at: 100) && !admits(1_002, at: 100))
     }
 
-    @Test("A new leader records above every clock floor that its voters handed it")
+    @Test("A new leader timestamps entries above every clock floor that its voters sent")
     func handedFloors() throws {
-        var world = try TurnWorld(voters: [1, 2, 3])
+        var world = try SchedulerFixture(voters: [1, 2, 3])
         let floor = HybridTimestamp(world.wall.adding(milliseconds: 400))
         #expect(try world.campaign(floor: floor) == [])
         #expect(world.replica?.isReady == true)
-        _ = try world.run([TurnWorld.receipt(1, token: 1)])
+        _ = try world.run([SchedulerFixture.receipt(1, token: 1)])
         _ = try world.sync()
         #expect(try world.tail.clock > floor)
     }
 
-    @Test("A vote from a node whose time is far ahead does not count, and the node is named")
+    @Test("A vote from a node whose clock is far ahead is ignored and the node is reported")
     func floorAhead() throws {
-        var world = try TurnWorld(voters: [1, 2, 3])
+        var world = try SchedulerFixture(voters: [1, 2, 3])
         let floor = HybridTimestamp(world.wall.adding(milliseconds: 5_000))
         let refused = try world.campaign(floor: floor)
         #expect(world.replica?.raft.isLeader == false)
@@ -46,71 +47,78 @@ struct ClockTests {
         #expect(refused.allSatisfy { (4_900...5_000).contains($0.aheadMilliseconds) })
     }
 
-    @Test("Records of a leader whose time is far ahead are not taken, and wait until it is not")
+    @Test("Entries from a leader whose clock is far ahead are rejected until local time catches up")
     func recordsAhead() throws {
-        var world = try TurnWorld(voters: [1, 2, 3])
+        var world = try SchedulerFixture(voters: [1, 2, 3])
         var append = Message(.append, from: ReplicaID(2), to: ReplicaID(1), term: Term(1))
         let payload = EntryEnvelope.encode(
-            retention: .kept,
+            retention: .permanent,
             clock: HybridTimestamp(world.wall.adding(milliseconds: 2_000)),
             body: EntryBody.encode([])
         )
         (append.logTerm, append.index) = (Term(1), LogIndex(1))
         append.entries = [
             Entry(term: Term(1), index: LogIndex(2), payload: payload),
-            // Bare: its clock is that of the record before it.
+            // An entry without a payload has the clock of the preceding entry.
             Entry(term: Term(1), index: LogIndex(3)),
         ]
-        let refused = try world.run([.message(TurnWorld.partition, append)])
+        let refused = try world.run([.message(SchedulerFixture.partition, append)])
         #expect(refused.refusedClocks.map(\.replica) == [ReplicaID(2)])
         #expect(refused.log == nil && refused.messages.isEmpty)
         world.wall = world.wall.adding(milliseconds: 1_500)
-        let taken = try world.run([.message(TurnWorld.partition, append)])
+        let taken = try world.run([.message(SchedulerFixture.partition, append)])
         #expect(taken.refusedClocks.isEmpty && taken.log?.entries == 2)
     }
 
-    @Test("Where the time of all nodes was set back, records above the old time are taken")
+    @Test(
+        "After the clocks of all nodes are set back, entries timestamped above the old time are accepted"
+    )
     func timeOfAllSetBack() throws {
-        var world = try TurnWorld(voters: [1, 2, 3])
+        var world = try SchedulerFixture(voters: [1, 2, 3])
         _ = try world.run()
-        // By a client who had seen the newest record of another partition. Nothing was recorded in
-        // this one for long, so its own clock knows nothing of that time.
+        // This timestamp comes from a client that has seen the newest entry of another partition.
+        // This partition has been idle for a long time, so its own clock has not reached that time.
         let append = try world.append(HybridTimestamp(world.wall.adding(milliseconds: 100)))
         world.wall = world.wall.subtracting(milliseconds: 3_600_000)
-        let output = try world.run([.message(TurnWorld.partition, append)])
+        let output = try world.run([.message(SchedulerFixture.partition, append)])
         #expect(output.refusedClocks.isEmpty && output.log?.entries == 1)
     }
 
-    @Test("What is committed is taken however far ahead its clock: who refused it could not follow")
+    @Test("A committed entry is accepted however far ahead its clock is")
     func committedAhead() throws {
-        var world = try TurnWorld(voters: [1, 2, 3])
+        var world = try SchedulerFixture(voters: [1, 2, 3])
         var append = try world.append(HybridTimestamp(world.wall.adding(milliseconds: 3_600_000)))
-        let refused = try world.run([.message(TurnWorld.partition, append)])
+        let refused = try world.run([.message(SchedulerFixture.partition, append)])
         #expect(refused.refusedClocks.map(\.replica) == [ReplicaID(2)] && refused.log == nil)
         append.commit = try #require(append.entries.last).index
-        let taken = try world.run([.message(TurnWorld.partition, append)])
+        let taken = try world.run([.message(SchedulerFixture.partition, append)])
         #expect(taken.refusedClocks.isEmpty && taken.log?.entries == 1)
     }
 
-    @Test("A granted vote carries what is on disk of this node's floor, never ahead of its time")
+    @Test(
+        "A granted vote carries the node's durable clock floor, which is never ahead of local time"
+    )
     func votes() throws {
-        var world = try TurnWorld(voters: [1, 2, 3])
+        var world = try SchedulerFixture(voters: [1, 2, 3])
         func vote(in term: UInt64) throws -> HybridTimestamp? {
             var ask = Message(.vote, from: ReplicaID(2), to: ReplicaID(1), term: Term(term))
             (ask.logTerm, ask.index) = (Term(1), LogIndex(1))
-            let asked = try world.run([.message(TurnWorld.partition, ask)])
+            let asked = try world.run([.message(SchedulerFixture.partition, ask)])
             #expect(!asked.messages.contains { $0.1.kind == .voteResponse })
             let answers = try world.sync().messages.map(\.1).filter { $0.kind == .voteResponse }
             #expect(answers.map(\.rejects) == [false])
             return answers.first?.clock
         }
-        // Until then, its floor says to others how old its disks are.
-        _ = try world.run(Array(repeating: .tick, count: Int(HostSettings().vouchTicks)))
+        // For the first ticks after a start, the clock floor shows other nodes how old this node's
+        // disks are.
+        _ = try world.run(
+            Array(repeating: .tick, count: Int(SchedulerSettings().rollbackCheckTicks))
+        )
         let first = try vote(in: 5)
         let stored = try ClockFloor.stored(in: world.memory.log)
         #expect(first == stored)
         #expect(stored > .zero && stored.wallTime <= world.wall)
-        // Once a second is enough, however much is written.
+        // The clock floor is updated at most once a second, regardless of the number of writes.
         #expect(try vote(in: 6) == stored)
         world.wall = world.wall.adding(milliseconds: 1_000)
         let later = try vote(in: 7)
@@ -118,12 +126,15 @@ struct ClockTests {
         #expect(try #require(later) > stored)
     }
 
-    @Test("What follows from something seen is recorded after it, even where time went back")
+    @Test("A command is timestamped after its causal dependency even if local time went back")
     func commands() throws {
-        var world = try TurnWorld()
+        var world = try SchedulerFixture()
         let seen = HybridTimestamp(world.wall.adding(milliseconds: 60_000), counter: 7)
         guard
-            case .receipts(let partition, let set, _, let token) = TurnWorld.receipt(1, token: 1)
+            case .receipts(let partition, let set, _, let token) = SchedulerFixture.receipt(
+                1,
+                token: 1
+            )
         else {
             Issue.record("receipts are put in otherwise")
             return
@@ -134,15 +145,17 @@ struct ClockTests {
         #expect(try world.tail.clock > seen)
     }
 
-    @Test("A node whose time was set back goes on after all that it had recorded, everywhere")
+    @Test(
+        "A node whose clock was set back timestamps entries after the latest entry of any partition"
+    )
     func timeSetBack() async throws {
         let memory = MemoryNode()
         var node = try memory.start()
         let home = node.map.partition(of: "@alice:test.example")
         let other = try #require(node.map.all.first { $0 != home })
         node.stop()
-        // The last record of one partition was made an hour from now.
-        var log = try MessageLog.recover(other, from: memory.log, mark: nil).log
+        // Give one partition a last entry that is timestamped an hour in the future.
+        var log = try MessageLog.recover(other, from: memory.log, watermark: nil).log
         let later = HybridTimestamp(milliseconds: log.tail.clock.milliseconds + 3_600_000)
         var batch = WriteBatch()
         let record = LogEntry(
@@ -157,24 +170,26 @@ struct ClockTests {
         node = try memory.start()
         _ = try await node.createAccount("@alice:test.example")
         node.stop()
-        let tail = try MessageLog.recover(home, from: memory.log, mark: nil).log.tail
+        let tail = try MessageLog.recover(home, from: memory.log, watermark: nil).log.tail
         #expect(tail.clock > later)
     }
 }
 
-extension TurnWorld {
+extension SchedulerFixture {
     var tail: LogTail {
-        get throws { try MessageLog.recover(Self.partition, from: memory.log, mark: nil).log.tail }
+        get throws {
+            try MessageLog.recover(Self.partition, from: memory.log, watermark: nil).log.tail
+        }
     }
 
-    /// One record of another leader behind all that are stored.
+    /// Returns an append message from another leader with one entry that follows the stored log.
     func append(_ clock: HybridTimestamp) throws -> Message {
         let tail = try tail
         let term = Term(tail.term.raw + 1)
         var append = Message(.append, from: ReplicaID(2), to: ReplicaID(1), term: term)
         (append.logTerm, append.index) = (tail.term, tail.index)
         let payload = EntryEnvelope.encode(
-            retention: .kept,
+            retention: .permanent,
             clock: clock,
             body: EntryBody.encode([])
         )

@@ -12,11 +12,11 @@ import Testing
 
 import MultiRaft
 
-/// What is wrong with one partition costs that partition, and it is told.
-@Suite("A node with a damaged partition")
+/// Tests that a fault in one partition is reported and takes only that partition out of service.
+@Suite("A node with a corrupt partition")
 struct FaultTests {
-    /// A member with a room in each partition, on a stopped node.
-    private struct Scene {
+    /// A fixture with a stopped node and a user who has a room in each partition.
+    private struct FaultFixture {
         let memory: MemoryNode
         let alice: Member
         let history: UInt64
@@ -28,14 +28,14 @@ struct FaultTests {
             let node = try memory.start()
             defer { node.stop() }
             alice = try await node.createAccount("@alice:test.example")
-            history = try node.history()
+            history = try node.historyID()
             while rooms.count < map.count {
                 let room = try await node.createRoom(by: alice)
                 rooms[map.partition(of: room)] = room
             }
         }
 
-        /// A partition that is not her account's.
+        /// A partition other than the one that stores Alice's account.
         var other: PartitionID {
             get throws {
                 let home = map.partition(of: alice.userID)
@@ -54,69 +54,73 @@ struct FaultTests {
         }
     }
 
-    /// The partition is refused by name, again at the next start, and is left as it is; the others
-    /// take messages.
+    /// Checks, over two starts, that the node reports the corrupt partition, rejects its requests
+    /// and preserves its log, while the other partitions accept messages.
     ///
-    /// - Parameter isJudged: A start finds it, before the partition has a leader.
+    /// - Parameter isFoundAtStartup: Whether startup detects the fault before the partition has a
+    ///   leader.
     private func servesOthers(
-        _ scene: Scene,
-        without damaged: PartitionID,
-        isJudged: Bool = true
+        _ fixture: FaultFixture,
+        without corrupt: PartitionID,
+        isFoundAtStartup: Bool = true
     ) async throws {
-        let before = try scene.records(of: damaged)
+        let before = try fixture.records(of: corrupt)
         for _ in 0..<2 {
-            let node = try scene.memory.start()
+            let node = try fixture.memory.start()
             defer { node.stop() }
-            #expect(node.faults.map(\.partition) == [damaged])
-            for (partition, room) in scene.rooms {
-                let outcome = await node.send("hello", by: scene.alice, in: room)
+            #expect(node.faults.map(\.partition) == [corrupt])
+            for (partition, room) in fixture.rooms {
+                let outcome = await node.send("hello", by: fixture.alice, in: room)
                 switch outcome {
-                case .answered: #expect(partition != damaged)
+                case .answered: #expect(partition != corrupt)
                 case .rejected(let error):
-                    #expect(partition == damaged)
+                    #expect(partition == corrupt)
                     #expect(error.status == 503)
                 default: Issue.record("partition \(partition): \(outcome)")
                 }
             }
-            let rows = node.view().reader(damaged)
+            let rows = node.view().reader(corrupt)
             #expect(throws: StoreError.self) { try rows.applied }
-            // Nothing is shipped or joined meanwhile; who goes on with what is left is told.
-            #expect(throws: StoreError.self) { try node.history() }
-            #expect(try node.history(isServed: false) == scene.history)
-            await #expect(throws: NodeError.self) { try await node.readBarrier([damaged]) }
-            try await node.readBarrier(scene.map.all.filter { $0 != damaged })
+            // Backups and joins are blocked meanwhile. A caller that continues with the remaining
+            // data must ask for the history explicitly.
+            #expect(throws: StoreError.self) { try node.historyID() }
+            #expect(try node.historyID(isServed: false) == fixture.history)
+            await #expect(throws: NodeError.self) { try await node.readBarrier([corrupt]) }
+            try await node.readBarrier(fixture.map.all.filter { $0 != corrupt })
             #expect(try node.dropOldRows() == 0)
         }
-        let after = try scene.records(of: damaged)
+        let after = try fixture.records(of: corrupt)
         #expect(before.allSatisfy { after[$0.key] == $0.value }, "nothing is deleted")
-        if isJudged { #expect(after.count == before.count, "nothing is written") }
+        if isFoundAtStartup { #expect(after.count == before.count, "nothing is written") }
     }
 
-    @Test("A log that lost its end takes its partition out of service, and no other")
+    @Test("A truncated log takes only its own partition out of service")
     func lostEnd() async throws {
-        let scene = try await Scene()
-        let partition = try scene.other
-        let last = try scene.memory.recovery().recover(partition).log.lastIndex.raw
-        try LossTests().remove(last...last, of: partition, from: scene.memory)
-        try await servesOthers(scene, without: partition)
+        let fixture = try await FaultFixture()
+        let partition = try fixture.other
+        let last = try fixture.memory.recovery().recover(partition).log.lastIndex.raw
+        try LossTests().remove(last...last, of: partition, from: fixture.memory)
+        try await servesOthers(fixture, without: partition)
     }
 
-    @Test("So does a damaged record that rows must still be folded from")
-    func damagedRecord() async throws {
-        let scene = try await Scene()
-        let partition = try scene.other
-        try LossTests().damage(scene.memory, partition, 3)
-        scene.memory.crash()
-        try await servesOthers(scene, without: partition)
+    @Test("A corrupt entry that is not yet applied takes only its partition out of service")
+    func corruptEntry() async throws {
+        let fixture = try await FaultFixture()
+        let partition = try fixture.other
+        try LossTests().corrupt(fixture.memory, partition, 3)
+        fixture.memory.crash()
+        try await servesOthers(fixture, without: partition)
     }
 
-    @Test("So does a record of a newer release, which shows only as it is folded")
-    func unreadableRecord() async throws {
-        let scene = try await Scene()
-        let partition = try scene.other
-        var log = try scene.memory.recovery().recover(partition).log
+    @Test(
+        "An entry from a newer release takes only its partition out of service when it is applied"
+    )
+    func unreadableEntry() async throws {
+        let fixture = try await FaultFixture()
+        let partition = try fixture.other
+        var log = try fixture.memory.recovery().recover(partition).log
         var batch = WriteBatch()
-        // An entry body of a version that nobody has written yet.
+        // The entry body has a format version that does not exist yet.
         try log.append(
             [
                 LogEntry(
@@ -128,36 +132,39 @@ struct FaultTests {
             ],
             into: &batch
         )
-        try scene.memory.log.write(batch, sync: true)
-        scene.memory.mark.keep([log.markEntry])
-        try await servesOthers(scene, without: partition, isJudged: false)
+        try fixture.memory.log.write(batch, sync: true)
+        fixture.memory.watermark.keep([log.watermarkEntry])
+        try await servesOthers(fixture, without: partition, isFoundAtStartup: false)
     }
 
-    @Test("A late message of somebody who is no member any more costs no partition")
-    func strangeMessage() throws {
-        var world = try TurnWorld(voters: [1, 2, 3])
+    @Test("A late message from a former member causes no partition fault")
+    func messageFromNonMember() throws {
+        var world = try SchedulerFixture(voters: [1, 2, 3])
         let late = Message(.heartbeatResponse, from: ReplicaID(9), to: ReplicaID(1), term: Term(1))
-        let output = try world.run([.message(TurnWorld.partition, late)])
+        let output = try world.run([.message(SchedulerFixture.partition, late)])
         #expect(output.faults.isEmpty && world.replica != nil)
     }
 
-    @Test("A leader that remembers more of a log than there is takes it out of service")
+    @Test("A leader's commit index beyond the local log takes the partition out of service")
     func rememberedLonger() throws {
-        var world = try TurnWorld(voters: [1, 2, 3])
-        var news = Message(.heartbeat, from: ReplicaID(2), to: ReplicaID(1), term: Term(9))
-        news.commit = LogIndex(99)
-        let output = try world.run([.message(TurnWorld.partition, news)])
-        #expect(output.faults.map(\.partition) == [TurnWorld.partition])
+        var world = try SchedulerFixture(voters: [1, 2, 3])
+        var heartbeat = Message(.heartbeat, from: ReplicaID(2), to: ReplicaID(1), term: Term(9))
+        heartbeat.commit = LogIndex(99)
+        let output = try world.run([.message(SchedulerFixture.partition, heartbeat)])
+        #expect(output.faults.map(\.partition) == [SchedulerFixture.partition])
         #expect(world.replica == nil)
     }
 
-    @Test("Without its keys a node does nothing", arguments: [PartitionID.keys, .control])
+    @Test(
+        "A node refuses to start if the log of the key or control partition is truncated",
+        arguments: [PartitionID.keys, .control]
+    )
     func vital(partition: PartitionID) async throws {
-        let scene = try await Scene()
-        let last = try scene.memory.recovery().recover(partition).log.lastIndex.raw
-        try LossTests().remove(last...last, of: partition, from: scene.memory)
+        let fixture = try await FaultFixture()
+        let last = try fixture.memory.recovery().recover(partition).log.lastIndex.raw
+        try LossTests().remove(last...last, of: partition, from: fixture.memory)
         #expect {
-            _ = try scene.memory.start()
+            _ = try fixture.memory.start()
         } throws: { error in
             guard case NodeError.logsLost(let findings) = error else { return false }
             return findings.map(\.partition) == [partition]

@@ -13,7 +13,8 @@ import Synchronization
 import TestLiterals
 import Testing
 
-/// Production nodes in one thread, with a network that loses what is sent to a machine that is off.
+/// A single-threaded test cluster of production nodes. Its network drops messages that are sent to
+/// a stopped machine.
 final class GrowingCluster {
     typealias Store = MemoryKeyValueStore
     struct Stuck: Error {}
@@ -21,7 +22,7 @@ final class GrowingCluster {
     final class Machine {
         var log = Machine.emptyLog()
         var state = Machine.emptyState()
-        var mark: Mark?
+        var watermark: DurabilityWatermark?
         var node: SteppedNode<Store>?
         var serving = Flag()
 
@@ -33,8 +34,8 @@ final class GrowingCluster {
             Store(families: [.state], durability: .noWAL(spontaneousFlushOneIn: 0, seed: 1))
         }
 
-        func keep(_ entries: [MarkEntry]) {
-            for entry in entries { mark?.set(entry) }
+        func keep(_ entries: [WatermarkEntry]) {
+            for entry in entries { watermark?.set(entry) }
         }
     }
 
@@ -44,15 +45,16 @@ final class GrowingCluster {
         func raise() { isRaised.store(true, ordering: .relaxed) }
     }
 
-    /// What nodes share: a clock, chance, and letters under way.
+    /// The state that all nodes share: a clock, a random number generator and the messages in
+    /// flight.
     private final class World: Sendable {
         let nanoseconds = Atomic<UInt64>(1)
-        let chance = Mutex(SeededGenerator(seed: 7))
-        let letters = Mutex<[(from: NodeID, to: NodeID, message: PeerMessage)]>([])
+        let generator = Mutex(SeededGenerator(seed: 7))
+        let messages = Mutex<[(from: NodeID, to: NodeID, message: PeerMessage)]>([])
 
         func random(_ count: Int) -> [UInt8] {
-            chance.withLock { chance in
-                (0..<count).map { _ in UInt8(truncatingIfNeeded: chance.next()) }
+            generator.withLock { generator in
+                (0..<count).map { _ in UInt8(truncatingIfNeeded: generator.next()) }
             }
         }
 
@@ -66,25 +68,25 @@ final class GrowingCluster {
         root: SecretKey([UInt8](repeating: 7, count: 32)),
         milliseconds: 1
     ) { [UInt8](repeating: 9, count: $0) }
-    private var host = HostSettings()
-    /// True loses a message on its way.
+    private var host = SchedulerSettings()
+    /// Returns true if a message between two nodes should be dropped.
     var loses: (_ from: NodeID, _ to: NodeID) -> Bool = { _, _ in false }
 
-    /// One node founds the cluster.
+    /// Bootstraps a cluster of one node.
     init() throws {
-        host.awayTicks = 100
+        host.downTicks = 100
         try start(1)
         try run { try $0.voters(.control, at: 1) == [1] }
     }
 
     var all: [PartitionID] { PartitionMap(count: partitions).groups }
 
-    // MARK: Machines
+    // MARK: =
 
     func start(_ number: UInt32) throws {
         let id = NodeID(number)
         var settings = NodeSettings(serverName: "t.example", partitions: partitions)
-        settings.host = host
+        settings.scheduler = host
         settings.node = id
         settings.peers = machines.keys.filter { $0 != id }.sorted()
         let machine = machines[id] ?? Machine()
@@ -101,23 +103,23 @@ final class GrowingCluster {
                     WallTime(milliseconds: 1_700_000_000_000 + world.now.milliseconds)
                 }
             ),
-            writeMark: { _ in },
-            send: { [world] letters in
-                world.letters.withLock { $0 += letters.map { (id, $0.to, $0.message) } }
+            writeWatermark: { _ in },
+            send: { [world] messages in
+                world.messages.withLock { $0 += messages.map { (id, $0.to, $0.message) } }
             },
             publish: { _ in },
             failed: { Issue.record("node \(id) failed: \($0)") }
         )
-        let found = machine.mark
+        let found = machine.watermark
         let serving = Flag()
         machine.serving = serving
-        machine.mark = Mark(
-            incarnation: Mark.incarnation(after: found),
+        machine.watermark = DurabilityWatermark(
+            bootEpoch: DurabilityWatermark.bootEpoch(after: found),
             entries: found?.entries ?? []
         )
         machine.node = try SteppedNode(
             node,
-            mark: found,
+            watermark: found,
             willBegin: { machine.keep($0) },
             serving: {
                 if case .failure(let error) = $0 { Issue.record(error) }
@@ -126,7 +128,7 @@ final class GrowingCluster {
         )
     }
 
-    /// The power fails.
+    /// Simulates a power failure on a machine.
     func stop(_ number: UInt32) {
         let machine = machines[NodeID(number)]!
         machine.node = nil
@@ -134,18 +136,18 @@ final class GrowingCluster {
         machine.state.crash()
     }
 
-    /// It comes back with new disks.
+    /// Replaces a machine's disks with empty ones.
     func loseDisks(_ number: UInt32) {
         let machine = machines[NodeID(number)]!
         machine.log = Machine.emptyLog()
         machine.state = Machine.emptyState()
-        machine.mark = nil
+        machine.watermark = nil
     }
 
     struct DiskCopy {
         fileprivate let log: Store.DiskImage
         fileprivate let state: Store.DiskImage
-        fileprivate let mark: Mark?
+        fileprivate let watermark: DurabilityWatermark?
     }
 
     func copyDisks(_ number: UInt32) -> DiskCopy {
@@ -153,16 +155,16 @@ final class GrowingCluster {
         return DiskCopy(
             log: machine.log.diskImage(),
             state: machine.state.diskImage(),
-            mark: machine.mark
+            watermark: machine.watermark
         )
     }
 
-    /// It comes back with disks as they were.
+    /// Rolls a machine's disks back to an earlier copy.
     func putBack(_ copy: DiskCopy, _ number: UInt32) {
         let machine = machines[NodeID(number)]!
         machine.log.rollBack(to: copy.log)
         machine.state.rollBack(to: copy.state)
-        machine.mark = copy.mark
+        machine.watermark = copy.watermark
     }
 
     func join(_ number: UInt32) throws {
@@ -171,17 +173,17 @@ final class GrowingCluster {
         try start(number)
     }
 
-    // MARK: Time
+    // MARK: =
 
-    /// 50 ms pass.
+    /// Advances the simulation by 50 ms.
     func step() throws {
         world.nanoseconds.add(50_000_000, ordering: .relaxed)
-        let letters = world.letters.withLock { letters in
-            defer { letters = [] }
-            return letters
+        let messages = world.messages.withLock { messages in
+            defer { messages = [] }
+            return messages
         }
-        for letter in letters where !loses(letter.from, letter.to) {
-            machines[letter.to]?.node?.node.receive(letter.message)
+        for envelope in messages where !loses(envelope.from, envelope.to) {
+            machines[envelope.to]?.node?.node.receive(envelope.message)
         }
         for (_, machine) in machines.sorted(by: { $0.key < $1.key }) {
             guard let node = machine.node else { continue }
@@ -189,10 +191,10 @@ final class GrowingCluster {
             try node.passLiveness()
             while let write = node.nextWrite() {
                 if !write.rows.isEmpty { try machine.log.write(write.rows, sync: write.mustSync) }
-                var marks = node.wrote(write)
-                while !marks.isEmpty {
-                    machine.keep(marks)
-                    marks = node.marked()
+                var watermarks = node.wrote(write)
+                while !watermarks.isEmpty {
+                    machine.keep(watermarks)
+                    watermarks = node.watermarkWritten()
                 }
             }
         }
@@ -209,42 +211,42 @@ final class GrowingCluster {
             if try isDone(self) { return }
             try step()
         }
-        let picture = all.map { partition in
+        let summary = all.map { partition in
             let members = machines.keys.sorted().map { id in
                 "\(id): \((try? group(partition, at: id.raw)?.members.description) ?? "-")"
             }
             return "\(partition) at " + members.joined(separator: ", ")
         }
         Issue.record(
-            "\(comment ?? "it never came"): \(picture.joined(separator: "; "))",
+            "\(comment ?? "it never came"): \(summary.joined(separator: "; "))",
             sourceLocation: location
         )
         throw Stuck()
     }
 
-    /// Asks one node after another until one of them has done it.
+    /// Submits a command to each running node in turn until it succeeds.
     func perform(_ action: Command.Action, in partition: PartitionID) throws {
-        var asked = 0
-        let id = CommandID(high: world.chance.withLock { $0.next() }, low: 0)
-        let command = Command(id: id, answerLifetime: Command.mintedLifetime, action: action)
+        var attempts = 0
+        let id = CommandID(high: world.generator.withLock { $0.next() }, low: 0)
+        let command = Command(id: id, resultLifetime: Command.generatedIDLifetime, action: action)
         let up = machines.filter { $0.value.node != nil }.sorted { $0.key < $1.key }
-        let answer = Answer()
-        up[0].value.node?.node.submit(command, to: partition) { answer.put($0) }
+        let result = OutcomeBox()
+        up[0].value.node?.node.submit(command, to: partition) { result.put($0) }
         try run("\(action)") { _ in
-            switch answer.take() {
+            switch result.take() {
             case .answered?: return true
             case .rejected(let error)?: throw error
             case .unavailable?, .outcomeUnknown?:
-                asked += 1
-                let next = up[asked % up.count].value
-                next.node?.node.submit(command, to: partition) { answer.put($0) }
+                attempts += 1
+                let next = up[attempts % up.count].value
+                next.node?.node.submit(command, to: partition) { result.put($0) }
                 return false
             case nil: return false
             }
         }
     }
 
-    private final class Answer: Sendable {
+    private final class OutcomeBox: Sendable {
         private let outcome = Mutex<CommandOutcome?>(nil)
         func put(_ new: CommandOutcome) { outcome.withLock { $0 = new } }
         func take() -> CommandOutcome? {
@@ -255,10 +257,10 @@ final class GrowingCluster {
         }
     }
 
-    // MARK: Looking
+    // MARK: Inspection
 
-    /// Who holds a partition, as far as a node has applied it. Nil where the node is off, has nothing of
-    /// it yet, or does not serve it.
+    /// Returns a partition's membership as a node has applied it, or nil if the node is stopped,
+    /// has no data for the partition yet or does not serve it.
     func group(_ partition: PartitionID, at number: UInt32) throws -> ReplicaGroup? {
         guard let node = machines[NodeID(number)]?.node?.node else { return nil }
         guard !node.view().withheld.contains(partition) else { return nil }
@@ -270,7 +272,8 @@ final class GrowingCluster {
         return members.map { $0.isJoint ? [] : $0.voters.map(\.node.raw).sorted() } ?? []
     }
 
-    /// Whether all nodes that are on serve, and know these voters and learners of every partition.
+    /// Returns whether all running nodes are serving and have these voters and learners for every
+    /// partition.
     func isHeld(by voters: [UInt32], learners: [UInt32] = []) throws -> Bool {
         for (id, machine) in machines where machine.node != nil {
             guard machine.serving.isUp else { return false }
@@ -284,7 +287,7 @@ final class GrowingCluster {
         return true
     }
 
-    /// Writes something into every partition.
+    /// Writes an alias to every partition.
     func write(_ name: RoomAlias) throws {
         for partition in all {
             let alias = ReserveAlias(alias: name, roomID: "!r", creator: "@a", confirm: true)
@@ -292,7 +295,7 @@ final class GrowingCluster {
         }
     }
 
-    /// Whether a node's rows have what was written.
+    /// Returns whether a node's state store contains the alias in every partition.
     func holds(_ name: RoomAlias, at number: UInt32) throws -> Bool {
         guard let node = machines[NodeID(number)]?.node?.node else { return false }
         let view = node.view()

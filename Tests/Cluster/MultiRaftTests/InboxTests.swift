@@ -5,11 +5,11 @@ import Platform
 
 import MultiRaft
 
-/// One thread's work, and others who do it while that sleeps.
-@Suite("An inbox whose owner lends its work", .timeLimit(.minutes(5)))
+/// Tests of an inbox whose work other threads may do while its owner thread sleeps.
+@Suite("An inbox whose work can be borrowed by other threads", .timeLimit(.minutes(5)))
 struct InboxTests {
-    /// What is done, by one at a time.
-    private final class Desk: Sendable {
+    /// A consumer that records the processed items and checks that only one thread works at a time.
+    private final class Consumer: Sendable {
         let inbox = Inbox<Int>()
         private let isTaken = Atomic(false)
         private let done = Mutex<[Int]>([])
@@ -29,7 +29,7 @@ struct InboxTests {
             while inbox.take(into: &batch, until: nil, lends: true) { work(on: &batch) }
         }
 
-        func bring(_ item: Int, due: MonotonicTime? = nil) -> Bool {
+        func submit(_ item: Int, due: MonotonicTime? = nil) -> Bool {
             guard inbox.putOrBorrow(item) == .borrowed else { return false }
             var batch = [item]
             work(on: &batch)
@@ -38,31 +38,31 @@ struct InboxTests {
         }
     }
 
-    @Test("Everything is done once, in order, by one at a time, whoever does it")
+    @Test("Every item is processed once, in order and exclusively, on whichever thread")
     func exclusive() {
-        let desk = Desk()
-        let owner = OwnThread { desk.own() }
+        let consumer = Consumer()
+        let owner = DedicatedThread { consumer.own() }
         owner.start()
-        // Once at least somebody else works.
-        while !desk.bring(-1) {}
+        // Ensure that a borrower does the work at least once.
+        while !consumer.submit(-1) {}
         let count = 20_000
         let others = (0..<4).map { other in
-            OwnThread {
+            DedicatedThread {
                 for item in 0..<count {
                     // One of them never borrows.
                     if other > 0 {
-                        _ = desk.bring(other * count + item)
+                        _ = consumer.submit(other * count + item)
                     } else {
-                        desk.inbox.put(item)
+                        consumer.inbox.put(item)
                     }
                 }
             }
         }
         for other in others { other.start() }
         for other in others { other.join() }
-        desk.inbox.close()
+        consumer.inbox.close()
         owner.join()
-        let items = desk.items.filter { $0 >= 0 }
+        let items = consumer.items.filter { $0 >= 0 }
         #expect(items.count == 4 * count)
         for other in 0..<4 {
             let own = other * count..<(other + 1) * count
@@ -70,20 +70,20 @@ struct InboxTests {
         }
     }
 
-    @Test("Who gives the work back says when the owner has to go on, and it wakes up for that")
+    @Test("The owner wakes at the deadline that a borrower sets when it returns the work")
     func due() {
-        let desk = Desk()
+        let consumer = Consumer()
         let hasWoken = Semaphore()
-        let owner = OwnThread {
+        let owner = DedicatedThread {
             var batch: [Int] = []
-            while desk.inbox.take(into: &batch, until: nil, lends: true) {
+            while consumer.inbox.take(into: &batch, until: nil, lends: true) {
                 if batch.isEmpty { return hasWoken.signal() }
-                desk.work(on: &batch)
+                consumer.work(on: &batch)
             }
         }
         owner.start()
-        // It has to be asleep first.
-        while !desk.bring(1, due: .zero) {}
+        // Borrowing succeeds only once the owner is asleep.
+        while !consumer.submit(1, due: .zero) {}
         hasWoken.wait()
         owner.join()
     }

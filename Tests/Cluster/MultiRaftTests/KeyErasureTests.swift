@@ -15,12 +15,14 @@ import Testing
 
 import MultiRaft
 
-/// The two files of the cluster's ring, as `ClusterRingFile` changes them.
-final class RingOnDisk: Sendable {
+/// An in-memory model of the two key ring files, updated in the same order as `ClusterRingFile`
+/// updates them.
+final class MemoryKeyRingFiles: Sendable {
     struct Files: Sendable {
         var current: ClusterRing
         var previous: ClusterRing?
-        /// The power goes between the two files of the next drop.
+        /// Whether a power failure occurs between the writes of the two files when epochs are next
+        /// dropped.
         var stopsBetweenFiles = false
         var epochsBegun = 0
         var isDestroyed = false
@@ -34,18 +36,18 @@ final class RingOnDisk: Sendable {
     var state: Files { files.withLock { $0 } }
     func stopBetweenFiles() { files.withLock { $0.stopsBetweenFiles = true } }
 
-    /// Somebody puts an older copy in its place.
+    /// Replaces the files with an older copy.
     func replace(with ring: ClusterRing) { files.withLock { $0 = Files(current: ring) } }
 
-    var store: RingStore {
-        RingStore(
+    var store: KeyRingStore {
+        KeyRingStore(
             change: { [self] body in try change(body) },
             destroy: { [self] in files.withLock { $0.isDestroyed = true } },
             random: randomBytes
         )
     }
 
-    private func change(_ body: RingStore.Change) throws -> ClusterRing {
+    private func change(_ body: KeyRingStore.Change) throws -> ClusterRing {
         try files.withLock { files in
             let (before, next) = (files.current, try body(files.current))
             if next.epochs.count > before.epochs.count { files.epochsBegun += 1 }
@@ -69,15 +71,16 @@ func randomBytes(_ count: Int) -> [UInt8] {
     (0..<count).map { _ in UInt8.random(in: 0...255) }
 }
 
-/// A node whose keys are destroyed, and whoever has everything that it leaves behind.
+/// A fixture for key erasure: a node, and a view of everything that an attacker with its disks
+/// could decrypt.
 struct KeyWorld {
     var memory = MemoryNode()
-    let ring: RingOnDisk
+    let ring: MemoryKeyRingFiles
 
-    init() { ring = RingOnDisk(memory.ring) }
+    init() { ring = MemoryKeyRingFiles(memory.ring) }
 
     typealias Started = (
-        node: Node<MemoryKeyValueStore>, erasure: RingLoop<MemoryKeyValueStore>
+        node: Node<MemoryKeyValueStore>, erasure: KeyRingLoop<MemoryKeyValueStore>
     )
 
     func start() throws -> Started {
@@ -85,11 +88,11 @@ struct KeyWorld {
         return (node, erasure(of: node))
     }
 
-    func erasure(of node: Node<MemoryKeyValueStore>) -> RingLoop<MemoryKeyValueStore> {
-        RingLoop(node, ring: ring.store)
+    func erasure(of node: Node<MemoryKeyValueStore>) -> KeyRingLoop<MemoryKeyValueStore> {
+        KeyRingLoop(node, ring: ring.store)
     }
 
-    /// The power goes: what was not synced, or flushed, is lost.
+    /// Simulates a power failure, which loses everything that was not synced or flushed.
     func crash() {
         memory.log.crash()
         memory.state.crash()
@@ -97,7 +100,7 @@ struct KeyWorld {
         memory.state.reopen()
     }
 
-    /// The copies of key `id` that open with any wrap key of either file.
+    /// Returns the copies of key `id` that any wrap key in either key ring file can decrypt.
     func copies(of id: UInt64) throws -> [SecretKey] {
         let files = ring.state
         return try openCopies(
@@ -107,20 +110,20 @@ struct KeyWorld {
         )
     }
 
-    /// Every row of the key partition, with its position and clock.
+    /// Returns every row of the key partition, including its position and clock.
     func keyRows() throws -> [[UInt8]: [UInt8]] { try Self.keyRows(of: memory.state) }
 
-    /// The same, folded from what the log holds.
-    func foldedKeyRows() throws -> [[UInt8]: [UInt8]] {
-        let log = try MessageLog.recover(.keys, from: memory.log, mark: nil).log
+    /// Returns the rows of the key partition as rebuilt by replaying the log.
+    func replayedKeyRows() throws -> [[UInt8]: [UInt8]] {
+        let log = try MessageLog.recover(.keys, from: memory.log, watermark: nil).log
         let store = MemoryKeyValueStore(families: [.state])
-        var folder = RowFolder(space: .first(of: .keys), store: store)
+        var projector = Projector(space: .first(of: .keys), store: store)
         var index = log.firstIndex
         while index <= log.lastIndex {
-            try folder.fold(FoldInput(log.record(at: index).entry))
+            try projector.apply(ApplyInput(log.record(at: index).entry))
             index = index.next
         }
-        try store.write(folder.takeBatch().0, sync: true)
+        try store.write(projector.takeBatch().0, sync: true)
         return try Self.keyRows(of: store)
     }
 
@@ -134,22 +137,22 @@ struct KeyWorld {
     }
 }
 
-extension RingLoop {
-    /// The next step, once the host has answered.
+extension KeyRingLoop {
+    /// Returns the next step, waiting for the scheduler's response if necessary.
     func step() throws -> Step {
         while true {
             if let step = try advance() { return step }
-            guard hear() else { throw NodeError.stopped }
+            guard waitForEvents() else { throw NodeError.stopped }
         }
     }
 
     func finish() throws -> [Step] {
         var steps: [Step] = []
-        while steps.last?.goesOn != false { steps.append(try step()) }
+        while steps.last?.canContinue != false { steps.append(try step()) }
         return steps
     }
 
-    func isFinal() throws -> Bool { try waitedFor().isEmpty }
+    func isFinal() throws -> Bool { try pendingNodes().isEmpty }
 }
 
 extension Node where Store == MemoryKeyValueStore {
@@ -173,10 +176,11 @@ extension Node where Store == MemoryKeyValueStore {
     }
 }
 
-@Suite("Destroyed keys")
+/// Tests that destroyed content keys become unrecoverable on a single node.
+@Suite("Key erasure")
 struct KeyErasureTests {
-    /// Steps of one round: an epoch begun and in use, the log begun, 272 keys in three parts, trim,
-    /// rewrite, drop.
+    /// The number of steps in one round: begin and use an epoch, begin the log, re-wrap 272 keys in
+    /// three parts, trim, rewrite and drop.
     static let stepsMax = 10
 
     private func isDestroyed(
@@ -188,7 +192,7 @@ struct KeyErasureTests {
         return try world.copies(of: id).isEmpty
     }
 
-    @Test("Several destroyed at once share one round; the others still open")
+    @Test("Keys destroyed together are erased in one round, and other keys remain usable")
     func oneRound() async throws {
         let world = KeyWorld()
         let (node, erasure) = try world.start()
@@ -200,7 +204,7 @@ struct KeyErasureTests {
         let keptID = try node.roomKey(kept)
         let secrets = try [1, 2, 3, keptID, alice.keyID].map(node.secret)
         #expect(try erasure.finish() == [.nothing], "there is nothing to do yet")
-        // Whoever has the disk, the key ring and the root key reads a key that lives.
+        // An attacker with the disk, the key ring and the root key can read any live key.
         for id in ids + [keptID] { #expect(try world.copies(of: id).count >= 2) }
 
         await node.destroy(ids)
@@ -226,28 +230,28 @@ struct KeyErasureTests {
         }
     }
 
-    @Test("The trimmed log verifies, also against the mark")
+    @Test("The trimmed key log passes verification and matches the durability watermark")
     func verifies() async throws {
         let world = KeyWorld()
         let (node, erasure) = try world.start()
         let alice = try await node.createAccount("@alice:test.example")
         await node.destroy([try node.roomKey(try await node.createRoom(by: alice))])
         _ = try erasure.finish()
-        let mark = try #require(world.memory.mark.found)
+        let watermark = try #require(world.memory.watermark.found)
         node.stop()
         let found = try MessageLog.recover(
             .keys,
             from: world.memory.log,
-            mark: mark.expectation(for: .keys)
+            watermark: watermark.expectation(for: .keys)
         )
-        #expect(found.verdict == .clean)
+        #expect(found.checkResult == .clean)
         #expect(found.log.firstIndex > LogIndex(1), "nothing was trimmed")
         let report = try found.log.verify()
-        #expect(report.holes.isEmpty)
+        #expect(report.corruptEntries.isEmpty)
         #expect(report.intact == Int(found.log.lastIndex.raw - found.log.base.index.raw))
     }
 
-    @Test("What is left of the log gives every row again")
+    @Test("Replaying the trimmed key log rebuilds every row")
     func replay() async throws {
         let world = KeyWorld()
         let (node, erasure) = try world.start()
@@ -255,7 +259,7 @@ struct KeyErasureTests {
         let gone = try node.roomKey(try await node.createRoom(by: alice))
         await node.destroy([gone])
         _ = try erasure.finish()
-        // One more, so that what follows the restatement is folded too.
+        // Destroy one more key so that the replay also covers entries after the re-wrap.
         let later = try node.roomKey(try await node.createRoom(by: alice))
         await node.destroy([later])
         let secret = try node.secret(alice.keyID)
@@ -263,16 +267,16 @@ struct KeyErasureTests {
         let allocated = try reader.counter(reader.keys.keyAllocation)
         node.stop()
         let rows = try world.keyRows()
-        let folded = try world.foldedKeyRows()
+        let replayed = try world.replayedKeyRows()
         #expect(rows.count > 270)
-        let missing = rows.keys.count { folded[$0] != rows[$0] }
-        #expect(missing == 0 && folded.count == rows.count)
+        let missing = rows.keys.count { replayed[$0] != rows[$0] }
+        #expect(missing == 0 && replayed.count == rows.count)
 
         var again = world
         again.memory = MemoryNode(log: world.memory.log)
         let rebuilt = try again.memory.start(
             ring: world.ring.state.current,
-            mark: world.memory.mark.found
+            watermark: world.memory.watermark.found
         )
         defer { rebuilt.stop() }
         #expect(try rebuilt.secret(alice.keyID) == secret)
@@ -282,7 +286,7 @@ struct KeyErasureTests {
                 continue
             }
         }
-        // Key IDs go on where they were, on both sides.
+        // Key IDs continue from their previous value, in both the data and the key partition.
         let next = try await rebuilt.createAccount("@carol:test.example")
         #expect(![alice.keyID, gone, later].contains(next.keyID))
         guard
@@ -297,7 +301,7 @@ struct KeyErasureTests {
         #expect(try #require(UInt64(first)) >= allocated)
     }
 
-    @Test("A crash after any step costs nothing but that step", arguments: 0...stepsMax)
+    @Test("Key erasure resumes after a crash at any step", arguments: 0...stepsMax)
     func crashes(after steps: Int) async throws {
         let world = KeyWorld()
         var (node, erasure) = try world.start()
@@ -321,7 +325,7 @@ struct KeyErasureTests {
         }
     }
 
-    @Test("A power cut between the key ring's two files is made up for at the next start")
+    @Test("A power failure between the two key ring files is repaired at the next start")
     func betweenFiles() async throws {
         let world = KeyWorld()
         var (node, erasure) = try world.start()
@@ -329,7 +333,7 @@ struct KeyErasureTests {
         let gone = try node.roomKey(try await node.createRoom(by: alice))
         await node.destroy([gone])
         world.ring.stopBetweenFiles()
-        #expect(throws: RingOnDisk.PowerCut.self) { try erasure.finish() }
+        #expect(throws: MemoryKeyRingFiles.PowerCut.self) { try erasure.finish() }
         #expect(world.ring.state.previous?.numbers == [1, 2])
         node.stop()
         world.crash()
@@ -342,7 +346,10 @@ struct KeyErasureTests {
         #expect(try isDestroyed(gone, on: node, in: world))
     }
 
-    @Test("What is destroyed during a round is unrecoverable too", arguments: 0...stepsMax)
+    @Test(
+        "A key destroyed during an erasure round also becomes unrecoverable",
+        arguments: 0...stepsMax
+    )
     func during(after steps: Int) async throws {
         let world = KeyWorld()
         let (node, erasure) = try world.start()
@@ -351,7 +358,8 @@ struct KeyErasureTests {
         let first = try node.roomKey(try await node.createRoom(by: alice))
         await node.destroy([first])
         for _ in 0..<steps { _ = try erasure.step() }
-        // Made while the round is under way, so under the new epoch, or from the old block.
+        // These keys are created during the round, so they are wrapped under the new epoch or come
+        // from the old block.
         let second = try node.roomKey(try await node.createRoom(by: alice))
         guard
             case .answered(.text(let text), _) = await node.run(
@@ -371,7 +379,7 @@ struct KeyErasureTests {
         _ = try node.secret(alice.keyID)
     }
 
-    @Test("A key that does not open stops the round before anything is given up")
+    @Test("A key that cannot be decrypted stops the erasure round before anything is discarded")
     func unreadable() async throws {
         let world = KeyWorld()
         let (node, erasure) = try world.start()
@@ -390,7 +398,7 @@ struct KeyErasureTests {
         #expect(try !world.copies(of: alice.keyID).isEmpty, "the log's copy must stay")
     }
 
-    @Test("A log that cannot be trimmed where it should begin stops the round, not the node")
+    @Test("A log that cannot be trimmed stops the erasure round but not the node")
     func untrimmable() async throws {
         let world = KeyWorld()
         let (node, erasure) = try world.start()
@@ -398,7 +406,7 @@ struct KeyErasureTests {
         let alice = try await node.createAccount("@alice:test.example")
         await node.destroy([try node.roomKey(try await node.createRoom(by: alice))])
         while true {
-            if case .restated = try erasure.step(), try node.keyErasure().isComplete { break }
+            if case .rewrapped = try erasure.step(), try node.keyErasure().isComplete { break }
         }
         let before = try node.keyErasure().begunAt.previous
         node.stop()
@@ -409,7 +417,7 @@ struct KeyErasureTests {
         batch.put(writer.bytes, [0xFF], in: LogFamilies.records)
         try world.memory.log.write(batch, sync: true)
         let again = world.memory.node(ring: world.ring.state.current)
-        _ = try again.start(mark: world.memory.mark.found) { _ in }
+        _ = try again.start(watermark: world.memory.watermark.found) { _ in }
         defer { again.stop() }
         #expect(throws: KeyErasureError.self) { try world.erasure(of: again).finish() }
         #expect(world.ring.state.current.numbers == [1, 2], "an epoch still in use went")
@@ -420,7 +428,7 @@ struct KeyErasureTests {
         }
     }
 
-    @Test("A ring that is older than the rows wraps nothing")
+    @Test("A key ring that is older than the state store wraps no keys and prevents startup")
     func oldRing() async throws {
         let world = KeyWorld()
         let old = world.ring.state.current
@@ -433,13 +441,15 @@ struct KeyErasureTests {
         let again = world.memory.node(ring: old)
         defer { again.stop() }
         let error = #expect(throws: KeyError.self) {
-            try again.start(mark: world.memory.mark.found) { _ in }
+            try again.start(watermark: world.memory.watermark.found) { _ in }
         }
         #expect(error?.code == .unknownEpoch)
     }
 
-    @Test("A ring of another cluster is refused by name, and nothing is changed")
-    func foreignRing() throws {
+    @Test(
+        "A key ring from another cluster is rejected with a specific error, and the log is unchanged"
+    )
+    func ringOfOtherCluster() throws {
         let world = KeyWorld()
         let (node, _) = try world.start()
         node.stop()
@@ -447,23 +457,23 @@ struct KeyErasureTests {
         let other = world.memory.node(ring: MemoryNode().ring)
         defer { other.stop() }
         let error = #expect(throws: KeyError.self) {
-            try other.start(mark: world.memory.mark.found) { _ in }
+            try other.start(watermark: world.memory.watermark.found) { _ in }
         }
-        #expect(error?.code == .foreignRing)
+        #expect(error?.code == .wrongCluster)
         #expect(try world.memory.log.rows(in: LogFamilies.records).map(\.value) == before)
     }
 
-    @Test("On its own thread: told when it is done, and stopped in the middle")
+    @Test("The key ring thread erases a key, notifies its observer and can be stopped")
     func thread() async throws {
         let world = KeyWorld()
         let (node, erasure) = try world.start()
         let alice = try await node.createAccount("@alice:test.example")
         let gone = try node.roomKey(try await node.createRoom(by: alice))
-        let thread = RingThread(erasure) { Issue.record("not erased: \($0)") }
+        let thread = KeyRingThread(erasure) { Issue.record("not erased: \($0)") }
         thread.start()
         await withCheckedContinuation { (done: CheckedContinuation<Void, Never>) in
             let waiting = Mutex<CheckedContinuation<Void, Never>?>(done)
-            _ = thread.follow { step in
+            _ = thread.addObserver { step in
                 guard case .epochsDropped = step else { return }
                 waiting.withLock { waiting in
                     waiting?.resume()
@@ -473,7 +483,7 @@ struct KeyErasureTests {
             node.submit(
                 Command(
                     id: node.mintCommandID(),
-                    answerLifetime: 0,
+                    resultLifetime: 0,
                     action: .destroyKeys(DestroyKeys([gone]))
                 ),
                 to: .keys
@@ -484,10 +494,10 @@ struct KeyErasureTests {
         node.stop()
     }
 
-    @Test("A copy that was restated while its key was destroyed counts under the new epoch")
+    @Test("A key that is re-wrapped after its destruction counts as destroyed under the new epoch")
     func overtaken() throws {
         let store = MemoryKeyValueStore(families: [.state])
-        var folder = RowFolder(space: .first(of: .keys), store: store)
+        var projector = Projector(space: .first(of: .keys), store: store)
         let ring = MemoryNode().ring.beginning(above: 0, milliseconds: 1, random: randomBytes)
         func wrapped(_ number: Int) throws -> [UInt8] {
             let held = ring.epochs[number - 1]
@@ -506,37 +516,37 @@ struct KeyErasureTests {
                     destroyedUnder: 0,
                     nextKeyID: 2,
                     numbers: [],
-                    waiting: [],
+                    queued: [],
                     group: []
                 )
             ),
             .keysDestroyed(KeysDestroyed(keyIDs: [1])),
-            .keysRestated(
-                KeysRestated(
+            .keysRewrapped(
+                KeysRewrapped(
                     epoch: 2,
                     through: 1,
                     isLast: true,
-                    keys: [KeysRestated.Key(id: 1, wrapped: try wrapped(2))],
+                    keys: [KeysRewrapped.Key(id: 1, wrapped: try wrapped(2))],
                     destroyed: []
                 )
             ),
         ]
         for (number, fact) in facts.enumerated() {
-            try folder.fold(
+            try projector.apply(
                 [fact],
                 at: LogIndex(UInt64(number) + 1),
                 term: Term(1),
                 clock: HybridTimestamp(UInt64(number) << 16)
             )
         }
-        try store.write(folder.takeBatch().0, sync: true)
+        try store.write(projector.takeBatch().0, sync: true)
         let reader = StateReader(.first(of: .keys), store)
         #expect(try reader.wrappedKey(1) == [])
         #expect(try reader.keyErasure().destroyedUnder == 2)
     }
 
     @Test(
-        "The bytes of facts about keys, as the format page draws them",
+        "Key facts encode to the golden bytes of the format documentation",
         arguments: [
             (
                 "4601ac020002020361626300",
@@ -553,8 +563,8 @@ struct KeyErasureTests {
                         destroyedUnder: 2,
                         nextKeyID: 400,
                         numbers: [KeyLogBegun.LastNumber(target: 5, last: 9)],
-                        waiting: [
-                            KeyLogBegun.Waiting(
+                        queued: [
+                            KeyLogBegun.QueuedOutboxMessage(
                                 target: 5,
                                 sequence: 9,
                                 message: Array("hi".utf8)
@@ -566,12 +576,12 @@ struct KeyErasureTests {
             ),
             (
                 "4901000000038f030101080361626301090c",
-                Fact.keysRestated(
-                    KeysRestated(
+                Fact.keysRewrapped(
+                    KeysRewrapped(
                         epoch: 3,
                         through: 399,
                         isLast: true,
-                        keys: [KeysRestated.Key(id: 8, wrapped: Array("abc".utf8))],
+                        keys: [KeysRewrapped.Key(id: 8, wrapped: Array("abc".utf8))],
                         destroyed: [9..<12]
                     )
                 )
@@ -594,30 +604,30 @@ struct KeyErasureTests {
         }
     }
 
-    @Test("Server keys survive the pruning of every passing body")
+    @Test("Server keys survive the pruning of all compactable entries")
     func pruned() async throws {
-        #expect(KeysCreated.retention == .kept)
+        #expect(KeysCreated.retention == .permanent)
         let world = KeyWorld()
         let (node, _) = try world.start()
         let alice = try await node.createAccount("@alice:test.example")
         let secrets = try [1, 2, 3, alice.keyID].map(node.secret)
-        let mark = try #require(world.memory.mark.found)
+        let watermark = try #require(world.memory.watermark.found)
         node.stop()
         var pruned = 0
         for partition in try MessageLog.partitions(in: world.memory.log) {
-            var log = try MessageLog.recover(partition, from: world.memory.log, mark: nil).log
+            var log = try MessageLog.recover(partition, from: world.memory.log, watermark: nil).log
             guard !log.isEmpty else { continue }
             var batch = WriteBatch()
-            let passing = try log.passingRecords(
+            let compactable = try log.compactableEntries(
                 in: log.firstIndex...log.lastIndex,
                 limit: 1_000
             )
-            pruned += try log.prune(passing, into: &batch)
+            pruned += try log.prune(compactable, into: &batch)
             try world.memory.log.write(batch, sync: true)
         }
         var again = world
         again.memory = MemoryNode(log: world.memory.log)
-        let rebuilt = try again.memory.start(ring: world.ring.state.current, mark: mark)
+        let rebuilt = try again.memory.start(ring: world.ring.state.current, watermark: watermark)
         defer { rebuilt.stop() }
         #expect(try [1, 2, 3, alice.keyID].map(rebuilt.secret) == secrets)
     }

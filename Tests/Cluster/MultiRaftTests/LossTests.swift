@@ -11,9 +11,10 @@ import Testing
 
 import MultiRaft
 
-@Suite("A node whose log lost records")
+/// Tests of how a single node recovers after an administrator accepts the loss of log entries.
+@Suite("Loss of log entries")
 struct LossTests {
-    /// A stopped node after a conversation, and its room.
+    /// Returns a stopped node that contains a conversation, with its user and room.
     private func prepared() async throws -> (MemoryNode, Member, RoomID) {
         let memory = MemoryNode()
         let node = try memory.start()
@@ -31,13 +32,13 @@ struct LossTests {
         return writer.bytes
     }
 
-    func damage(_ memory: MemoryNode, _ partition: PartitionID, _ index: UInt64) throws {
+    func corrupt(_ memory: MemoryNode, _ partition: PartitionID, _ index: UInt64) throws {
         var batch = WriteBatch()
         batch.put(key(partition, index), [0xFF], in: LogFamilies.records)
         try memory.log.write(batch, sync: true)
     }
 
-    /// Takes records away, as a disk does that lost its newest writes.
+    /// Deletes log entries, as a disk that lost its latest writes would.
     func remove(
         _ indexes: ClosedRange<UInt64>,
         of partition: PartitionID,
@@ -45,23 +46,23 @@ struct LossTests {
     ) throws {
         var batch = WriteBatch()
         for index in indexes {
-            for family in [LogFamilies.records, LogFamilies.passing] {
+            for family in [LogFamilies.records, LogFamilies.compactable] {
                 batch.delete(key(partition, index), in: family)
             }
         }
         try memory.log.write(batch, sync: true)
     }
 
-    /// The index of the first record with a fact that `isWanted`.
+    /// Returns the index of the first entry that contains a fact matching `isWanted`.
     private func record(
         of partition: PartitionID,
         in memory: MemoryNode,
         where isWanted: (Fact) -> Bool
     ) throws -> UInt64 {
-        let log = try MessageLog.recover(partition, from: memory.log, mark: nil).log
+        let log = try MessageLog.recover(partition, from: memory.log, watermark: nil).log
         var index = log.firstIndex
         while index <= log.lastIndex {
-            let facts = try FoldInput(log.record(at: index).entry).facts
+            let facts = try ApplyInput(log.record(at: index).entry).facts
             if facts.contains(where: isWanted) { return index.raw }
             index = index.next
         }
@@ -69,23 +70,25 @@ struct LossTests {
     }
 
     @discardableResult
-    private func giveUp(_ memory: MemoryNode, _ partition: PartitionID) throws -> LogExamination {
+    private func acceptLoss(_ memory: MemoryNode, _ partition: PartitionID) throws -> LogExamination
+    {
         let recovery = memory.recovery()
         let found = try recovery.examine(partition)
         var log = try recovery.recover(partition).log
-        try log.giveUp(
+        try log.acceptLosses(
             found,
-            promised: recovery.mark?.expectation(for: partition),
+            acknowledged: recovery.watermark?.expectation(for: partition),
             identity: try recovery.identity(of: partition),
             now: 2_000_000_000_000
         ) { try memory.log.write($0, sync: true) }
-        memory.mark.keep([log.markEntry])
+        memory.watermark.keep([log.watermarkEntry])
         return found
     }
 
-    /// An account in every partition with a room in every partition: keys, log and the way from
-    /// each partition to each still work.
-    private func goesOn(_ node: Node<MemoryKeyValueStore>, _ story: String) async throws {
+    /// Creates an account in every partition, each with a room in every partition, to check that
+    /// keys, logs and all outboxes still work.
+    private func checkStillWorks(_ node: Node<MemoryKeyValueStore>, _ scenario: String) async throws
+    {
         var accounts: Set<PartitionID> = []
         var number = 0
         while accounts.count < node.map.count {
@@ -99,54 +102,57 @@ struct LossTests {
                 let room = try await node.createRoom(by: member)
                 rooms.insert(node.map.partition(of: room))
                 guard case .answered = await node.send("after", by: member, in: room) else {
-                    Issue.record("\(story): a new room takes no message")
+                    Issue.record("\(scenario): a new room takes no message")
                     return
                 }
                 let row = try node.view().reader(partition).membership(name, room)
                 guard row?.membership == "join" else {
-                    Issue.record("\(story): a room does not reach its creator's account")
+                    Issue.record("\(scenario): a room does not reach its creator's account")
                     return
                 }
             }
         }
     }
 
-    @Test("Any one record but the server's keys can be given up, and every partition goes on")
-    func anyRecord() async throws {
+    @Test("Every partition keeps working after the loss of any one entry except the server keys")
+    func anyEntry() async throws {
         let (first, _, _) = try await prepared()
-        var places: [(PartitionID, UInt64)] = []
+        var positions: [(PartitionID, UInt64)] = []
         for partition in try MessageLog.partitions(in: first.log) {
             let last = try first.recovery().recover(partition).log.lastIndex.raw
-            places += (1..<last).map { (partition, $0) }
+            positions += (1..<last).map { (partition, $0) }
         }
         let serverKeys = try record(of: .keys, in: first) {
             if case .keysCreated(let fact) = $0 { fact.first == 1 } else { false }
         }
-        places.removeAll { $0 == .keys && $1 == serverKeys }
+        positions.removeAll { $0 == .keys && $1 == serverKeys }
         for partition in PartitionMap(count: 4).all {
-            #expect(places.contains { $0.0 == partition }, "partition \(partition) has no records")
+            #expect(
+                positions.contains { $0.0 == partition },
+                "partition \(partition) has no records"
+            )
         }
-        #expect(places.count > 8)
-        for (partition, index) in places {
+        #expect(positions.count > 8)
+        for (partition, index) in positions {
             let memory = try MemoryNode(copyingLogOf: first)
-            let story = "record \(index) of partition \(partition)"
-            try damage(memory, partition, index)
+            let scenario = "record \(index) of partition \(partition)"
+            try corrupt(memory, partition, index)
             if PartitionFault.isVital(partition) {
-                #expect(throws: NodeError.self, "\(story)") { _ = try memory.start() }
+                #expect(throws: NodeError.self, "\(scenario)") { _ = try memory.start() }
             } else {
                 let without = try memory.start()
-                #expect(without.faults.map(\.partition) == [partition], "\(story)")
+                #expect(without.faults.map(\.partition) == [partition], "\(scenario)")
                 without.stop()
             }
-            let found = try giveUp(memory, partition)
-            #expect(found.losses.map(\.first) == [LogIndex(index)], "\(story)")
+            let found = try acceptLoss(memory, partition)
+            #expect(found.losses.map(\.first) == [LogIndex(index)], "\(scenario)")
             let node = try memory.start()
-            try await goesOn(node, story)
+            try await checkStillWorks(node, scenario)
             node.stop()
         }
     }
 
-    @Test("A message that needs a lost key is dropped, and those behind it arrive")
+    @Test("An outbox message that needs a lost key is dropped, and later messages arrive")
     func lostRoomKey() async throws {
         let memory = MemoryNode()
         var node = try memory.start()
@@ -163,8 +169,8 @@ struct LossTests {
             return fact.partition == partition.raw && fact.first <= keyID
         }
         let after = try MemoryNode(copyingLogOf: memory)
-        try damage(after, .keys, lost)
-        try giveUp(after, .keys)
+        try corrupt(after, .keys, lost)
+        try acceptLoss(after, .keys)
         node = try after.start()
         defer { node.stop() }
         guard case .lost = node.key(keyID) else {
@@ -173,7 +179,8 @@ struct LossTests {
         }
         let sent = await node.send("no", by: alice, in: room)
         if case .rejected = sent {} else { Issue.record("a room without its key: \(sent)") }
-        /// What tells every room of hers: among them the one without its key.
+        /// Changes Alice's display name, which is sent to all her rooms, including the one without
+        /// a key.
         func rename(_ name: String) async {
             let set = SetProfile(userID: alice.userID, displayName: name, avatarURL: nil)
             let outcome = await node.run(
@@ -194,7 +201,7 @@ struct LossTests {
         #expect(try node.timeline(of: later).count == 4, "her name did not reach the new room")
     }
 
-    @Test("Key IDs that a lost end gave out are not given out again")
+    @Test("Key IDs allocated in a lost log suffix are not reused")
     func keysOfLostEnd() async throws {
         let memory = MemoryNode()
         let node = try memory.start()
@@ -211,7 +218,7 @@ struct LossTests {
         for first in 1...last {
             let after = try MemoryNode(copyingLogOf: memory)
             try remove(first...last, of: partition, from: after)
-            try giveUp(after, partition)
+            try acceptLoss(after, partition)
             let node = try after.start()
             var number = 0
             var found = 0
@@ -227,7 +234,7 @@ struct LossTests {
         }
     }
 
-    @Test("No key is overwritten where the record that began the key log was lost")
+    @Test("No key is overwritten after the loss of the entry that began the key log")
     func lostKeyLogBeginning() async throws {
         var world = KeyWorld()
         let (node, erasure) = try world.start()
@@ -243,8 +250,8 @@ struct LossTests {
         #expect(try world.memory.recovery().recover(.keys).log.firstIndex == begun)
         let ring = world.ring.state.current
         world.memory = try MemoryNode(copyingLogOf: world.memory)
-        try damage(world.memory, .keys, begun.raw)
-        let found = try giveUp(world.memory, .keys)
+        try corrupt(world.memory, .keys, begun.raw)
+        let found = try acceptLoss(world.memory, .keys)
         #expect(found.losses.map(\.first) == [begun])
         let again = try world.memory.start(ring: ring)
         defer { again.stop() }
@@ -260,24 +267,24 @@ struct LossTests {
         }
         #expect(try #require(UInt64(first)) >= allocated)
         #expect(try ids.map(again.secret) == secrets)
-        try await goesOn(again, "the beginning of the key log")
+        try await checkStillWorks(again, "the beginning of the key log")
         #expect(try ids.map(again.secret) == secrets)
     }
 
-    @Test("Messages get the same numbers whether or not a loss before the key log was folded")
+    @Test("Outbox sequence numbers do not depend on whether a loss before the key log was applied")
     func outboxFloorOfNewKeyLog() throws {
         let begun = KeyLogBegun(
             epoch: 2,
             destroyedUnder: 1,
             nextKeyID: 100,
             numbers: [KeyLogBegun.LastNumber(target: 1, last: 3)],
-            waiting: [],
+            queued: [],
             group: []
         )
         func sequences(afterLoss: Bool) throws -> [UInt64] {
             let store = MemoryKeyValueStore(families: [.state])
-            var folder = RowFolder(space: .first(of: .keys), store: store)
-            func fold(_ facts: [Fact], at index: UInt64, isLoss: Bool = false) throws {
+            var projector = Projector(space: .first(of: .keys), store: store)
+            func apply(_ facts: [Fact], at index: UInt64, isLoss: Bool = false) throws {
                 let record = LogEntry(
                     term: Term(1),
                     index: LogIndex(index),
@@ -285,31 +292,31 @@ struct LossTests {
                     clock: .zero,
                     body: isLoss ? [] : EntryBody.encode(facts)
                 )
-                try folder.fold(FoldInput(record))
+                try projector.apply(ApplyInput(record))
             }
-            if afterLoss { try fold([], at: 5, isLoss: true) }
-            try fold([.keyLogBegun(begun)], at: 9)
-            try fold([.outboxQueued(OutboxQueued(target: 1, message: [1]))], at: 10)
-            return folder.changes.compactMap { change in
+            if afterLoss { try apply([], at: 5, isLoss: true) }
+            try apply([.keyLogBegun(begun)], at: 9)
+            try apply([.outboxQueued(OutboxQueued(target: 1, message: [1]))], at: 10)
+            return projector.changes.compactMap { change in
                 if case .outbox(_, let sequence, _) = change { sequence } else { nil }
             }
         }
-        let folded = try sequences(afterLoss: true)
-        #expect(folded.count == 1)
-        #expect(try sequences(afterLoss: false) == folded)
+        let withLoss = try sequences(afterLoss: true)
+        #expect(withLoss.count == 1)
+        #expect(try sequences(afterLoss: false) == withLoss)
     }
 
-    @Test("A hole whose rows are there stops nothing, and is told")
-    func foldedHole() async throws {
+    @Test("A corrupt entry that is already applied is reported and does not stop the partition")
+    func appliedCorruptEntry() async throws {
         let (memory, alice, room) = try await prepared()
         let node = try memory.start()
         let partition = node.map.partition(of: room)
         try node.flush()
         let applied = node.applied(partition)
         node.stop()
-        try damage(memory, partition, applied.raw - 2)
+        try corrupt(memory, partition, applied.raw - 2)
         let again = memory.node()
-        let findings = try again.start(mark: memory.mark.found) { _ in }
+        let findings = try again.start(watermark: memory.watermark.found) { _ in }
         #expect(findings.map(\.partition) == [partition])
         #expect(try again.timeline(of: room).count == 6)
         guard case .answered = await again.send("on", by: alice, in: room) else {
@@ -319,7 +326,7 @@ struct LossTests {
         again.stop()
     }
 
-    @Test("A start that refuses its logs writes nothing")
+    @Test("A start that rejects its logs writes nothing")
     func refusal() async throws {
         var (memory, _, _) = try await prepared()
         memory.loseRows()
@@ -327,17 +334,17 @@ struct LossTests {
         var batch = WriteBatch()
         batch.delete(key(.keys, last.raw), in: LogFamilies.records)
         try memory.log.write(batch, sync: true)
-        let before = memory.mark.found
+        let before = memory.watermark.found
         for _ in 0..<2 {
             let node = memory.node()
             #expect(throws: NodeError.self) {
                 _ = try node.start(
-                    mark: memory.mark.found,
+                    watermark: memory.watermark.found,
                     willBegin: { _ in Issue.record("it began") },
                     progress: { _ in }
                 )
             }
         }
-        #expect(memory.mark.found == before)
+        #expect(memory.watermark.found == before)
     }
 }

@@ -7,26 +7,26 @@ import Raft
 import TestLiterals
 import Testing
 
-/// What the simulator found about members that change, and what was reasoned out before it could.
-@Suite("Changes of members")
+/// Regression tests for membership changes, from simulator findings and from analysis.
+@Suite("Raft membership changes")
 struct MemberChangeTests {
-    @Test("A change of members is recorded past all that was closed before it")
-    func closedTimes() throws {
+    @Test("A membership change is timestamped after the closed timestamp")
+    func closedTimestamps() throws {
         let cluster = try GrowingCluster()
         let machine = try #require(cluster.machines[NodeID(1)])
         var changes = 0
-        var last = try MessageLog.recover(.control, from: machine.log, mark: nil).log.lastIndex
+        var last = try MessageLog.recover(.control, from: machine.log, watermark: nil).log.lastIndex
         for node in 2...3 as ClosedRange<UInt32> {
-            // Nothing is recorded, and time is closed all the same.
+            // The closed timestamp advances even though nothing is written.
             try cluster.run(for: 5)
             try cluster.join(node)
             while try !cluster.isHeld(
                 by: node == 2 ? [1] : [1, 2, 3],
                 learners: node == 2 ? [2] : []
             ) {
-                let closed = try #require(machine.node).node.closed(.control)
+                let closed = try #require(machine.node).node.closedTimestamp(.control)
                 try cluster.step()
-                let log = try MessageLog.recover(.control, from: machine.log, mark: nil).log
+                let log = try MessageLog.recover(.control, from: machine.log, watermark: nil).log
                 while last < log.lastIndex {
                     last = last.next
                     let record = try log.record(at: last).entry
@@ -37,10 +37,10 @@ struct MemberChangeTests {
             }
         }
         #expect(changes >= 4)
-        #expect(try #require(machine.node).node.closed(.control) > .zero)
+        #expect(try #require(machine.node).node.closedTimestamp(.control) > .zero)
     }
 
-    @Test("A founder that lost its power does not take itself for alone, though its rows are older")
+    @Test("After a power failure, a first node with stale rows does not assume that it is alone")
     func oldRows() throws {
         let cluster = try GrowingCluster()
         try cluster.join(2)
@@ -49,20 +49,20 @@ struct MemberChangeTests {
         try cluster.run(for: 3)
         cluster.stop(1)
         try cluster.start(1)
-        let founder = try #require(cluster.machines[NodeID(1)]?.node?.node)
+        let firstNode = try #require(cluster.machines[NodeID(1)]?.node?.node)
         try cluster.run { cluster in
-            #expect(!founder.isAlone)
+            #expect(!firstNode.isSingleNode)
             return try cluster.isHeld(by: [1, 2, 3])
         }
     }
 
-    @Test("A node that was removed is not missed, whoever starts again with what its disk knows")
-    func removedFounder() throws {
+    @Test("The remaining node restarts without waiting for a node that was removed")
+    func removedFirstNode() throws {
         let cluster = try GrowingCluster()
         try cluster.join(2)
         try cluster.run { try $0.isHeld(by: [1], learners: [2]) }
         try cluster.perform(.changeNode(ChangeNode(NodeID(1), .remove)), in: .control)
-        // As soon as no partition has it any more, somebody pulls its plug.
+        // Cut the power as soon as the node is no longer a member of any partition.
         try cluster.run { cluster in
             try cluster.all.allSatisfy { partition in
                 let members = try cluster.group(partition, at: 2)?.members.members ?? []
@@ -76,8 +76,8 @@ struct MemberChangeTests {
         try cluster.write("#after")
     }
 
-    /// The roster has one node then, and it is not the one that holds everything.
-    @Test("Whoever is removed before the only newcomer has caught up hands everything over first")
+    /// At that point the node list contains one node, which is not the one that holds the data.
+    @Test("A node removed before the only other node has caught up first transfers all its data")
     func removedEarly() throws {
         let cluster = try GrowingCluster()
         try cluster.write("#early:t.example")
@@ -89,13 +89,13 @@ struct MemberChangeTests {
         #expect(try cluster.holds("#early:t.example", at: 2))
     }
 
-    @Test("No loss is accepted where others hold a partition, also if they only learn")
+    @Test("A loss cannot be accepted while another node, even a learner, holds the partition")
     func learnersHold() throws {
         let cluster = try GrowingCluster()
         let machine = try #require(cluster.machines[NodeID(1)])
         func isHeldElsewhere() throws -> Bool {
-            try LogRecovery(log: machine.log, rows: machine.state, mark: machine.mark)
-                .isHeldElsewhere(PartitionID(1))
+            try LogRecovery(log: machine.log, rows: machine.state, watermark: machine.watermark)
+                .isReplicatedElsewhere(PartitionID(1))
         }
         #expect(try !isHeldElsewhere())
         try cluster.join(2)

@@ -14,27 +14,29 @@ import Testing
 
 import MultiRaft
 
-/// The mark, kept outside the stores as it is on disk.
-final class MarkKeeper: Sendable {
-    private let mark = Mutex<Mark?>(nil)
-    var found: Mark? { mark.withLock { $0 } }
-    func keep(_ entries: [MarkEntry]) {
-        mark.withLock { kept in
-            var next = kept ?? Mark(incarnation: 1)
+/// An in-memory durability watermark, kept outside the stores as the real file is.
+final class MemoryWatermarkStore: Sendable {
+    private let watermark = Mutex<DurabilityWatermark?>(nil)
+    var found: DurabilityWatermark? { watermark.withLock { $0 } }
+    func keep(_ entries: [WatermarkEntry]) {
+        watermark.withLock { kept in
+            var next = kept ?? DurabilityWatermark(bootEpoch: 1)
             for entry in entries { next.set(entry) }
             kept = next
         }
     }
 }
 
-/// A node on two in-memory stores that behave like the real ones.
+/// A test node with two in-memory stores that behave like the real ones.
 struct MemoryNode {
     let log: MemoryKeyValueStore
     private(set) var state: MemoryKeyValueStore
     let ring: ClusterRing
-    let mark = MarkKeeper()
+    let watermark = MemoryWatermarkStore()
 
-    /// - Parameter log: one that a node has written already.
+    /// Creates the node's stores.
+    ///
+    /// - Parameter written: An existing log to reuse, or nil for an empty one.
     init(log written: MemoryKeyValueStore? = nil) {
         log =
             written
@@ -50,7 +52,8 @@ struct MemoryNode {
         )
     }
 
-    /// The same log, mark and keys, without rows.
+    /// Creates a node with a copy of another node's log, watermark and keys, and an empty state
+    /// store.
     init(copyingLogOf other: MemoryNode) throws {
         ring = other.ring
         log = MemoryKeyValueStore(
@@ -65,7 +68,7 @@ struct MemoryNode {
             }
         }
         try log.write(batch, sync: true)
-        mark.keep(other.mark.found?.entries ?? [])
+        watermark.keep(other.watermark.found?.entries ?? [])
     }
 
     private static func emptyState() -> MemoryKeyValueStore {
@@ -78,23 +81,23 @@ struct MemoryNode {
     mutating func loseRows() { state = Self.emptyState() }
 
     func recovery() -> LogRecovery<MemoryKeyValueStore, MemoryKeyValueStore> {
-        LogRecovery(log: log, rows: state, mark: mark.found)
+        LogRecovery(log: log, rows: state, watermark: watermark.found)
     }
 
     func node(
         partitions: Int = 4,
-        host: HostSettings = HostSettings(),
+        host: SchedulerSettings = SchedulerSettings(),
         ring other: ClusterRing? = nil
     ) -> Node<MemoryKeyValueStore> {
         var settings = NodeSettings(serverName: "test.example", partitions: partitions)
-        settings.host = host
+        settings.scheduler = host
         return Node(
             settings: settings,
             log: log,
             state: state,
             ring: other ?? ring,
             entropy: { randomBytes($0) },
-            writeMark: { [mark] in mark.keep($0) },
+            writeWatermark: { [watermark] in watermark.keep($0) },
             publish: { _ in },
             failed: { Issue.record("the node failed: \($0)") }
         )
@@ -102,19 +105,19 @@ struct MemoryNode {
 
     func start(
         partitions: Int = 4,
-        host: HostSettings = HostSettings(),
+        host: SchedulerSettings = SchedulerSettings(),
         ring other: ClusterRing? = nil,
-        mark known: Mark? = nil
+        watermark known: DurabilityWatermark? = nil
     ) throws -> Node<MemoryKeyValueStore> {
         let node = node(partitions: partitions, host: host, ring: other)
-        let findings = try node.start(mark: known ?? mark.found) { _ in }
+        let findings = try node.start(watermark: known ?? watermark.found) { _ in }
         #expect(findings.isEmpty)
         return node
     }
 }
 
 extension MemoryNode {
-    /// Everything that was not synced or flushed is gone.
+    /// Simulates a power failure, which loses everything that was not synced or flushed.
     func crash() {
         log.crash()
         state.crash()
@@ -128,7 +131,7 @@ extension Node {
         await submit(
             Command(
                 id: mintCommandID(),
-                answerLifetime: Command.mintedLifetime,
+                resultLifetime: Command.generatedIDLifetime,
                 action: action
             ),
             to: partition
@@ -227,7 +230,7 @@ extension Node {
         return await submit(
             Command(
                 id: id ?? mintCommandID(),
-                answerLifetime: Command.clientLifetime,
+                resultLifetime: Command.clientLifetime,
                 action: .sendEvent(send)
             ),
             to: map.partition(of: room)
@@ -246,10 +249,11 @@ extension Node {
     }
 }
 
-@Suite("A node of one")
+/// Tests of basic commands on a single node.
+@Suite("A single node")
 struct NodeTests {
     @Test(
-        "An account, a room and a message, each once, in order",
+        "An account, a room and messages are each created once and in order",
         arguments: [RoomVersion.v11, .v12]
     )
     func conversation(version: RoomVersion) async throws {
@@ -280,12 +284,12 @@ struct NodeTests {
         )
         #expect(timeline.dropFirst(3).map(\.eventID) == ids)
         #expect(timeline.map(\.depth) == Array(1...23))
-        // The join reached the creator's account before it was answered.
+        // The join reached the creator's account before the response was sent.
         let reader = node.view().reader(node.map.partition(of: alice.userID))
         #expect(try reader.membership(alice.userID, room)?.membership == "join")
     }
 
-    @Test("A command repeated under its ID is answered alike and happens once")
+    @Test("A command repeated with the same ID has the same result and takes effect once")
     func repeated() async throws {
         let memory = MemoryNode()
         let node = try memory.start()
@@ -311,7 +315,7 @@ struct NodeTests {
         #expect(try node.timeline(of: room).count == 4)
     }
 
-    @Test("What was answered is there after the node lost everything that was not synced")
+    @Test("Acknowledged writes survive a crash that loses all unsynced data")
     func crash() async throws {
         let memory = MemoryNode()
         var node = try memory.start()
@@ -334,8 +338,8 @@ struct NodeTests {
         #expect(try node.timeline(of: room).count == 54)
     }
 
-    @Test("Somebody who is not in the room cannot send")
-    func stranger() async throws {
+    @Test("A user who is not in a room cannot send to it")
+    func nonMember() async throws {
         let memory = MemoryNode()
         let node = try memory.start()
         defer { node.stop() }

@@ -5,10 +5,12 @@ import Primitives
 import TestLiterals
 import Testing
 
-/// Of two nodes, one votes. Nobody else can take its replicas in, so it must not wait for that.
-@Suite("The only node that votes")
+/// Tests of a two-node cluster with one voter. No other node can add replacement replicas for the
+/// voter, so the voter must not wait for that.
+@Suite("The only voter")
 struct OnlyVoterTests {
-    /// The founder votes, and 2 learns. The copy is of the founder's disks, a while ago.
+    /// Returns a cluster in which node 1 votes and node 2 is a learner, with an earlier copy of
+    /// node 1's disks.
     private func pair() throws -> (cluster: GrowingCluster, copy: GrowingCluster.DiskCopy) {
         let cluster = try GrowingCluster()
         try cluster.join(2)
@@ -31,37 +33,42 @@ struct OnlyVoterTests {
         }
     }
 
-    @Test("Where the end of its log is lost, it does not start, and names who has copies")
+    @Test("The only voter refuses to start with a truncated log and names the node that has copies")
     func lostEnd() throws {
         let (cluster, copy) = try pair()
         let machine = try #require(cluster.machines[NodeID(1)])
         cluster.stop(1)
-        let mark = machine.mark
+        let watermark = machine.watermark
         cluster.putBack(copy, 1)
-        machine.mark = mark
+        machine.watermark = watermark
         expectRefusal(cluster)
     }
 
-    @Test("On disks of the past it leads nothing, and ends before it changes what the other has")
-    func pastDisks() throws {
+    @Test("The only voter on rolled-back disks exits before it changes the learner's log")
+    func rolledBackDisks() throws {
         let (cluster, copy) = try pair()
         let copies = try #require(cluster.machines[NodeID(2)])
         func ends() throws -> [LogTail] {
-            try cluster.all.map { try MessageLog.recover($0, from: copies.log, mark: nil).log.tail }
+            try cluster.all.map {
+                try MessageLog.recover($0, from: copies.log, watermark: nil).log.tail
+            }
         }
         let before = try ends()
         cluster.stop(1)
         cluster.putBack(copy, 1)
         try cluster.start(1)
-        let past = #expect(throws: RolledBackDisks.self) { try cluster.run(for: 5) }
+        let rollback = #expect(throws: RolledBackDisks.self) { try cluster.run(for: 5) }
         #expect(try ends().map(\.chain) == before.map(\.chain))
         cluster.stop(1)
-        cluster.machines[NodeID(1)]?.mark?.disown(try #require(past), seconds: 1_800_000_000)
+        cluster.machines[NodeID(1)]?.watermark?.invalidateReplicas(
+            try #require(rollback),
+            seconds: 1_800_000_000
+        )
         expectRefusal(cluster)
     }
 
     @Test(
-        "Without its disks it is up and cannot vote, and either node says that there is no quorum"
+        "If the only voter loses its disks, it is up but cannot vote, and both nodes report no quorum"
     )
     func lostDisks() throws {
         let (cluster, _) = try pair()
@@ -69,10 +76,10 @@ struct OnlyVoterTests {
         cluster.loseDisks(1)
         try cluster.start(1)
         try cluster.run(for: 5)
-        let other = try #require(cluster.machines[NodeID(2)]?.node?.clusterPicture())
+        let other = try #require(cluster.machines[NodeID(2)]?.node?.clusterStatus())
         #expect(other.isUp(NodeID(1)) && other.awaited == 0)
         #expect(other.withoutQuorum.count == cluster.all.count)
-        let own = try #require(cluster.machines[NodeID(1)]?.node?.clusterPicture())
+        let own = try #require(cluster.machines[NodeID(1)]?.node?.clusterStatus())
         #expect(own.awaited == cluster.all.count)
     }
 }

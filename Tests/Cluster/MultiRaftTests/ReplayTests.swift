@@ -9,11 +9,11 @@ import Testing
 
 import MultiRaft
 
-/// What a start folds again lies in memory for one pass before it lies in rows: nothing may be
-/// decided in between.
-@Suite("Starting on rows that are behind the log")
+/// Tests of replay at startup. Replayed changes stay in memory for one pass before they reach the
+/// state store, and no command may be decided in between.
+@Suite("Starting with a state store that is behind the log")
 struct ReplayTests {
-    @Test("No key is given out twice")
+    @Test("No key is allocated twice after a replay")
     func keysOnce() async throws {
         let memory = MemoryNode()
         var node = try memory.start(partitions: 1)
@@ -29,7 +29,7 @@ struct ReplayTests {
         #expect(Set(keys).count == keys.count, "\(keys)")
     }
 
-    /// The keys of a new account and a new room.
+    /// Creates an account and a room, and returns their key IDs.
     private func used(_ node: Node<MemoryKeyValueStore>, _ name: String) async throws -> [UInt64] {
         let member = try await node.createAccount("@\(name):test.example")
         let room = try await node.createRoom(by: member)
@@ -37,7 +37,7 @@ struct ReplayTests {
         return [member.keyID, row.keyID]
     }
 
-    @Test("No message between partitions is folded twice", arguments: [1, 4])
+    @Test("No message between partitions is applied twice after a replay", arguments: [1, 4])
     func messagesOnce(partitions: Int) async throws {
         let memory = MemoryNode()
         var node = try memory.start(partitions: partitions)
@@ -52,12 +52,14 @@ struct ReplayTests {
         node = try memory.start(partitions: partitions)
         defer { node.stop() }
         try await node.readBarrier(all)
-        // Only the first entry of the new term came on top.
+        // Only the first entry of the new term was added.
         #expect(all.map { node.applied($0) } == before.map(\.next))
     }
 
-    @Test("What one start folded again the next does not, however soon the node died")
-    func foldedOnce() async throws {
+    @Test(
+        "Entries replayed at one start are not replayed at the next, even after an immediate crash"
+    )
+    func replayedOnce() async throws {
         let memory = MemoryNode()
         var node = try memory.start(partitions: 1)
         let alice = try await node.createAccount("@alice:test.example")
@@ -75,7 +77,7 @@ struct ReplayTests {
         #expect(try node.timeline(of: room).count == 303)
     }
 
-    @Test("A replay in many passes gives the same rows")
+    @Test("A replay in many passes produces the same rows")
     func manyPasses() async throws {
         let memory = MemoryNode()
         var node = try memory.start()
@@ -85,7 +87,7 @@ struct ReplayTests {
         let before = try node.timeline(of: room)
         node.stop()
         memory.crash()
-        var host = HostSettings()
+        var host = SchedulerSettings()
         host.passRowBytes = 1
         node = try memory.start(host: host)
         defer { node.stop() }

@@ -9,21 +9,21 @@ import Synchronization
 
 import MultiRaft
 
-/// Some nodes that were founded together, stepped in one thread on a time of their own. Messages arrive
-/// in the order they were sent, unless a test takes them out before.
+/// A cluster of nodes that were bootstrapped together and run in one thread on simulated time.
+/// Messages arrive in order unless the test drops them.
 final class SteppedCluster {
     typealias Stepped = SteppedNode<MemoryKeyValueStore>
-    typealias Letter = (from: NodeID, to: NodeID, message: PeerMessage)
+    typealias Envelope = (from: NodeID, to: NodeID, message: PeerMessage)
 
-    /// What was waited for never came.
+    /// The error thrown when an awaited condition never becomes true.
     struct Stuck: Error {}
 
-    /// What else lives on each node, and is stepped with it.
-    struct Company {
-        /// The node's own copy of the cluster's ring, as its files have it.
+    /// An additional component that runs on each node and is stepped with it.
+    struct Companion {
+        /// Returns the node's own copy of the key ring, as stored in its files.
         let ring: (NodeID) -> ClusterRing
         let started: (Node<MemoryKeyValueStore>, NodeID) -> Void
-        /// Returns whether there was something to do.
+        /// Performs one step and returns whether there was any work.
         let step: (NodeID) throws -> Bool
     }
 
@@ -32,11 +32,11 @@ final class SteppedCluster {
 
         var now: MonotonicTime { MonotonicTime(nanoseconds: nanoseconds.load(ordering: .relaxed)) }
     }
-    private final class Post: Sendable {
-        let letters = Mutex<[Letter]>([])
+    private final class Network: Sendable {
+        let messages = Mutex<[Envelope]>([])
     }
 
-    private final class Answer: Sendable {
+    private final class OutcomeBox: Sendable {
         private let kept = Mutex<CommandOutcome?>(nil)
         var outcome: CommandOutcome? { kept.withLock { $0 } }
         func keep(_ outcome: CommandOutcome) { kept.withLock { $0 = outcome } }
@@ -46,57 +46,57 @@ final class SteppedCluster {
     private(set) var memories: [NodeID: MemoryNode] = [:]
     private(set) var nodes: [NodeID: Stepped] = [:]
     private let clock = Clock()
-    private let post = Post()
+    private let network = Network()
     private let ring: ClusterRing
-    private let company: Company?
-    /// False drops a message on its way.
-    var delivers: (Letter) -> Bool = { _ in true }
+    private let companion: Companion?
+    /// Returns false to drop a message.
+    var delivers: (Envelope) -> Bool = { _ in true }
 
     init(
         nodes count: Int,
         partitions: Int = 2,
-        founder: MemoryNode = MemoryNode(),
-        with company: Company? = nil
+        firstNode: MemoryNode = MemoryNode(),
+        with companion: Companion? = nil
     ) throws {
         map = PartitionMap(count: partitions)
-        self.company = company
-        ring = founder.ring
+        self.companion = companion
+        ring = firstNode.ring
         let ids = (1...UInt32(count)).map { NodeID($0) }
         for id in ids {
-            let memory = id == ids[0] ? founder : MemoryNode()
-            try found(memory, as: id, among: ids)
+            let memory = id == ids[0] ? firstNode : MemoryNode()
+            try bootstrap(memory, as: id, among: ids)
             memories[id] = memory
             try start(id)
         }
     }
 
-    private func found(_ memory: MemoryNode, as node: NodeID, among all: [NodeID]) throws {
-        var founding = Founding(
+    private func bootstrap(_ memory: MemoryNode, as node: NodeID, among all: [NodeID]) throws {
+        var initial = Bootstrap(
             ClusterID(bytes: ring.clusterID),
             clock: HybridTimestamp(milliseconds: 1_700_000_000_000)
         )
         for partition in map.groups {
-            var log = try MessageLog.recover(partition, from: memory.log, mark: nil).log
-            try founding.begin(
+            var log = try MessageLog.recover(partition, from: memory.log, watermark: nil).log
+            try initial.begin(
                 &log,
                 as: ReplicaID(of: node),
                 voters: all.map { ReplicaID(of: $0) }
             )
         }
-        try memory.log.write(founding.rows, sync: true)
-        memory.mark.keep(founding.marks)
+        try memory.log.write(initial.rows, sync: true)
+        memory.watermark.keep(initial.watermarks)
     }
 
-    /// Starts a node from what its disks hold.
+    /// Starts a node from the contents of its disks.
     func start(_ id: NodeID) throws {
         let memory = memories[id]!
         let clock = self.clock
-        let post = self.post
+        let network = self.network
         let node = Node(
             settings: NodeSettings(serverName: "test.example", partitions: map.count),
             log: memory.log,
             state: memory.state,
-            ring: company?.ring(id) ?? ring,
+            ring: companion?.ring(id) ?? ring,
             entropy: { randomBytes($0) },
             time: NodeTime(
                 monotonic: { clock.now },
@@ -104,26 +104,27 @@ final class SteppedCluster {
                     WallTime(milliseconds: 1_700_000_000_000 + clock.now.milliseconds)
                 }
             ),
-            writeMark: { _ in },
+            writeWatermark: { _ in },
             send: { messages in
-                post.letters.withLock { $0 += messages.map { (id, $0.to, $0.message) } }
+                network.messages.withLock { $0 += messages.map { (id, $0.to, $0.message) } }
             },
             publish: { _ in },
             failed: { _ in }
         )
-        company?.started(node, id)
-        nodes[id] = try SteppedNode(node, mark: memory.mark.found)
+        companion?.started(node, id)
+        nodes[id] = try SteppedNode(node, watermark: memory.watermark.found)
     }
 
-    /// The power fails on one node.
+    /// Simulates a power failure on one node.
     func crash(_ id: NodeID) {
         nodes[id] = nil
         memories[id]!.crash()
     }
 
-    // MARK: Steps
+    // MARK: =
 
-    /// Whatever every node can do now, and what that makes others do, until they wait for time.
+    /// Runs all nodes and delivers their messages until no more work is possible without advancing
+    /// time.
     private func settle() throws {
         var isBusy = true
         while isBusy {
@@ -136,27 +137,27 @@ final class SteppedCluster {
                 }
                 while let write = node.nextWrite() {
                     try memories[id]!.log.write(write.rows, sync: write.mustSync)
-                    var marks = node.wrote(write)
-                    while !marks.isEmpty {
-                        memories[id]!.mark.keep(marks)
-                        marks = node.marked()
+                    var watermarks = node.wrote(write)
+                    while !watermarks.isEmpty {
+                        memories[id]!.watermark.keep(watermarks)
+                        watermarks = node.watermarkWritten()
                     }
                     isBusy = true
                 }
-                if let company, try company.step(id) { isBusy = true }
+                if let companion, try companion.step(id) { isBusy = true }
             }
-            let letters = post.letters.withLock { letters in
-                defer { letters = [] }
-                return letters
+            let messages = network.messages.withLock { messages in
+                defer { messages = [] }
+                return messages
             }
-            for letter in letters where delivers(letter) {
-                nodes[letter.to]?.node.receive(letter.message)
+            for envelope in messages where delivers(envelope) {
+                nodes[envelope.to]?.node.receive(envelope.message)
                 isBusy = true
             }
         }
     }
 
-    /// Time passes until something holds; a simulated minute at most.
+    /// Advances time until a condition holds, for at most one simulated minute.
     func run(until isDone: () throws -> Bool) throws {
         for _ in 0..<6_000 {
             try settle()
@@ -166,15 +167,15 @@ final class SteppedCluster {
         throw Stuck()
     }
 
-    /// A command's outcome, asked of one node after the other while there is none to be had.
+    /// Submits a command to each node in turn until one returns a definite outcome.
     func perform(_ command: Command, in partition: PartitionID) throws -> CommandOutcome {
         var outcome: CommandOutcome?
         try run {
             for id in nodes.keys.sorted() where outcome == nil {
-                let answer = Answer()
-                nodes[id]!.node.submit(command, to: partition) { answer.keep($0) }
-                try run { answer.outcome != nil }
-                switch answer.outcome {
+                let box = OutcomeBox()
+                nodes[id]!.node.submit(command, to: partition) { box.keep($0) }
+                try run { box.outcome != nil }
+                switch box.outcome {
                 case .answered(let text, let index): outcome = .answered(text, index)
                 case .rejected(let error): outcome = .rejected(error)
                 case .unavailable, .outcomeUnknown, nil: break

@@ -11,13 +11,14 @@ import Testing
 
 import MultiRaft
 
-@Suite("Nodes in one thread")
+/// Tests of replication and read barriers on a deterministic three-node cluster.
+@Suite("Nodes stepped in one thread")
 struct SteppedNodeTests {
-    /// Has the key partition make two keys. Returns the ID of the first.
+    /// Creates two keys in the key partition and returns the ID of the first.
     private static func makeKeys(_ cluster: SteppedCluster, _ number: Int) throws -> UInt64 {
         let command = Command(
             id: CommandID(high: 7, low: UInt64(number)),
-            answerLifetime: 0,
+            resultLifetime: 0,
             action: .createKeys(CreateKeys(partition: .keys, count: 2))
         )
         let outcome = try cluster.perform(command, in: .keys)
@@ -25,7 +26,7 @@ struct SteppedNodeTests {
         return try #require(UInt64(first))
     }
 
-    @Test("Three nodes decide as one, and go on when any one of them loses its power")
+    @Test("Three nodes stay consistent and available when any one of them loses power")
     func losesOne() throws {
         let cluster = try SteppedCluster(nodes: 3)
         var made: [UInt64] = []
@@ -36,7 +37,7 @@ struct SteppedNodeTests {
             made.append(try Self.makeKeys(cluster, 2 * number + 1))
             try cluster.start(lost)
         }
-        // No ID is given out twice, whoever leads.
+        // No ID is allocated twice, whichever node is the leader.
         #expect(zip(made, made.dropFirst()).allSatisfy { $0 + 2 <= $1 })
         for partition in cluster.map.groups {
             try cluster.run {
@@ -51,31 +52,33 @@ struct SteppedNodeTests {
         }
     }
 
-    @Test("Followers hear of a commit with the next entries, or soon after where there are none")
+    @Test(
+        "Followers learn of a commit with the next entries, or shortly afterwards if there are none"
+    )
     func commits() throws {
         let cluster = try SteppedCluster(nodes: 3)
         _ = try Self.makeKeys(cluster, 1)
-        func isLevel() -> Bool {
+        func isCaughtUp() -> Bool {
             Set(cluster.nodes.values.map { $0.node.applied(.keys) }).count == 1
         }
-        try cluster.run(until: isLevel)
+        try cluster.run(until: isCaughtUp)
         var appends: [(entries: Int, commit: LogIndex)] = []
-        cluster.delivers = { letter in
-            if case .raft(.keys, let message) = letter.message, message.kind == .append {
+        cluster.delivers = { envelope in
+            if case .raft(.keys, let message) = envelope.message, message.kind == .append {
                 appends.append((message.entries.count, message.commit))
             }
             return true
         }
-        // No time passes before the answer.
+        // No simulated time passes before the response.
         _ = try Self.makeKeys(cluster, 2)
         #expect(appends.map(\.entries) == [1, 1])
-        #expect(!isLevel())
-        try cluster.run(until: isLevel)
+        #expect(!isCaughtUp())
+        try cluster.run(until: isCaughtUp)
         #expect(appends.map(\.entries) == [1, 1, 0, 0])
         #expect(appends[3].commit > appends[1].commit)
     }
 
-    @Test("Any node can tell what is the latest everywhere, or says in time that it cannot")
+    @Test("A read barrier succeeds on every node and fails in time without a quorum")
     func barriers() throws {
         let cluster = try SteppedCluster(nodes: 3)
         _ = try Self.makeKeys(cluster, 1)
@@ -92,11 +95,11 @@ struct SteppedNodeTests {
 }
 
 extension SteppedCluster {
-    /// What a read barrier of a node says.
+    /// Runs a read barrier on a node and returns its error, or nil on success.
     func barrier(_ partitions: [PartitionID], at node: NodeID) throws -> NodeError? {
-        let said = Mutex<[NodeError?]>([])
-        nodes[node]!.node.readBarrier(partitions) { error in said.withLock { $0.append(error) } }
-        try run { said.withLock { !$0.isEmpty } }
-        return said.withLock { $0[0] }
+        let results = Mutex<[NodeError?]>([])
+        nodes[node]!.node.readBarrier(partitions) { error in results.withLock { $0.append(error) } }
+        try run { results.withLock { !$0.isEmpty } }
+        return results.withLock { $0[0] }
     }
 }

@@ -5,24 +5,27 @@ import Primitives
 import TestLiterals
 import Testing
 
-@Suite("Sending a command until it is answered")
+/// Tests of the retry and back-off policy for commands.
+@Suite("Command retries")
 struct CommandRetryTests {
-    @Test("An answer or a refusal is the last word, and nobody looks at a clock for it")
-    func answered() {
-        var retry = CommandRetry(patienceMilliseconds: 10_000)
+    @Test("A result or a rejection ends the retries without reading the clock")
+    func finalOutcome() {
+        var retry = CommandRetry(timeoutMilliseconds: 10_000)
         func clock() -> MonotonicTime {
             Issue.record("the clock was read")
             return .zero
         }
-        let answer = retry.step(after: .answered(.event("$e"), LogIndex(4)), now: clock())
-        #expect(answer == .answer(.event("$e")))
-        let refusal = retry.step(after: .rejected(.forbidden("no")), now: clock())
-        #expect(refusal == .reject(.forbidden("no")))
+        let success = retry.step(after: .answered(.event("$e"), LogIndex(4)), now: clock())
+        #expect(success == .result(.event("$e")))
+        let rejection = retry.step(after: .rejected(.forbidden("no")), now: clock())
+        #expect(rejection == .reject(.forbidden("no")))
     }
 
-    @Test("It is sent again after ever longer pauses until patience ends, and then says why")
-    func patience() {
-        var retry = CommandRetry(patienceMilliseconds: 10_000)
+    @Test(
+        "A command is retried with exponential back-off until the timeout, then fails with the reason"
+    )
+    func backoff() {
+        var retry = CommandRetry(timeoutMilliseconds: 10_000)
         let began = MonotonicTime(nanoseconds: 77)
         var now = began
         var pauses: [UInt64] = []
@@ -43,9 +46,9 @@ struct CommandRetryTests {
         #expect(now > began.adding(milliseconds: 9_000))
     }
 
-    @Test("Whoever has no patience is told at once")
-    func impatient() {
-        var retry = CommandRetry(patienceMilliseconds: 1)
+    @Test("A command with a minimal timeout fails without a retry")
+    func immediateTimeout() {
+        var retry = CommandRetry(timeoutMilliseconds: 1)
         let step = retry.step(after: .unavailable("no leader"), now: .zero)
         #expect(step == .giveUp("no leader"))
     }

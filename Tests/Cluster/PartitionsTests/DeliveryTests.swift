@@ -7,12 +7,13 @@ import Projections
 import Raft
 import Testing
 
-@Suite("Messages between partitions while leaders change")
+/// Tests that messages between partitions take effect even when leaders change.
+@Suite("Outbox delivery between partitions during leader changes")
 struct DeliveryTests {
-    /// An account's partition tells a room's that a member has a new name. The room's leader has the
-    /// message in its log, not committed, when the account's leader changes and hands it over again;
-    /// then the room's leader is replaced, and the entry with it.
-    @Test("A message is settled when its effect is committed, not when it is known")
+    /// An account's partition sends a new display name to a room's partition. While the message is
+    /// uncommitted in the room leader's log, the account's leader changes and resends it. The
+    /// room's leader is then replaced and the entry is lost.
+    @Test("An outbox message is acknowledged when its effect is committed, not when it is received")
     func knownIsNotRecorded() throws {
         let map = PartitionMap(count: 3)
         let source = map.partition(of: RoomCreation.alice)
@@ -24,35 +25,37 @@ struct DeliveryTests {
         let room = try create(by: alice, in: target, on: &host)
         try host.settle()
 
-        // The room's partition can append and not commit.
+        // The room's partition can append but cannot commit.
         host.peers = { $0.kind == .append ? nil : TestHost.agree($0) }
-        let committed = host.look(target) { $0.raft.commitIndex }
+        let committed = host.inspect(target) { $0.raft.commitIndex }
         let profile = SetProfile(userID: alice.userID, displayName: "Alice", avatarURL: nil)
         _ = host.submit(command(2, .setProfile(profile)), to: source)
-        try host.run { $0.look(target) { $0.raft.last.index } > committed }
+        try host.run { $0.inspect(target) { $0.raft.last.index } > committed }
 
-        // The account's leader changes, and knows only what its rows say.
-        let end = host.look(source) { $0.raft.last.index }
+        // The account's leader changes, and the new leader knows only what its state store
+        // contains.
+        let end = host.inspect(source) { $0.raft.last.index }
         try host.follow(source, behind: end)
         host.campaign(source)
-        try host.run { $0.look(source) { $0.isReady } }
+        try host.run { $0.inspect(source) { $0.isReady } }
         for _ in 0..<5 { try host.pass() }
 
-        // The room's leader changes, and the entry is gone.
+        // The room's leader changes, and the uncommitted entry is lost.
         try host.follow(target, behind: committed)
         host.peers = TestHost.agree
         host.campaign(target)
-        try host.run { $0.look(target) { $0.isReady } }
+        try host.run { $0.inspect(target) { $0.isReady } }
 
         try host.settle()
         #expect(try members(of: room, host) == 2, "the join, and the new name")
     }
 
-    /// A room's partition has recorded its creation, and its creator's account cannot hear of it yet.
+    /// The room's partition has committed the room's creation, but the creator's partition cannot
+    /// commit the resulting message yet.
     @Test(
-        "Who asks for the same again waits as well until other partitions know what it means for them"
+        "A repeated command also waits until its effects have reached other partitions"
     )
-    func askedAgain() throws {
+    func repeatedCommand() throws {
         let map = PartitionMap(count: 3)
         let home = map.partition(of: RoomCreation.alice)
         let target = try #require(map.all.first { $0 != home })
@@ -62,28 +65,28 @@ struct DeliveryTests {
         let alice = try RoomCreation.member(RoomCreation.alice, host)
 
         host.peers = { $0.kind == .append ? nil : TestHost.agree($0) }
-        let before = host.look(target) { $0.raft.commitIndex }
+        let before = host.inspect(target) { $0.raft.commitIndex }
         let first = host.submit(creation(by: alice), to: target)
-        try host.run { $0.look(target) { $0.raft.commitIndex } > before }
+        try host.run { $0.inspect(target) { $0.raft.commitIndex } > before }
         let again = host.submit(creation(by: alice), to: target)
         for _ in 0..<5 { try host.pass() }
-        #expect(!host.isAnswered(first) && !host.isAnswered(again))
+        #expect(!host.hasOutcome(first) && !host.hasOutcome(again))
 
         host.peers = TestHost.agree
         let outcome = try host.outcome(of: again)
         #expect(try host.home(of: alice.userID).memberships(alice.userID).count == 1)
-        guard case .answered(let answer, _) = outcome,
-            case .answered(answer, _) = try host.outcome(of: first)
+        guard case .answered(let result, _) = outcome,
+            case .answered(result, _) = try host.outcome(of: first)
         else {
             Issue.record("\(outcome)")
             return
         }
     }
 
-    @Test("A new name comes to many rooms a few at a time, and the account hears of them together")
+    @Test("A new display name reaches many rooms a few at a time, and their updates are batched")
     func manyRooms() throws {
-        var settings = HostSettings()
-        settings.messagesUnderWayInAll = 6
+        var settings = SchedulerSettings()
+        settings.messagesInFlightTotal = 6
         var host = try TestHost(Disks(), seed: 1, settings: settings)
         try RoomCreation.account(RoomCreation.alice, on: &host)
         try host.settle()
@@ -94,9 +97,11 @@ struct DeliveryTests {
         }
         try host.settle()
 
-        /// Entries that were ever proposed for rooms and accounts.
+        /// Returns the number of entries ever proposed in the data partitions.
         func proposed() -> UInt64 {
-            host.map.all.reduce(0) { sum, each in sum + host.look(each) { $0.raft.last.index.raw } }
+            host.map.all.reduce(0) { sum, each in
+                sum + host.inspect(each) { $0.raft.last.index.raw }
+            }
         }
         let profile = SetProfile(userID: alice.userID, displayName: "Alice", avatarURL: nil)
         let home = host.map.partition(of: alice.userID)
@@ -110,18 +115,18 @@ struct DeliveryTests {
             most = max(most, now - min(before, now))
             before = now
         }
-        // Two for each partition, and what their rooms say of it.
+        // The limit is two messages per partition, plus the rooms' resulting updates.
         #expect(most <= 12, "others' commands have to wait for more than a few")
         passes = 0
-        while try !isTold(rooms, of: alice.userID, host) {
+        while try !isUpToDate(rooms, of: alice.userID, host) {
             try host.pass()
             passes += 1
             try #require(passes < 20, "the account hears of one room after the other")
         }
     }
 
-    /// Whether the account knows the latest member event of every room.
-    private func isTold(_ rooms: [RoomID], of user: UserID, _ host: TestHost) throws -> Bool {
+    /// Returns whether the account's partition has the latest member event of every room.
+    private func isUpToDate(_ rooms: [RoomID], of user: UserID, _ host: TestHost) throws -> Bool {
         let home = host.home(of: user)
         return try rooms.allSatisfy { roomID in
             let reader = host.home(of: roomID)
@@ -134,7 +139,7 @@ struct DeliveryTests {
     private func command(_ number: UInt64, _ action: Command.Action) -> Command {
         Command(
             id: CommandID(high: 9, low: number),
-            answerLifetime: Command.mintedLifetime,
+            resultLifetime: Command.generatedIDLifetime,
             action: action
         )
     }

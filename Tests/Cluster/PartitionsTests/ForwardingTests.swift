@@ -5,7 +5,8 @@ import Primitives
 import TestLiterals
 import Testing
 
-/// What nodes say to each other about commands, as `Specs/Reference/Formats/Commands.md` draws it.
+/// Tests of the wire format of forwarded commands, as specified in
+/// `Specs/Reference/Formats/Commands.md`.
 @Suite("Forwarded commands")
 struct ForwardingTests {
     private func bytes(_ hex: String) -> [UInt8] {
@@ -20,7 +21,7 @@ struct ForwardingTests {
                 .command(
                     Command(
                         id: CommandID(high: 1, low: 2),
-                        answerLifetime: Command.clientLifetime,
+                        resultLifetime: Command.clientLifetime,
                         action: .removeAlias(RemoveAlias(alias: "#n:t"))
                     )
                 )
@@ -38,7 +39,10 @@ struct ForwardingTests {
         ),
     ]
 
-    @Test("A request travels with its partition and its gateway's clock", arguments: requests)
+    @Test(
+        "A forwarded request encodes its partition and gateway clock to the golden bytes",
+        arguments: requests
+    )
     func request(request: ForwardedRequest, golden: String) throws {
         #expect(hexadecimal(request.encoded) == golden)
         #expect(try ForwardedRequest(bytes(golden)[...]) == request)
@@ -59,14 +63,14 @@ struct ForwardingTests {
         (.outcomeUnknown, "01000000000000000904"),
     ]
 
-    @Test("What became of it is written and read as it always was", arguments: outcomes)
+    @Test("A forwarded outcome matches its golden bytes", arguments: outcomes)
     func outcome(outcome: CommandOutcome, golden: String) throws {
-        let answer = ForwardedOutcome(clock: HybridTimestamp(9), outcome: outcome)
-        #expect(hexadecimal(answer.encoded) == golden)
-        #expect(try ForwardedOutcome(bytes(golden)[...]) == answer)
+        let response = ForwardedOutcome(clock: HybridTimestamp(9), outcome: outcome)
+        #expect(hexadecimal(response.encoded) == golden)
+        #expect(try ForwardedOutcome(bytes(golden)[...]) == response)
     }
 
-    @Test("An error code of a newer node keeps its status")
+    @Test("An unknown error code from a newer node keeps its HTTP status")
     func newerCode() throws {
         let code = "M_NOT_INVENTED_YET"
         var writer = ByteWriter()
@@ -75,11 +79,11 @@ struct ForwardingTests {
         writer.u16(403)
         writer.string("No")
         writer.blob([UInt8]())
-        let answer = try ForwardedOutcome(writer.bytes[...])
-        #expect(answer.outcome == .rejected(MatrixError(.unknown, "No", status: 403)))
+        let response = try ForwardedOutcome(writer.bytes[...])
+        #expect(response.outcome == .rejected(MatrixError(.unknown, "No", status: 403)))
     }
 
-    @Test("Whatever bytes come, they are read or refused")
+    @Test("Decoding mutated requests and outcomes never crashes")
     func garbage() {
         var generator = SeededGenerator(seed: 5)
         let outcomes = Self.outcomes.map { bytes($0.1) }
@@ -89,10 +93,10 @@ struct ForwardingTests {
                 UInt8(truncatingIfNeeded: generator.next())
             _ = try? ForwardedRequest(request[...])
             _ = try? ForwardedRequest(request[..<Int(generator.next() % UInt64(request.count))])
-            var answer = outcomes[Int(generator.next() % UInt64(outcomes.count))]
-            answer[Int(generator.next() % UInt64(answer.count))] =
+            var response = outcomes[Int(generator.next() % UInt64(outcomes.count))]
+            response[Int(generator.next() % UInt64(response.count))] =
                 UInt8(truncatingIfNeeded: generator.next())
-            _ = try? ForwardedOutcome(answer[...])
+            _ = try? ForwardedOutcome(response[...])
         }
     }
 }

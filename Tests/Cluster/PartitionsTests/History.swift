@@ -7,36 +7,37 @@ import Partitions
 import Primitives
 import Projections
 
-/// Every record that the partitions of a host made, each with its clock: what a backup to any moment
-/// is cut from.
+/// Every log entry of a node's partitions with its timestamp, used to check that a point-in-time
+/// restore is consistent at any time.
 struct History {
-    struct Record {
+    struct TimedEntry {
         var partition: PartitionID
         var index: LogIndex
         var term: Term
         var clock: HybridTimestamp
         var facts: [Fact]
-        /// Local time when it was proposed.
+        /// The local time at which the entry was proposed.
         var milliseconds: UInt64
     }
 
-    /// What is wrong with the rows folded from logs that were cut at one clock.
+    /// An inconsistency in the state obtained by cutting all logs at one timestamp.
     enum Flaw: Hashable {
-        /// Along a log clocks only grow, or it could not be cut by them.
+        /// Timestamps decreased along a log, so the log cannot be cut by timestamp.
         case clockWentBack(PartitionID)
-        /// The target folded a message that the source has not queued.
+        /// The target applied a message that the source has not queued.
         case effectWithoutCause(from: PartitionID, to: PartitionID)
-        /// Neither folded by the target nor waiting at the source.
+        /// A message is neither applied by the target nor queued at the source.
         case messageNowhere(from: PartitionID, to: PartitionID)
-        /// The account does not say what the room says, and no message on its way tells it.
+        /// The account and the room disagree on a membership, and no queued message corrects it.
         case membershipsDiffer
-        /// A client did this after it saw that account.
+        /// A room has a member whose account does not exist, although the client had seen that
+        /// account.
         case memberWithoutAccount
         case sealedUnderNoKey
     }
 
-    /// By partition, in the order of its log.
-    private(set) var logs: [PartitionID: [Record]] = [:]
+    /// The entries of each partition, in log order.
+    private(set) var logs: [PartitionID: [TimedEntry]] = [:]
 
     init(_ host: TestHost) throws {
         try self.init(host.partitions, on: host.disks, proposedAt: host.proposedAt)
@@ -48,36 +49,38 @@ struct History {
         proposedAt: [PartitionID: [LogIndex: UInt64]] = [:]
     ) throws {
         for partition in partitions {
-            let log = try MessageLog.recover(partition, from: disks.log, mark: nil).log
+            let log = try MessageLog.recover(partition, from: disks.log, watermark: nil).log
             let range = log.firstIndex..<log.lastIndex.next
             guard !range.isEmpty else { continue }
             logs[partition] = try log.entries(range, maxBytes: .max).map { entry in
-                Record(
+                TimedEntry(
                     partition: partition,
                     index: entry.index,
                     term: entry.term,
                     clock: entry.clock,
-                    facts: try FoldInput(entry).facts,
+                    facts: try ApplyInput(entry).facts,
                     milliseconds: proposedAt[partition]?[entry.index] ?? 0
                 )
             }
         }
     }
 
-    /// The same, as it would be if no partition took over the clock of what it was told.
+    /// Returns the history with the timestamps that it would have if partitions ignored the clocks
+    /// of incoming messages.
     func withoutCarriedClocks() -> History {
         var copy = self
         for partition in logs.keys {
             var clock = HybridClock()
-            for place in copy.logs[partition]!.indices {
-                let now = copy.logs[partition]![place].milliseconds
-                copy.logs[partition]![place].clock = clock.next(now: WallTime(milliseconds: now))
+            for offset in copy.logs[partition]!.indices {
+                let now = copy.logs[partition]![offset].milliseconds
+                copy.logs[partition]![offset].clock = clock.next(now: WallTime(milliseconds: now))
             }
         }
         return copy
     }
 
-    /// Cuts all logs at every clock there is, folds what is left, and looks at it.
+    /// Cuts all logs at every timestamp that occurs, applies the prefixes and returns the
+    /// inconsistencies found.
     func flaws(_ map: PartitionMap) throws -> Set<Flaw> {
         var flaws: Set<Flaw> = []
         for (partition, log) in logs {
@@ -89,43 +92,43 @@ struct History {
         let all = logs.values.joined().sorted {
             ($0.clock, $0.partition, $0.index) < ($1.clock, $1.partition, $1.index)
         }
-        // A longer cut goes on from the rows of the one before it.
+        // Each cut continues from the state of the previous one.
         var cut = Cut(map, Array(logs.keys))
-        for (place, record) in all.enumerated() {
-            try cut.fold(record)
-            let isLast = place + 1 == all.count || all[place + 1].clock > record.clock
+        for (offset, record) in all.enumerated() {
+            try cut.apply(record)
+            let isLast = offset + 1 == all.count || all[offset + 1].clock > record.clock
             if isLast { flaws.formUnion(try cut.flaws()) }
         }
         return flaws
     }
 }
 
-/// Rows of all partitions, folded from logs that were cut.
+/// The state of all partitions after applying a prefix of each log.
 private struct Cut {
     typealias Store = MemoryKeyValueStore
 
     let map: PartitionMap
     let partitions: [PartitionID]
     let store = Store(families: [.state], durability: .noWAL())
-    private var folders: [PartitionID: RowFolder] = [:]
+    private var projectors: [PartitionID: Projector] = [:]
 
     init(_ map: PartitionMap, _ partitions: [PartitionID]) {
         self.map = map
         self.partitions = partitions.sorted()
         for partition in partitions {
-            folders[partition] = RowFolder(space: .first(of: partition), store: store)
+            projectors[partition] = Projector(space: .first(of: partition), store: store)
         }
     }
 
-    mutating func fold(_ record: History.Record) throws {
-        try folders[record.partition]!.fold(
+    mutating func apply(_ record: History.TimedEntry) throws {
+        try projectors[record.partition]!.apply(
             record.facts,
             at: record.index,
             term: record.term,
             clock: record.clock
         )
-        try store.write(folders[record.partition]!.takeBatch().0, sync: false)
-        folders[record.partition]!.written()
+        try store.write(projectors[record.partition]!.takeBatch().0, sync: false)
+        projectors[record.partition]!.written()
     }
 
     private func reader(_ partition: PartitionID) -> StateReader {
@@ -137,7 +140,7 @@ private struct Cut {
         for source in partitions {
             let reader = reader(source)
             let waiting = try messages(of: source, &flaws)
-            for roomID in try rooms(of: source) { try look(at: roomID, waiting, &flaws) }
+            for roomID in try rooms(of: source) { try check(at: roomID, waiting, &flaws) }
             try reader.accounts { user, account in
                 if !isKey(account.keyID) { flaws.insert(.sealedUnderNoKey) }
                 return true
@@ -146,7 +149,7 @@ private struct Cut {
         return flaws
     }
 
-    /// The facts that wait in one partition's outbox and are not folded by their target.
+    /// Returns the facts in a partition's outbox that their target has not yet applied.
     private func messages(
         of source: PartitionID,
         _ flaws: inout Set<History.Flaw>
@@ -162,12 +165,12 @@ private struct Cut {
         for target in partitions {
             let sent = try from.counter(from.keys.outboxNext(target))
             let to = reader(target)
-            let folded = try to.counter(to.keys.inboxSequence(source))
-            guard folded <= sent else {
+            let appliedSequence = try to.counter(to.keys.inboxSequence(source))
+            guard appliedSequence <= sent else {
                 flaws.insert(.effectWithoutCause(from: source, to: target))
                 continue
             }
-            for sequence in folded..<sent {
+            for sequence in appliedSequence..<sent {
                 if let fact = queued[target]?[sequence + 1] {
                     waiting.append(fact)
                 } else {
@@ -183,7 +186,7 @@ private struct Cut {
         return try reader.named(reader.keys.rooms, as: RoomID.self).map(\.name)
     }
 
-    private func look(
+    private func check(
         at roomID: RoomID,
         _ waiting: [Fact],
         _ flaws: inout Set<History.Flaw>
@@ -193,7 +196,7 @@ private struct Cut {
         if !isKey(room.keyID) { flaws.insert(.sealedUnderNoKey) }
         var members: [UserID: String] = [:]
         try reader.states(of: room, type: "m.room.member") { placed in
-            members[UserID(trusted: placed.event.stateKey?.raw ?? "")] = membershipWord(
+            members[UserID(trusted: placed.event.stateKey?.raw ?? "")] = membershipValue(
                 placed.event
             )
             return true
@@ -202,7 +205,7 @@ private struct Cut {
             let home = self.reader(map.partition(of: user))
             if try home.account(user) == nil { flaws.insert(.memberWithoutAccount) }
             var known = try home.membership(user, roomID)?.membership
-            for case .membershipNoted(let note) in waiting
+            for case .membershipChanged(let note) in waiting
             where note.userID == user && note.roomID == roomID { known = note.membership }
             if known != membership { flaws.insert(.membershipsDiffer) }
         }

@@ -8,41 +8,41 @@ import Projections
 import Raft
 import Testing
 
-/// Backups to any moment rest on this: all logs, cut at one clock, are one consistent state
-/// (architecture 2.7).
-@Suite("Histories cut at every clock")
+/// Tests the invariant on which point-in-time recovery depends: all logs cut at one timestamp form
+/// a consistent state.
+@Suite("Histories cut at every timestamp")
 struct HistoryTests {
-    /// What several clients do to a host whose time jumps, whose partitions change their leaders
-    /// and whose power fails. The seed replays it.
+    /// Generates a history of several clients on a node with clock jumps, leader changes and power
+    /// failures. The seed determines the history.
     private func history(seed: UInt64) throws -> (History, PartitionMap) {
         var random = SeededGenerator(seed: seed)
         let disks = Disks()
         func host(_ before: TestHost?) throws -> TestHost {
-            var settings = HostSettings()
-            settings.acknowledgedTogether = 2
+            var settings = SchedulerSettings()
+            settings.acknowledgementBatchSize = 2
             return try TestHost(
                 disks,
                 seed: random.next(),
                 milliseconds: 1_700_000_000_000 + random.next() % 10_000,
                 settings: settings,
-                isRestless: true,
+                hasClockJumps: true,
                 proposedAt: before?.proposedAt ?? [:]
             )
         }
         var now = try host(nil)
-        var crowd = Crowd()
+        var workload = RandomWorkload()
         for _ in 0..<120 {
             do {
                 switch random.next() % 20 {
                 case 0: now.stepsLeft = Int(random.next() % 12)
                 case 1:
                     let partition = now.map.all[Int(random.next() % 3)]
-                    let end = now.look(partition) { $0.raft.last.index }
+                    let end = now.inspect(partition) { $0.raft.last.index }
                     try now.follow(partition, behind: end)
                     now.campaign(partition)
                 default: break
                 }
-                if let (command, partition) = try crowd.wish(&random, now.rows) {
+                if let (command, partition) = try workload.nextCommand(&random, now.rows) {
                     _ = now.submit(command, to: partition)
                 }
                 for _ in 0..<random.next() % 6 { try now.pass() }
@@ -55,7 +55,7 @@ struct HistoryTests {
     }
 
     @Test(
-        "No effect stands without its cause, and no message is nowhere",
+        "No cut contains an effect without its cause or loses a message",
         arguments: UInt64(1)...12
     )
     func consistent(seed: UInt64) throws {
@@ -63,7 +63,7 @@ struct HistoryTests {
         #expect(try history.flaws(map) == [])
     }
 
-    @Test("A partition that does not take over the clocks of what it is told is caught")
+    @Test("The checker detects a partition that ignores the clocks of incoming messages")
     func withoutClocks() throws {
         var found: Set<String> = []
         for seed in 1...6 as ClosedRange<UInt64> {

@@ -7,10 +7,11 @@ import Raft
 import TestLiterals
 import Testing
 
-/// What nodes say to each other, as `Specs/Reference/Formats/PeerMessages.md` draws it.
-@Suite("Messages between nodes")
+/// Tests of the wire format of peer messages, as specified in
+/// `Specs/Reference/Formats/PeerMessages.md`.
+@Suite("Peer message encoding")
 struct PeerMessageTests {
-    /// A new kind has its golden bytes here.
+    /// The golden bytes of each message. Add an entry for every new kind of message.
     private static let golden: [(PeerMessage, String)] = [
         (
             .raft(PartitionID(7), heartbeat),
@@ -27,7 +28,7 @@ struct PeerMessageTests {
                         .command(
                             Command(
                                 id: CommandID(high: 1, low: 2),
-                                answerLifetime: Command.clientLifetime,
+                                resultLifetime: Command.clientLifetime,
                                 action: .removeAlias(RemoveAlias(alias: "#n:t"))
                             )
                         )
@@ -52,7 +53,7 @@ struct PeerMessageTests {
             "0601" + "02" + "086c696d6974732e61" + "0131" + "086c696d6974732e62" + "0532204d6942"
         ),
         (
-            .spent(SpentLimit(limit: "report", principal: "@a:t", cost: 3, isGivenBack: true)),
+            .spent(SpentLimit(limit: "report", principal: "@a:t", cost: 3, isRefund: true)),
             "0501" + "067265706f7274" + "0440613a74" + "03" + "01"
         ),
         (
@@ -65,18 +66,18 @@ struct PeerMessageTests {
                 + "01" + "00000002" + "01" + "0440613a74" + "c6" + "06" + "ac02" + "026869" + "07"
         ),
         (
-            .ring(
-                RingLetter(
+            .keyRingSync(
+                KeyRingSyncMessage(
                     from: ReplicaID(1),
                     to: ReplicaID(300),
                     report: RingReport(
                         clusterID: [UInt8](repeating: 0xAB, count: 16),
-                        edition: RingReport.Edition(generation: 4, restated: 3),
+                        edition: RingReport.Edition(generation: 4, rewrapEpoch: 3),
                         floor: 2,
                         epochs: [WrapEpoch(number: 3, fingerprint: 7)]
                     ),
-                    heard: RingReport.Edition(generation: 9, restated: 1),
-                    wantsAnswer: true
+                    acknowledged: RingReport.Edition(generation: 9, rewrapEpoch: 1),
+                    needsReply: true
                 )
             ),
             "1801" + "01ac02" + "000000000000000900000001" + "01"
@@ -84,8 +85,8 @@ struct PeerMessageTests {
                 + "0000000201" + "000000030000000000000007" + "00"
         ),
         (
-            .ringFarewell(
-                RingFarewell(
+            .keyDestruction(
+                KeyDestructionRequest(
                     [UInt8](repeating: 0xAB, count: 16),
                     from: ReplicaID(1),
                     to: ReplicaID(300),
@@ -99,8 +100,8 @@ struct PeerMessageTests {
                 .request(
                     SupportRequest(
                         from: NodeID(3),
-                        life: 2,
-                        begunMilliseconds: 8,
+                        bootEpoch: 2,
+                        bootTime: 8,
                         sentNanoseconds: MonotonicTime(nanoseconds: 5),
                         nanoseconds: 9,
                         foundFloor: HybridTimestamp(6),
@@ -113,10 +114,10 @@ struct PeerMessageTests {
         ),
         (
             .support(
-                .answer(
-                    SupportAnswer(
+                .response(
+                    SupportResponse(
                         from: NodeID(3),
-                        life: 2,
+                        bootEpoch: 2,
                         sentNanoseconds: MonotonicTime(nanoseconds: 5),
                         nanoseconds: 9,
                         epoch: 4
@@ -126,15 +127,15 @@ struct PeerMessageTests {
             "1101" + "00000003" + "02" + "0000000000000005" + "09" + "04"
         ),
         (
-            .pulse(
-                Pulse(
+            .heartbeat(
+                CoalescedHeartbeat(
                     from: NodeID(3),
                     number: 5,
-                    heard: 4,
+                    lastReceived: 4,
                     wallTime: 8,
                     floor: HybridTimestamp(6),
                     space: .low,
-                    replicas: [replica(.follows(ReplicaID(1))), replica(.leads)]
+                    replicas: [replica(.follower(ReplicaID(1))), replica(.leader)]
                 )
             ),
             "1202" + "00000003" + "0000000000000005" + "0000000000000004" + "08"
@@ -143,16 +144,19 @@ struct PeerMessageTests {
                 + "0007" + "02" + "05" + "03" + "09" + "0000000000000004" + "03"
         ),
         (
-            .newcomers(
-                Newcomers([
-                    Newcomers.Replica(PartitionID(7), ReplicaID(of: NodeID(3), life: 5))
+            .addReplicas(
+                AddReplicaRequest([
+                    AddReplicaRequest.Replica(
+                        PartitionID(7),
+                        ReplicaID(of: NodeID(3), generation: 5)
+                    )
                 ])
             ),
             "0a01" + "01" + "0007" + "0000000500000003"
         ),
         (
-            .recordsWanted(
-                RecordsWanted(
+            .repairRequest(
+                RepairRequest(
                     PartitionID(7),
                     from: NodeID(3),
                     first: LogIndex(5),
@@ -162,8 +166,8 @@ struct PeerMessageTests {
             "0b01" + "0007" + "00000003" + "0000000000000005" + "0000000000000006"
         ),
         (
-            .recordCopies(
-                RecordCopies(
+            .repairResponse(
+                RepairResponse(
                     PartitionID(7),
                     [Entry(term: Term(5), index: LogIndex(9), payload: [1])]
                 )
@@ -171,26 +175,29 @@ struct PeerMessageTests {
             "0c01" + "0007" + "01" + "0509000101"
         ),
         (.blob(BlobMessage(blob, .offered)), "0d01" + blobHex + "01"),
-        (.blob(BlobMessage(blob, .kept)), "0d01" + blobHex + "02"),
-        (.blob(BlobMessage(blob, .wanted(offset: 300, count: 5))), "0d01" + blobHex + "03ac0205"),
+        (.blob(BlobMessage(blob, .stored)), "0d01" + blobHex + "02"),
         (
-            .blob(BlobMessage(blob, .piece(offset: 300, total: 302, bytes: [1, 2]))),
+            .blob(BlobMessage(blob, .chunkRequest(offset: 300, count: 5))),
+            "0d01" + blobHex + "03ac0205"
+        ),
+        (
+            .blob(BlobMessage(blob, .chunk(offset: 300, total: 302, bytes: [1, 2]))),
             "0d01" + blobHex + "04ac02ae02020102"
         ),
         (.blob(BlobMessage(blob, .missing)), "0d01" + blobHex + "05"),
-        (.blob(BlobMessage(blob, .givenUp)), "0d01" + blobHex + "06"),
+        (.blob(BlobMessage(blob, .abandoned)), "0d01" + blobHex + "06"),
         (.filesHeld(FilesHeld(7)), "0e01" + "0000000000000007" + "00"),
         (
-            .filesHeld(FilesHeld(7, .init(named: 300, missing: 5))),
+            .filesHeld(FilesHeld(7, .init(referenced: 300, missing: 5))),
             "0e01" + "0000000000000007" + "01" + "ac02" + "05"
         ),
         (
-            .backupTroubles(BackupTroubles(["/b": "full", "/a": "away"])),
+            .backupErrors(BackupErrors(["/b": "full", "/a": "away"])),
             "0f01" + "02" + "022f61" + "0461776179" + "022f62" + "0466756c6c"
         ),
         (
-            .recordHeld(
-                RecordHeld(
+            .auditDigest(
+                AuditDigestReport(
                     index: LogIndex(300),
                     root: .zero,
                     firstMismatch: 5,
@@ -202,34 +209,34 @@ struct PeerMessageTests {
     ]
 
     private static var presence: PeerPresence {
-        var letter = PeerPresence(
+        var message = PeerPresence(
             from: NodeID(3),
-            life: 0x0102_0304,
+            bootID: 0x0102_0304,
             .last,
             number: 2,
             knownFor: 300
         )
-        letter.wants = [NodeID(2)]
-        var person = PeerPresence.Person("@a:t", .online)
-        person.recalled = .unavailable
-        person.activeAgo = 5
-        person.status = PeerPresence.Status("hi", ago: 300)
-        person.told = PeerPresence.Told(.offline, ago: 7)
-        letter.people = [person]
-        return letter
+        message.wants = [NodeID(2)]
+        var user = PeerPresence.User("@a:t", .online)
+        user.recalled = .unavailable
+        user.activeAgo = 5
+        user.status = PeerPresence.Status("hi", ago: 300)
+        user.published = PeerPresence.Published(.offline, ago: 7)
+        message.users = [user]
+        return message
     }
 
     private static let blob = Digest([UInt8](repeating: 0xAA, count: 32))
     private static let blobHex = String(repeating: "aa", count: 32)
 
-    private static func replica(_ standing: ReplicaPulse.Standing) -> ReplicaPulse {
-        ReplicaPulse(
+    private static func replica(_ state: ReplicaHeartbeat.State) -> ReplicaHeartbeat {
+        ReplicaHeartbeat(
             partition: PartitionID(7),
             replica: ReplicaID(2),
             term: Term(5),
-            standing: standing,
+            state: state,
             commit: LogIndex(9),
-            closed: ClosedTime(HybridTimestamp(4), through: LogIndex(3))
+            closed: ClosedTimestamp(HybridTimestamp(4), through: LogIndex(3))
         )
     }
 
@@ -239,13 +246,13 @@ struct PeerMessageTests {
         return message
     }
 
-    @Test("Each is written and read as it always was", arguments: golden)
+    @Test("Every peer message matches its golden bytes", arguments: golden)
     func bytes(message: PeerMessage, golden: String) throws {
         #expect(hexadecimal(message.encoded) == golden)
         #expect(try PeerMessage(message.encoded[...]) == message)
     }
 
-    @Test("What a newer node says is refused by its number, and what is too long unread")
+    @Test("Unknown kinds, unknown versions, trailing bytes and oversized messages are rejected")
     func refused() throws {
         #expect(throws: DecodeError.unknownKind(0xFF)) { try PeerMessage([0xFF, 1, 0]) }
         #expect(throws: DecodeError.unknownVersion(9)) { try PeerMessage([2, 9, 0]) }
@@ -255,7 +262,7 @@ struct PeerMessageTests {
         #expect(throws: DecodeError.self) { try PeerMessage(flood[...]) }
     }
 
-    @Test("Whatever bytes come, they are read or refused, and what is read can be written")
+    @Test("Mutated messages are either rejected or survive a round trip")
     func garbage() throws {
         var random = SeededGenerator(seed: 11)
         var read = 0

@@ -3,19 +3,19 @@ import Primitives
 import Raft
 import Testing
 
-/// Nodes that come, fail, forget and go while leaders do what placement says, without any Raft: what
-/// is committed is in force at once. Failures stop where they alone would cost a majority, so one that
-/// is lost all the same was lost by a change.
+/// A random simulation of replica placement without Raft: nodes join, fail, lose their disks and
+/// leave, and committed changes take effect at once. Failures that would cost a majority by
+/// themselves are skipped, so any loss of quorum is caused by a membership change.
 struct PlacementHistory {
     struct Node {
-        var life: UInt32 = 0
+        var generation: UInt32 = 0
         var isUp = true
         var isDraining = false
-        /// Events since it went down.
+        /// The number of events since the node went down.
         var silence = 0
     }
 
-    /// A partition: the first is the pattern for the other.
+    /// One partition's membership. The second partition copies the voters of the first.
     struct Group {
         var members = VoterConfiguration(voters: [ReplicaID(1)])
         var leader = ReplicaID(1)
@@ -37,19 +37,19 @@ struct PlacementHistory {
 
     mutating func run(events: Int) throws {
         for _ in 0..<events {
-            happen()
+            applyRandomEvent()
             for id in nodes.keys where !nodes[id]!.isUp { nodes[id]!.silence += 1 }
-            for place in groups.indices { try lead(place) }
+            for index in groups.indices { try lead(index) }
         }
     }
 
-    /// Everybody is up and nothing more happens.
-    mutating func comeToRest() throws {
+    /// Brings all nodes up, lets placement converge and checks the result.
+    mutating func settle() throws {
         for id in nodes.keys {
             nodes[id]!.isUp = true
             nodes[id]!.silence = 0
         }
-        for _ in 0..<200 { for place in groups.indices { try lead(place) } }
+        for _ in 0..<200 { for index in groups.indices { try lead(index) } }
         let staying = nodes.values.count { !$0.isDraining }
         let voters = groups[0].members.voters
         try #require(!groups[0].members.isJoint, "seed \(seed)")
@@ -59,13 +59,13 @@ struct PlacementHistory {
             try #require(!voters.contains { nodes[$0.node.raw]!.isDraining }, "seed \(seed)")
         }
         try #require(groups[0].members == groups[1].members, "seed \(seed)")
-        let all = nodes.map { ReplicaID(of: NodeID($0.key), life: $0.value.life) }
+        let all = nodes.map { ReplicaID(of: NodeID($0.key), generation: $0.value.generation) }
         try #require(groups[0].members.members == all.sorted(), "seed \(seed)")
     }
 
-    // MARK: What happens
+    // MARK: Events
 
-    private mutating func happen() {
+    private mutating func applyRandomEvent() {
         let ids = nodes.keys.sorted()
         let id = ids[Int(generator.next() % UInt64(ids.count))]
         var node = nodes[id]!
@@ -79,13 +79,13 @@ struct PlacementHistory {
             node.silence = 0
         case 4, 5: node.isUp = true
         case 6:
-            // Its disk is gone: it comes back as somebody else.
-            node.life += 1
+            // The node loses its disk and returns with a new replica generation.
+            node.generation += 1
             node.isUp = true
         case 7 where ids.count(where: { !nodes[$0]!.isDraining }) > 1: node.isDraining = true
         case 8: node.isDraining = false
         case 9 where ids.count(where: { !nodes[$0]!.isDraining && $0 != id }) > 0:
-            // Removed: nobody counts on it any more.
+            // The node is removed and no longer counts towards any quorum.
             nodes[id] = nil
             if !isServing { nodes[id] = node }
             return
@@ -96,7 +96,7 @@ struct PlacementHistory {
         if !isServing { nodes[id] = before }
     }
 
-    /// Every partition has a majority of voters that are there.
+    /// Whether a majority of every partition's voters is up.
     private var isServing: Bool { groups.allSatisfy { hasMajority($0) } }
 
     private func hasMajority(_ group: Group, without lost: ReplicaID = .none) -> Bool {
@@ -107,14 +107,14 @@ struct PlacementHistory {
 
     private func isUp(_ replica: ReplicaID) -> Bool {
         guard let node = nodes[replica.node.raw] else { return false }
-        return node.isUp && node.life == replica.life
+        return node.isUp && node.generation == replica.generation
     }
 
-    // MARK: What leaders do
+    // MARK: Leader actions
 
-    private mutating func lead(_ place: Int) throws {
-        var group = groups[place]
-        defer { groups[place] = group }
+    private mutating func lead(_ index: Int) throws {
+        var group = groups[index]
+        defer { groups[index] = group }
         try #require(hasMajority(group), "seed \(seed): a change cost the majority")
         for replica in group.members.members {
             if !isUp(replica) {
@@ -124,7 +124,7 @@ struct PlacementHistory {
             }
         }
         if !isUp(group.leader) || !group.members.isVoter(group.leader) {
-            // Of a majority that has everything, one leads.
+            // Elect a leader from the majority, which has all entries.
             group.leader = group.members.allVoters.first(where: isUp)!
         }
         group.caughtUp.insert(group.leader)
@@ -136,19 +136,22 @@ struct PlacementHistory {
         }
         let placement = placement(of: group)
         let chosen =
-            place == 0 ? placement.chosenVoters() : groups[0].members.voters.map(\.node)
+            index == 0 ? placement.chosenVoters() : groups[0].members.voters.map(\.node)
         switch placement.next(towards: chosen) {
         case nil: break
-        case .handOver(let heir)?:
-            try #require(isUp(heir) && group.members.voters.contains(heir), "seed \(seed)")
-            group.leader = heir
+        case .transferLeadership(let successor)?:
+            try #require(
+                isUp(successor) && group.members.voters.contains(successor),
+                "seed \(seed)"
+            )
+            group.leader = successor
         case .change(let change)?:
             let before = group.members
             group.members = try before.applying(change)
             try #require([1, 3, 5].contains(group.members.voters.count), "seed \(seed)")
             let grows = group.members.voters.count > before.voters.count
-            for newcomer in group.members.voters where grows && !before.isVoter(newcomer) {
-                try #require(hasMajority(group, without: newcomer), "seed \(seed)")
+            for newVoter in group.members.voters where grows && !before.isVoter(newVoter) {
+                try #require(hasMajority(group, without: newVoter), "seed \(seed)")
             }
         }
     }
@@ -159,10 +162,10 @@ struct PlacementHistory {
             leader: group.leader,
             nodes: nodes.sorted { $0.key < $1.key }.map { id, node in
                 PlacedNode(
-                    replica: ReplicaID(of: NodeID(id), life: node.life),
+                    replica: ReplicaID(of: NodeID(id), generation: node.generation),
                     isDraining: node.isDraining,
                     presence: node.isUp
-                        ? .present : node.silence < Self.awayAfter ? .missing : .away
+                        ? .present : node.silence < Self.awayAfter ? .missing : .down
                 )
             },
             caughtUp: group.caughtUp.sorted()

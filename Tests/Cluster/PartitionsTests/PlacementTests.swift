@@ -3,10 +3,11 @@ import Primitives
 import Raft
 import Testing
 
-@Suite("Who holds a partition")
+/// Tests of the choice of voters and of the membership changes that lead to it.
+@Suite("Replica placement")
 struct PlacementTests {
-    /// What stands behind a node's number: `d` drained, `?` missing, `-` away, `…` catching up, `'` its
-    /// second replica.
+    /// A placement scenario. In `nodes`, a suffix gives each node's state: `d` draining, `?`
+    /// missing, `-` down for a long time, `…` catching up, `'` on its second replica.
     struct Case: Sendable, CustomStringConvertible {
         var voters: [UInt64]
         var learners: [UInt64] = []
@@ -20,13 +21,13 @@ struct PlacementTests {
             var caughtUp: [ReplicaID] = []
             for word in nodes.split(separator: " ") {
                 let number = UInt32(word.prefix { $0.isNumber })!
-                let replica = ReplicaID(of: NodeID(number), life: word.contains("'") ? 1 : 0)
+                let replica = ReplicaID(of: NodeID(number), generation: word.contains("'") ? 1 : 0)
                 placed.append(
                     PlacedNode(
                         replica: replica,
                         isDraining: word.contains("d"),
                         presence: word.contains("?")
-                            ? .missing : word.contains("-") ? .away : .present
+                            ? .missing : word.contains("-") ? .down : .present
                     )
                 )
                 let isMember = (voters + learners).contains(replica.raw)
@@ -55,13 +56,13 @@ struct PlacementTests {
     }
 
     static let cases: [Case] = [
-        // One node by itself has nothing to do; others become learners, one at a time.
+        // A single node has nothing to do. Further nodes become learners, one at a time.
         Case(voters: [1], nodes: "1", chosen: [1]),
         Case(voters: [1], nodes: "1 2 3", chosen: [1], step: change((.addLearner, 2))),
-        // A second and a fourth stay learners.
+        // The second and the fourth node remain learners.
         Case(voters: [1], learners: [2], nodes: "1 2", chosen: [1]),
         Case(voters: [1, 2, 3], learners: [4], nodes: "1 2 3 4", chosen: [1, 2, 3]),
-        // Growing waits for both newcomers, and takes them together.
+        // Adding voters waits for both new nodes and promotes them together.
         Case(voters: [1], learners: [2, 3], nodes: "1 2 3…", chosen: [1]),
         Case(voters: [1], learners: [2, 3], nodes: "1 2 3?", chosen: [1]),
         Case(
@@ -78,7 +79,7 @@ struct PlacementTests {
             chosen: [1, 2, 3, 4, 5],
             step: change((.addVoter, 4), (.addVoter, 5))
         ),
-        // A voter that is missing keeps its place; one that is away loses it to a learner.
+        // A voter that is briefly missing keeps its vote. A learner replaces one that stays down.
         Case(voters: [1, 2, 3], learners: [4], nodes: "1 2? 3 4", chosen: [1, 2, 3]),
         Case(
             voters: [1, 2, 3],
@@ -90,29 +91,29 @@ struct PlacementTests {
         Case(voters: [1, 2, 3], learners: [4], nodes: "1 2- 3 4…", chosen: [1, 2, 3]),
         Case(voters: [1, 2, 3], nodes: "1 2- 3", chosen: [1, 2, 3]),
         Case(voters: [1, 2, 3], nodes: "1 2d 3", chosen: [1, 2, 3]),
-        // Who cannot commit changes nothing.
+        // No change is proposed without a quorum.
         Case(voters: [1, 2, 3], learners: [4], nodes: "1 2- 3? 4", chosen: [1, 3, 4]),
-        // Three who are there are better than five of whom two are not.
+        // Three running voters are preferred to five of which two are down.
         Case(
             voters: [1, 2, 3, 4, 5],
             nodes: "1 2- 3 4- 5",
             chosen: [1, 3, 5],
             step: change((.addLearner, 2), (.addLearner, 4))
         ),
-        // One that is drained and has to vote on leads nothing.
+        // A draining node that must remain a voter gives up leadership.
         Case(
             voters: [1, 2, 3],
             nodes: "1d 2 3",
             chosen: [1, 2, 3],
-            step: .handOver(to: ReplicaID(2))
+            step: .transferLeadership(to: ReplicaID(2))
         ),
-        // A leader that is drained hands over first; where nobody else votes, it cannot.
+        // A draining leader transfers leadership first, unless it is the only voter.
         Case(
             voters: [1, 2, 3],
             learners: [4],
             nodes: "1d 2 3 4",
             chosen: [2, 3, 4],
-            step: .handOver(to: ReplicaID(2))
+            step: .transferLeadership(to: ReplicaID(2))
         ),
         Case(
             voters: [1],
@@ -121,7 +122,7 @@ struct PlacementTests {
             chosen: [2],
             step: change((.addVoter, 2), (.addLearner, 1))
         ),
-        // A node that was removed goes, with or without another in its place.
+        // A removed node leaves the group, with or without a replacement.
         Case(
             voters: [1, 2, 3],
             learners: [4],
@@ -136,7 +137,7 @@ struct PlacementTests {
             step: change((.addLearner, 2), (.remove, 3))
         ),
         Case(voters: [1], learners: [2], nodes: "1", chosen: [1], step: change((.remove, 2))),
-        // A lost disk comes back as another replica, which takes the place of the first.
+        // A node that lost its disk returns as a new replica, which replaces the old one.
         Case(
             voters: [1, 2, 3],
             nodes: "1 2'… 3",
@@ -144,7 +145,8 @@ struct PlacementTests {
             step: change((.addLearner, second + 2))
         ),
         Case(voters: [1, 2, 3], learners: [second + 2], nodes: "1 2'… 3", chosen: [1, 2, 3]),
-        // So does a learner's; the first goes only then.
+        // The same applies to a learner, whose old replica is removed only after the new one is
+        // added.
         Case(
             voters: [1],
             learners: [2],
@@ -168,7 +170,7 @@ struct PlacementTests {
         ),
     ]
 
-    @Test("The next step", arguments: cases)
+    @Test("Placement chooses the expected voters and next step", arguments: cases)
     func step(_ one: Case) {
         let placement = one.placement
         let chosen = placement.chosenVoters()
@@ -176,14 +178,16 @@ struct PlacementTests {
         #expect(placement.next(towards: chosen) == one.step)
     }
 
-    @Test("Nothing is begun before the last change is over")
+    @Test("No change is proposed during joint consensus")
     func joint() {
         var placement = Case(voters: [1], learners: [2, 3], nodes: "1 2 3", chosen: []).placement
         placement.members.outgoingVoters = [ReplicaID(1)]
         #expect(placement.next(towards: placement.chosenVoters()) == nil)
     }
 
-    @Test("A node that was removed learns on from the control plane until it holds nothing else")
+    @Test(
+        "A removed node remains a learner of the control partition until it holds no other replica"
+    )
     func departing() {
         var placement = Case(voters: [1, 2, 3], learners: [4], nodes: "1 2 4", chosen: []).placement
         placement.departing = [NodeID(3)]
@@ -196,7 +200,9 @@ struct PlacementTests {
         #expect(placement.next(towards: chosen) == Self.change((.remove, 3)))
     }
 
-    @Test("Two of three voters may be removed at once, as long as they are there to agree")
+    @Test(
+        "Two of three voters can be removed at once if enough of them are up to commit the change"
+    )
     func leavers() {
         var placement = Case(voters: [1, 2, 3], learners: [4], nodes: "1d 4", chosen: []).placement
         let chosen = placement.chosenVoters()
@@ -208,7 +214,7 @@ struct PlacementTests {
         )
     }
 
-    @Test("Who can take a place takes it, also while others are still catching up")
+    @Test("A caught-up replica replaces its predecessor while other learners are still catching up")
     func swaps() {
         let placement = Case(
             voters: [1, 2, 3],
@@ -223,12 +229,12 @@ struct PlacementTests {
         )
     }
 
-    @Test("No history costs the majority, and each ends with the voters that it should")
+    @Test("Random histories never lose a quorum and end with the expected voters")
     func histories() throws {
         for seed in 1...60 as ClosedRange<UInt64> {
             var history = PlacementHistory(seed: seed)
             try history.run(events: 150)
-            try history.comeToRest()
+            try history.settle()
         }
     }
 }

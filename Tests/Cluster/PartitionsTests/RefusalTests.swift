@@ -8,8 +8,8 @@ import Projections
 import TestLiterals
 import Testing
 
-/// A core may refuse a proposal at any time. Nothing may be decided on what was lost with it, and
-/// what partitions owe each other may not be forgotten.
+/// Tests of proposals that the Raft core refuses, which it may do at any time. No decision may
+/// depend on a refused proposal, and no outbox message may be lost.
 @Suite("Refused proposals")
 struct RefusalTests {
     private func host() throws -> (TestHost, RoomCreation) {
@@ -24,7 +24,7 @@ struct RefusalTests {
         let alice = try RoomCreation.member(RoomCreation.alice, host)
         return Command(
             id: CommandID(high: 9, low: id),
-            answerLifetime: Command.clientLifetime,
+            resultLifetime: Command.clientLifetime,
             action: .sendEvent(
                 SendEvent(
                     roomID: "!room:t.example",
@@ -50,12 +50,13 @@ struct RefusalTests {
         return events
     }
 
-    @Test("A refusal while an entry is under way does not make the leader forget that entry")
-    func underWay() throws {
+    @Test("A refused proposal does not make the leader forget an entry in flight")
+    func inFlight() throws {
         var (host, flow) = try host()
         _ = try host.perform(flow.create, in: flow.partition)
         try host.settle()
-        // One turn: the first is proposed, the second refused, and the first asked for again.
+        // In one iteration, the first command is proposed, the second is refused and the first is
+        // repeated.
         let first = try message("first", 1, host)
         let tokens = [host.submit(first, to: flow.partition)]
         host.put(.acceptProposals(false))
@@ -70,7 +71,7 @@ struct RefusalTests {
             return
         }
         for token in [again, third] {
-            // Not decided on rows that do not hold the first yet.
+            // These commands must not be decided on a state that lacks the first command.
             guard case .unavailable = try host.outcome(of: token) else {
                 Issue.record("decided without the entry under way")
                 return
@@ -88,27 +89,27 @@ struct RefusalTests {
         #expect(events[1].depth == events[0].depth + 1)
     }
 
-    @Test("A message between partitions that was refused is handed over again")
-    func handedOverAgain() throws {
+    @Test("A refused outbox message is delivered again")
+    func redelivered() throws {
         var (host, flow) = try host()
         let token = host.submit(flow.create, to: flow.partition)
-        // The room's entry is proposed; what follows from it finds every core closed.
+        // The room's entry is proposed, and then every partition refuses the resulting messages.
         try host.pass()
         host.put(.acceptProposals(false))
         guard case .answered(.room(let room), _) = try host.outcome(of: token) else {
             Issue.record("no room")
             return
         }
-        let half = try RoomCreation.sight(host)
+        let half = try RoomCreation.observed(host)
         #expect(half.rooms == [room])
         #expect(half.memberships == [])
         host.put(.acceptProposals(true))
         try host.settle()
-        #expect(try RoomCreation.sight(host) == RoomCreation.complete(room))
+        #expect(try RoomCreation.observed(host) == RoomCreation.complete(room))
     }
 
-    @Test("A command that changes more than an entry can hold is refused and leaves no trace")
-    func tooMuch() throws {
+    @Test("A command with more facts than an entry can hold is rejected without effect")
+    func tooLarge() throws {
         var (host, flow) = try host()
         guard case .answered(.room(let room), _) = try host.perform(flow.create, in: flow.partition)
         else {
@@ -116,7 +117,8 @@ struct RefusalTests {
             return
         }
         try host.settle()
-        // A member of as many rooms as an entry holds facts: each would be told.
+        // Make Alice a member of as many rooms as an entry can hold facts. Deactivation sends a
+        // message to each room.
         let keys = host.home(of: RoomCreation.alice).keys
         let one = keys.membership(RoomCreation.alice, room).bytes
         let row = try #require(try host.disks.state.get(one, in: .state))
@@ -131,7 +133,7 @@ struct RefusalTests {
         func run(_ id: UInt64, _ action: Command.Action) throws -> CommandOutcome {
             let command = Command(
                 id: CommandID(high: 7, low: id),
-                answerLifetime: Command.mintedLifetime,
+                resultLifetime: Command.generatedIDLifetime,
                 action: action
             )
             return try host.perform(command, in: partition)
@@ -164,7 +166,7 @@ struct RefusalTests {
         }
     }
 
-    @Test("Refused commands leave no trace, and reads go on")
+    @Test("Refused commands have no effect, and reads continue")
     func noTrace() throws {
         var (host, flow) = try host()
         let before = try host.recorded().count
@@ -180,7 +182,7 @@ struct RefusalTests {
             }
         }
         #expect(try host.recorded().count == before)
-        #expect(try RoomCreation.sight(host) == RoomCreation.Sight())
+        #expect(try RoomCreation.observed(host) == RoomCreation.ObservedState())
         host.put(.acceptProposals(true))
         guard case .answered = try host.perform(flow.create, in: flow.partition) else {
             Issue.record("not taken on again")

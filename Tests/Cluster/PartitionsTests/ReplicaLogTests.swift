@@ -5,14 +5,15 @@ import Primitives
 import Raft
 import Testing
 
-@Suite("A partition's log as Raft sees it")
+/// Tests of how Raft behaves on a `ReplicaLog` that contains a corrupt entry.
+@Suite("A partition's log as Raft storage")
 struct ReplicaLogTests {
     private static let partition = PartitionID(3)
 
-    /// A log of ten records, the fifth of which is damaged.
-    private func damagedLog() throws -> MessageLog {
+    /// Returns a log of ten entries, the fifth of which is corrupt.
+    private func corruptLog() throws -> MessageLog {
         let store = MemoryKeyValueStore(families: LogFamilies.all)
-        var log = try MessageLog.recover(Self.partition, from: store, mark: nil).log
+        var log = try MessageLog.recover(Self.partition, from: store, watermark: nil).log
         var batch = WriteBatch()
         log.setHardState(term: Term(1), vote: .none, replica: ReplicaID(1), into: &batch)
         try log.append(
@@ -25,11 +26,15 @@ struct ReplicaLogTests {
         var key = ByteWriter()
         key.u16(Self.partition.raw)
         key.u64(5)
-        var damage = WriteBatch()
-        damage.put(key.bytes, [0xFF], in: LogFamilies.records)
-        try store.write(damage, sync: true)
-        let found = try MessageLog.recover(Self.partition, from: store, mark: log.markEntry)
-        #expect(found.verdict == .hole([LogIndex(5)]))
+        var corruption = WriteBatch()
+        corruption.put(key.bytes, [0xFF], in: LogFamilies.records)
+        try store.write(corruption, sync: true)
+        let found = try MessageLog.recover(
+            Self.partition,
+            from: store,
+            watermark: log.watermarkEntry
+        )
+        #expect(found.checkResult == .corruptEntries([LogIndex(5)]))
         return found.log
     }
 
@@ -40,12 +45,12 @@ struct ReplicaLogTests {
             hardState: HardState(term: Term(1)),
             configuration: configuration,
             applied: LogIndex(10),
-            log: ReplicaLog(try damagedLog(), configuration: configuration)
+            log: ReplicaLog(try corruptLog(), configuration: configuration)
         )
     }
 
-    @Test("A replica with a hole leaves the lead to the others, unless there are none")
-    func hole() throws {
+    @Test("A replica with a corrupt entry does not campaign unless it is the only voter")
+    func corruptEntry() throws {
         var one = try replica(voters: [1, 2, 3])
         for _ in 0..<100 { one.tick() }
         one.campaign()

@@ -9,15 +9,15 @@ import Projections
 import TestLiterals
 import Testing
 
-/// The longest flow across partitions: an alias is reserved, a room begins, its members' accounts
-/// and the alias are told.
+/// A fixture for the longest flow across partitions: an alias is reserved, a room is created, and
+/// the members' accounts and the alias are updated.
 struct RoomCreation {
     static let alias: RoomAlias = "#tea:t.example"
     static let alice: UserID = "@alice:t.example"
     static let bob: UserID = "@bob:t.example"
 
     let version: RoomVersion
-    /// Where the room's partition is free to find an ID, it is this one.
+    /// The room's partition. For room versions whose ID is a hash, the fixture chooses it.
     let partition: PartitionID
     let roomID: RoomID?
     let reserve: Command
@@ -30,7 +30,7 @@ struct RoomCreation {
         partition = version.roomIDIsCreateHash ? host.map.all[1] : host.map.partition(of: name)
         reserve = Command(
             id: CommandID(high: 1, low: 1),
-            answerLifetime: Command.mintedLifetime,
+            resultLifetime: Command.generatedIDLifetime,
             action: .reserveAlias(
                 ReserveAlias(
                     alias: Self.alias,
@@ -43,7 +43,7 @@ struct RoomCreation {
         let (alice, bob) = (try Self.member(Self.alice, host), try Self.member(Self.bob, host))
         create = Command(
             id: CommandID(high: 2, low: 2),
-            answerLifetime: Command.mintedLifetime,
+            resultLifetime: Command.generatedIDLifetime,
             action: .createRoom(
                 CreateRoom(
                     creator: alice,
@@ -89,7 +89,7 @@ struct RoomCreation {
     static func account(_ user: UserID, on host: inout TestHost) throws {
         let command = Command(
             id: CommandID(high: 3, low: UInt64(user.utf8.count)),
-            answerLifetime: Command.mintedLifetime,
+            resultLifetime: Command.generatedIDLifetime,
             action: .createAccount(
                 CreateAccount(
                     userID: user,
@@ -111,57 +111,57 @@ struct RoomCreation {
         return Member(userID: user, keyID: account.keyID, displayName: nil, avatarURL: nil)
     }
 
-    // MARK: What is to be seen
+    // MARK: Observed state
 
-    /// What readers of all partitions see of the room.
-    struct Sight: Equatable {
+    /// The state of the room as seen by readers of all partitions.
+    struct ObservedState: Equatable {
         var rooms: [RoomID] = []
         var types: [ByteString] = []
         var joined: UInt32 = 0
         var invited: UInt32 = 0
         var published: [RoomID] = []
         var memberships: [String] = []
-        /// Of events that bob's invitation shows.
+        /// The types of the stripped state events in Bob's invitation.
         var stripped: [ByteString] = []
-        /// What the alias points to.
+        /// The room to which the alias resolves.
         var alias: RoomID?
     }
 
-    static func sight(_ host: TestHost) throws -> Sight {
-        var sight = Sight()
+    static func observed(_ host: TestHost) throws -> ObservedState {
+        var observed = ObservedState()
         for partition in host.map.all {
             let reader = host.reader(partition)
-            sight.rooms += try reader.named(reader.keys.rooms, as: RoomID.self).map(\.name)
-            sight.published += try reader.publicRooms()
+            observed.rooms += try reader.named(reader.keys.rooms, as: RoomID.self).map(\.name)
+            observed.published += try reader.publicRooms()
         }
-        for roomID in sight.rooms {
+        for roomID in observed.rooms {
             let reader = host.home(of: roomID)
             guard let room = try reader.room(roomID), let head = try reader.head(room) else {
                 continue
             }
-            sight.joined += head.counts.joined
-            sight.invited += head.counts.invited
+            observed.joined += head.counts.joined
+            observed.invited += head.counts.invited
             try reader.timeline(of: room, from: .zero, to: .end, reverse: false) {
-                sight.types.append($0.event.type)
+                observed.types.append($0.event.type)
                 return true
             }
         }
         for user in [alice, bob] {
             for (roomID, row) in try host.home(of: user).memberships(user) {
-                sight.memberships.append(
+                observed.memberships.append(
                     "\(user) \(row.membership) after '\(row.previous)' \(roomID)"
                 )
-                sight.stripped += row.strippedState.map(\.type)
+                observed.stripped += row.strippedState.map(\.type)
             }
         }
         if let row = try host.home(of: alias).alias(alias), row.isConfirmed {
-            sight.alias = row.roomID
+            observed.alias = row.roomID
         }
-        return sight
+        return observed
     }
 
-    static func complete(_ roomID: RoomID) -> Sight {
-        Sight(
+    static func complete(_ roomID: RoomID) -> ObservedState {
+        ObservedState(
             rooms: [roomID],
             types: types,
             joined: 1,

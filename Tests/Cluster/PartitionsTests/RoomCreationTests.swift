@@ -5,9 +5,10 @@ import Partitions
 import Primitives
 import Testing
 
-@Suite("Creating a room while the power fails")
+/// Tests that room creation is atomic across partitions, wherever the power fails.
+@Suite("Room creation during power failures")
 struct RoomCreationTests {
-    /// Disks of a node with two accounts, settled.
+    /// Returns the disks of a settled node with two accounts.
     private func disks(_ seed: UInt64) throws -> Disks {
         let disks = Disks()
         var host = try TestHost(disks, seed: seed)
@@ -17,14 +18,14 @@ struct RoomCreationTests {
         return disks
     }
 
-    /// How far the client of a flow came.
+    /// The progress of the client through the room creation flow.
     private struct Progress {
         var isReserved = false
         var room: RoomID?
         var isFinished = false
     }
 
-    private func go(
+    private func runFlow(
         _ flow: RoomCreation,
         on host: inout TestHost,
         _ progress: inout Progress
@@ -51,30 +52,30 @@ struct RoomCreationTests {
         progress.isFinished = true
     }
 
-    /// Every event and every message of an outbox is in the logs exactly once.
+    /// Checks that every event and every outbox message is in the logs exactly once.
     private func checkOnce(_ host: TestHost) throws {
         let facts = try host.recorded()
         var events = 0
         var received: [String: Int] = [:]
-        var notes = 0
+        var membershipChanges = 0
         for (partition, fact) in facts {
             switch fact {
             case .eventAppended: events += 1
-            case .membershipNoted: notes += 1
+            case .membershipChanged: membershipChanges += 1
             case .outboxReceived(let fact):
                 received["\(fact.source) \(fact.sequence) at \(partition)", default: 0] += 1
             default: break
             }
         }
         #expect(events == RoomCreation.types.count)
-        #expect(notes == 2)
+        #expect(membershipChanges == 2)
         #expect(received.filter { $0.value > 1 }.keys.sorted() == [])
     }
 
     @Test(
-        "Cut after every step, a room is whole or absent, and asked for again it is there once",
+        "After a power failure at any step, a room is complete or absent, and a retry creates it once",
         arguments: [RoomVersion.v11, .v12],
-        // A flush after every write of rows, after some, and after next to none.
+        // Flush after every write of rows, after some writes, and almost never.
         [UInt64(1), 2, 5, 1_000]
     )
     func cuts(version: RoomVersion, flushOneIn: UInt64) throws {
@@ -89,43 +90,47 @@ struct RoomCreationTests {
             var progress = Progress()
             host.stepsLeft = steps
             do {
-                try go(flow, on: &host, &progress)
+                try runFlow(flow, on: &host, &progress)
             } catch is TestHost.PowerCut {}
             let isFinished = progress.isFinished
 
             disks.crash()
             host = try TestHost(disks, seed: seed &+ 99, milliseconds: 1_700_000_009_000)
             try host.settle()
-            let sight = try RoomCreation.sight(host)
-            if let room = progress.room ?? sight.rooms.first {
-                #expect(sight == RoomCreation.complete(room), "after \(steps) steps")
+            let observed = try RoomCreation.observed(host)
+            if let room = progress.room ?? observed.rooms.first {
+                #expect(observed == RoomCreation.complete(room), "after \(steps) steps")
                 #expect(flow.roomID == nil || flow.roomID == room)
             } else {
                 absent += 1
-                #expect(sight == RoomCreation.Sight(), "after \(steps) steps")
+                #expect(observed == RoomCreation.ObservedState(), "after \(steps) steps")
             }
 
-            if let room = sight.rooms.first { progress.room = room }
-            try go(flow, on: &host, &progress)
+            if let room = observed.rooms.first { progress.room = room }
+            try runFlow(flow, on: &host, &progress)
             let room = try #require(progress.room)
-            #expect(try RoomCreation.sight(host) == RoomCreation.complete(room))
+            #expect(try RoomCreation.observed(host) == RoomCreation.complete(room))
             try checkOnce(host)
             if isFinished { break }
             steps += 1
             try #require(steps < 1_000)
         }
-        // Every way it can go was gone.
+        // Both outcomes were exercised several times.
         #expect(absent >= 3)
         #expect(steps - absent >= 4)
     }
 
-    @Test("A cut during the recovery from a cut loses nothing either", arguments: UInt64(1)...3)
+    @Test(
+        "Power failures during recovery from a power failure lose nothing",
+        arguments: UInt64(1)...3
+    )
     func cutTwice(seed: UInt64) throws {
         let base = try disks(seed)
         var host = try TestHost(try base.copy("first"), seed: seed)
         let flow = try RoomCreation(.v11, on: host)
         var progress = Progress()
-        // The room is answered for; what it owes to other partitions is on its way.
+        // The room's creation is acknowledged while its messages to other partitions are still in
+        // flight.
         let token = host.submit(flow.create, to: flow.partition)
         guard case .answered(.room(let room), _) = try host.outcome(of: token) else {
             Issue.record("no room")
@@ -147,8 +152,8 @@ struct RoomCreationTests {
             } catch is TestHost.PowerCut {}
         }
         host.stepsLeft = .max
-        try go(flow, on: &host, &progress)
-        #expect(try RoomCreation.sight(host) == RoomCreation.complete(room))
+        try runFlow(flow, on: &host, &progress)
+        #expect(try RoomCreation.observed(host) == RoomCreation.complete(room))
         try checkOnce(host)
     }
 }

@@ -10,7 +10,7 @@ import Primitives
 import Projections
 import Raft
 
-/// The two stores of a node, as the power leaves them.
+/// A node's log store and state store, which lose unsynced data in a crash.
 struct Disks {
     let log: MemoryKeyValueStore
     let state: MemoryKeyValueStore
@@ -25,7 +25,7 @@ struct Disks {
         self.state = state
     }
 
-    /// Stores of their own that hold the same.
+    /// Returns independent stores with the same contents.
     func copy(_ name: String) throws -> Disks {
         try log.checkpoint(to: name)
         try state.checkpoint(to: name)
@@ -38,62 +38,65 @@ struct Disks {
     }
 }
 
-/// A host and its disks in one thread. What it does to the world are steps, and the power may fail
-/// before any of them.
+/// A Raft scheduler with its disks, run in one thread. Each external effect is one step, and the
+/// power can fail before any step.
 struct TestHost {
     typealias Store = MemoryKeyValueStore
 
     struct PowerCut: Error {}
-    /// What was waited for never came.
+    /// The error thrown when an awaited condition never becomes true.
     struct Stuck: Error {}
 
     static let name = "t.example"
 
     let disks: Disks
     let map = PartitionMap(count: 3)
-    private var turn: HostTurn
-    private var inputs: [HostInput] = []
-    private var answers: [UInt64: CommandOutcome] = [:]
+    private var scheduler: ReplicaScheduler
+    private var inputs: [SchedulerInput] = []
+    private var outcomes: [UInt64: CommandOutcome] = [:]
     private var nextToken: UInt64 = 1
     private var milliseconds: UInt64
     private var generator: SeededGenerator
-    /// One in so many writes of rows is followed by a flush.
+    /// On average, one in this many writes of rows is followed by a flush.
     private let flushOneIn: UInt64
-    /// Steps until the power fails.
+    /// The number of steps until the power fails.
     var stepsLeft = Int.max
-    /// The clock of this host's gateway: at or past all that a client may have seen.
+    /// The clock of this node's gateway, which is at or after everything that a client may have
+    /// seen.
     private(set) var seen = HybridTimestamp.zero
-    /// A partition of three voters, whose other two are played by `peers`.
+    /// A partition with three voters, two of which are simulated by `peers`.
     private let shared: PartitionID?
-    /// Time jumps to and fro, as it does on machines that are set right.
-    private let isRestless: Bool
-    /// Local time when each record was proposed, by partition and index.
+    /// Whether the wall clock jumps forwards and backwards, as it does when it is corrected.
+    private let hasClockJumps: Bool
+    /// The local time at which each entry was proposed, by partition and index.
     private(set) var proposedAt: [PartitionID: [LogIndex: UInt64]] = [:]
     private var proposed: [PartitionID: LogIndex] = [:]
-    /// What another voter answers, if anything.
+    /// Returns a simulated voter's response to a message, if any.
     var peers: (Message) -> Message? = TestHost.agree
 
-    /// Recovers what is on the disks and leads all partitions.
+    /// Recovers from the disks and becomes the leader of all partitions.
     ///
-    /// - Parameters:
-    ///   - shared: A partition that has two voters elsewhere.
-    ///   - isRestless: Whether time jumps to and fro.
-    ///   - proposedAt: What the host before this one knew.
+    /// - Parameter shared: A partition that has two simulated remote voters.
+    /// - Parameter hasClockJumps: Whether the wall clock jumps forwards and backwards.
+    /// - Parameter proposedAt: The proposal times recorded before the restart.
     init(
         _ disks: Disks,
         seed: UInt64,
         flushOneIn: UInt64 = 3,
         milliseconds: UInt64 = 1_700_000_000_000,
         shared: PartitionID? = nil,
-        settings: HostSettings = HostSettings(),
-        isRestless: Bool = false,
+        settings: SchedulerSettings = SchedulerSettings(),
+        hasClockJumps: Bool = false,
         proposedAt: [PartitionID: [LogIndex: UInt64]] = [:]
     ) throws {
         self.disks = disks
         self.shared = shared
-        self.isRestless = isRestless
+        self.hasClockJumps = hasClockJumps
         self.proposedAt = proposedAt
-        turn = HostTurn(settings: settings, floor: try ClockFloor.stored(in: disks.log))
+        scheduler = ReplicaScheduler(
+            settings: settings,
+            floor: try ClockFloor.stored(in: disks.log)
+        )
         self.flushOneIn = flushOneIn
         self.milliseconds = milliseconds
         generator = SeededGenerator(seed: seed)
@@ -101,7 +104,7 @@ struct TestHost {
         let ring = ClusterRing.create(root: root, milliseconds: 1) { count in
             [UInt8](repeating: 9, count: count)
         }
-        let maker = ReplicaMaker(
+        let factory = ReplicaFactory(
             map: map,
             rows: disks.state,
             keys: KeyDirectory(store: disks.state, ring: ring),
@@ -112,53 +115,53 @@ struct TestHost {
             let seed = (0..<4).flatMap { _ in
                 withUnsafeBytes(of: generator.next()) { Array($0) }
             }
-            turn.add(try maker.replica(of: log, seed: seed))
-            turn.campaign(log.partition)
+            scheduler.add(try factory.replica(of: log, seed: seed))
+            scheduler.campaign(log.partition)
         }
         try run { host in
-            var turn = host.turn
-            return host.partitions.allSatisfy { turn.isReady($0) }
+            var scheduler = host.scheduler
+            return host.partitions.allSatisfy { scheduler.isReady($0) }
         }
     }
 
     var partitions: [PartitionID] { [.control, .keys] + map.all }
 
-    /// The log of every partition. New disks are founded first: that is one step too.
+    /// Returns the log of every partition. Empty disks are bootstrapped first, in a single write.
     private func recoveredLogs() throws -> [MessageLog] {
         var logs = try partitions.map {
-            try MessageLog.recover($0, from: disks.log, mark: nil).log
+            try MessageLog.recover($0, from: disks.log, watermark: nil).log
         }
         guard logs.allSatisfy({ $0.lastIndex == .zero }) else { return logs }
-        var founding = Founding(
+        var bootstrap = Bootstrap(
             ClusterID(high: 1, low: 2),
             clock: HybridTimestamp(milliseconds: milliseconds)
         )
-        for place in logs.indices {
-            let voters = logs[place].partition == shared ? [1, 2, 3] : [1] as [UInt64]
-            try founding.begin(&logs[place], voters: voters.map { ReplicaID($0) })
+        for offset in logs.indices {
+            let voters = logs[offset].partition == shared ? [1, 2, 3] : [1] as [UInt64]
+            try bootstrap.begin(&logs[offset], voters: voters.map { ReplicaID($0) })
         }
-        try disks.log.write(founding.rows, sync: true)
-        for place in logs.indices { logs[place].markDurable(logs[place].tail) }
+        try disks.log.write(bootstrap.rows, sync: true)
+        for offset in logs.indices { logs[offset].markDurable(logs[offset].tail) }
         return logs
     }
 
-    // MARK: Turns
+    // MARK: Iterations
 
-    /// The power may fail before what follows.
+    /// Counts one step, or throws `PowerCut` if none is left.
     private mutating func step() throws {
         guard stepsLeft > 0 else { throw PowerCut() }
         stepsLeft -= 1
     }
 
-    /// One turn and what it owes. Returns whether anything was to be done.
+    /// Runs one iteration and performs its output. Returns whether there was any work.
     @discardableResult
     mutating func pass() throws -> Bool {
         let given = inputs
         inputs = []
         passTime()
-        let output = try turn.run(given, now: WallTime(milliseconds: milliseconds))
-        for mark in output.log?.marks ?? [] { noteTime(of: mark) }
-        // The log has a thread of its own: it may be done before the rows are written, or after.
+        let output = try scheduler.run(given, now: WallTime(milliseconds: milliseconds))
+        for watermark in output.log?.watermarks ?? [] { noteTime(of: watermark) }
+        // In production the log has its own thread, so it may be written before or after the rows.
         let logIsFirst = generator.next() % 2 == 0
         if logIsFirst { try write(output.log) }
         if !output.state.isEmpty {
@@ -168,19 +171,19 @@ struct TestHost {
         }
         if !logIsFirst { try write(output.log) }
         for (partition, message) in output.messages {
-            if let answer = peers(message) { inputs.append(.message(partition, answer)) }
+            if let response = peers(message) { inputs.append(.message(partition, response)) }
         }
         seen = max(seen, output.clock)
-        for answer in output.answers {
-            guard case .command(let token, let outcome) = answer else { continue }
+        for response in output.responses {
+            guard case .command(let token, let outcome) = response else { continue }
             try step()
-            answers[token] = outcome
+            outcomes[token] = outcome
         }
-        return !given.isEmpty || !inputs.isEmpty || output.wantsTurn
+        return !given.isEmpty || !inputs.isEmpty || output.needsAnotherIteration
     }
 
     private mutating func passTime() {
-        guard isRestless else {
+        guard hasClockJumps else {
             milliseconds += 10
             return
         }
@@ -191,11 +194,11 @@ struct TestHost {
         }
     }
 
-    private mutating func noteTime(of mark: MarkEntry) {
-        let before = min(proposed[mark.partition] ?? .zero, mark.lastIndex)
-        proposed[mark.partition] = mark.lastIndex
-        for index in before.raw..<mark.lastIndex.raw {
-            proposedAt[mark.partition, default: [:]][LogIndex(index + 1)] = milliseconds
+    private mutating func noteTime(of watermark: WatermarkEntry) {
+        let before = min(proposed[watermark.partition] ?? .zero, watermark.lastIndex)
+        proposed[watermark.partition] = watermark.lastIndex
+        for index in before.raw..<watermark.lastIndex.raw {
+            proposedAt[watermark.partition, default: [:]][LogIndex(index + 1)] = milliseconds
         }
     }
 
@@ -206,7 +209,7 @@ struct TestHost {
         inputs.append(.logSynced(batch: batch.id))
     }
 
-    /// Turns until something holds; time passes while there is nothing else to do.
+    /// Runs iterations until a condition holds, adding a tick whenever there is no other work.
     mutating func run(until isDone: (inout Self) throws -> Bool) throws {
         for _ in 0..<5_000 {
             if try isDone(&self) { return }
@@ -215,7 +218,7 @@ struct TestHost {
         throw Stuck()
     }
 
-    mutating func put(_ input: HostInput) { inputs.append(input) }
+    mutating func put(_ input: SchedulerInput) { inputs.append(input) }
 
     mutating func submit(_ command: Command, to partition: PartitionID) -> UInt64 {
         defer { nextToken += 1 }
@@ -223,7 +226,7 @@ struct TestHost {
         return nextToken
     }
 
-    /// A command's outcome, asked for again while there is none to be had.
+    /// Submits a command repeatedly until it has a definite outcome.
     mutating func perform(_ command: Command, in partition: PartitionID) throws -> CommandOutcome {
         while true {
             let token = submit(command, to: partition)
@@ -235,18 +238,20 @@ struct TestHost {
     }
 
     mutating func outcome(of token: UInt64) throws -> CommandOutcome {
-        try run { $0.answers[token] != nil }
-        guard let outcome = answers[token] else { throw Stuck() }
+        try run { $0.outcomes[token] != nil }
+        guard let outcome = outcomes[token] else { throw Stuck() }
         return outcome
     }
 
-    func isAnswered(_ token: UInt64) -> Bool { answers[token] != nil }
+    func hasOutcome(_ token: UInt64) -> Bool { outcomes[token] != nil }
 
-    // MARK: Leaders
+    // MARK: =
 
-    /// Another replica, with a log of its own from behind `index` on, is heard to lead.
+    /// Simulates another replica becoming the leader, with a log that diverges after `index`.
     mutating func follow(_ partition: PartitionID, behind index: LogIndex) throws {
-        let (term, last) = look(partition) { ($0.raft.term.next, $0.raft.reader.term(at: index)) }
+        let (term, last) = inspect(partition) {
+            ($0.raft.term.next, $0.raft.reader.term(at: index))
+        }
         var append = Message(.append, from: ReplicaID(2), to: ReplicaID(1), term: term)
         append.index = index
         if case .term(let known) = last { append.logTerm = known }
@@ -255,14 +260,14 @@ struct TestHost {
         try pass()
     }
 
-    mutating func campaign(_ partition: PartitionID) { turn.campaign(partition) }
+    mutating func campaign(_ partition: PartitionID) { scheduler.campaign(partition) }
 
-    func look<Result>(_ partition: PartitionID, _ body: (PartitionReplica) -> Result) -> Result {
-        var turn = turn
-        return turn.with(partition) { body($0) }!
+    func inspect<Result>(_ partition: PartitionID, _ body: (PartitionReplica) -> Result) -> Result {
+        var scheduler = scheduler
+        return scheduler.with(partition) { body($0) }!
     }
 
-    /// A voter that has all it is sent on its disk and votes for whoever asks.
+    /// Returns the response of a voter that stores every entry and grants every vote.
     static func agree(_ message: Message) -> Message? {
         let kind: MessageKind
         switch message.kind {
@@ -272,13 +277,13 @@ struct TestHost {
         case .heartbeat: kind = .heartbeatResponse
         default: return nil
         }
-        var answer = Message(kind, from: message.to, to: message.from, term: message.term)
-        answer.context = message.context
-        if message.kind == .append { answer.index = message.entries.last?.index ?? message.index }
-        return answer
+        var response = Message(kind, from: message.to, to: message.from, term: message.term)
+        response.context = message.context
+        if message.kind == .append { response.index = message.entries.last?.index ?? message.index }
+        return response
     }
 
-    // MARK: Looking
+    // MARK: Inspection
 
     func reader(_ partition: PartitionID) -> StateReader {
         StateReader(.first(of: partition), disks.state)
@@ -286,7 +291,8 @@ struct TestHost {
 
     func home(of id: some ByteStringRepresentable) -> StateReader { reader(map.partition(of: id)) }
 
-    /// Turns until every message has reached its target and every partition has keys.
+    /// Runs iterations until every message has reached its target and every data partition has
+    /// keys.
     mutating func settle() throws { try run { try $0.isSettled() } }
 
     private func isSettled() throws -> Bool {
@@ -300,20 +306,20 @@ struct TestHost {
             }
             guard map.all.contains(source) else { continue }
             let keys = try from.keyBlock().ranges.reduce(0) { $0 + $1.count }
-            guard keys >= HostSettings().keysLow else { return false }
+            guard keys >= SchedulerSettings().keysLow else { return false }
         }
         return true
     }
 
-    /// Every fact that was ever recorded, in the order of each partition's log.
+    /// Returns every fact in the logs, in log order for each partition.
     func recorded() throws -> [(partition: PartitionID, fact: Fact)] {
         var facts: [(partition: PartitionID, fact: Fact)] = []
         for partition in partitions {
-            let log = try MessageLog.recover(partition, from: disks.log, mark: nil).log
+            let log = try MessageLog.recover(partition, from: disks.log, watermark: nil).log
             let range = log.firstIndex..<log.lastIndex.next
             guard !range.isEmpty else { continue }
             for entry in try log.entries(range, maxBytes: .max) {
-                facts += try FoldInput(entry).facts.map { (partition, $0) }
+                facts += try ApplyInput(entry).facts.map { (partition, $0) }
             }
         }
         return facts

@@ -3,7 +3,8 @@ import PeerLinks
 import Primitives
 import Testing
 
-@Suite("Frames")
+/// Tests of the framing and compression of messages on peer links.
+@Suite("Peer link frames")
 struct FrameTests {
     private func frames(_ bodies: [[UInt8]]) -> ByteBuffer {
         var buffer = ByteBuffer()
@@ -20,24 +21,24 @@ struct FrameTests {
         return bodies
     }
 
-    @Test("They are read whole, however the bytes come in")
-    func pieces() throws {
+    @Test("Frames are reassembled from chunks of any size")
+    func chunkedInput() throws {
         let sent = (0..<20).map { [UInt8](repeating: UInt8($0), count: $0 * 7) }
         let bytes = frames(sent)
         for size in [1, 3, 64, 500] {
             var reader = FrameReader(bodyBytesMax: 200)
             var (rest, read) = (bytes, [[UInt8]]())
-            while let piece = rest.readSlice(length: min(size, rest.readableBytes)),
-                piece.readableBytes > 0
+            while let chunk = rest.readSlice(length: min(size, rest.readableBytes)),
+                chunk.readableBytes > 0
             {
-                reader.add(piece)
+                reader.add(chunk)
                 while let frame = try reader.next() { read.append(frame.body) }
             }
             #expect(read == sent)
         }
     }
 
-    @Test("One that says to be too long is refused before it is there")
+    @Test("A frame with an invalid length is rejected before its body arrives")
     func tooLong() {
         for length: UInt32 in [0, 514, .max] {
             var reader = FrameReader(bodyBytesMax: 512)
@@ -46,41 +47,41 @@ struct FrameTests {
         }
     }
 
-    @Test("What repeats itself is packed, and comes out the same")
-    func packed() throws {
+    @Test("Repetitive frames are compressed and decompress to the same content")
+    func compressed() throws {
         let sent = (0..<50).map { number in (0..<100).map { UInt8($0 / 9 + number % 3) } }
-        let packed = Frame.packed(frames(sent))
-        #expect(packed.readableBytes < 2_000)
-        let body = try #require(try bodies(packed).first)
-        #expect(try bodies(Frame.unpacked(body)) == sent)
+        let compressed = Frame.compressed(frames(sent))
+        #expect(compressed.readableBytes < 2_000)
+        let body = try #require(try bodies(compressed).first)
+        #expect(try bodies(Frame.decompressed(body)) == sent)
     }
 
-    @Test("What is small or random, as sealed content is, stays as it was")
-    func notWorthIt() {
-        var chance = SeededGenerator(seed: 1)
-        let random = (0..<5_000).map { _ in UInt8(truncatingIfNeeded: chance.next()) }
+    @Test("Small or incompressible frames are left uncompressed")
+    func incompressible() {
+        var generator = SeededGenerator(seed: 1)
+        let random = (0..<5_000).map { _ in UInt8(truncatingIfNeeded: generator.next()) }
         for sent in [frames([random]), frames([[UInt8](repeating: 0, count: 900)])] {
-            #expect(Frame.packed(sent) == sent)
+            #expect(Frame.compressed(sent) == sent)
         }
     }
 
-    @Test("A package that is damaged, or would open into too much, is refused")
-    func badPackages() throws {
+    @Test("A compressed frame that is corrupt or expands beyond the limit is rejected")
+    func corruptCompressedFrames() throws {
         let body = try #require(
-            try bodies(Frame.packed(frames([[UInt8](repeating: 7, count: 9_000)]))).first
+            try bodies(Frame.compressed(frames([[UInt8](repeating: 7, count: 9_000)]))).first
         )
-        #expect(throws: LinkFailure.self) { try Frame.unpacked([0xFF] + body.dropFirst()) }
-        #expect(throws: LinkFailure.self) { try Frame.unpacked(Array(body.dropLast())) }
-        #expect(throws: LinkFailure.self) { try Frame.unpacked([]) }
-        var chance = SeededGenerator(seed: 2)
+        #expect(throws: LinkFailure.self) { try Frame.decompressed([0xFF] + body.dropFirst()) }
+        #expect(throws: LinkFailure.self) { try Frame.decompressed(Array(body.dropLast())) }
+        #expect(throws: LinkFailure.self) { try Frame.decompressed([]) }
+        var generator = SeededGenerator(seed: 2)
         for _ in 0..<2_000 {
-            var damaged = body
-            damaged[Int(chance.next() % UInt64(body.count))] = UInt8(
-                truncatingIfNeeded: chance.next()
+            var corrupt = body
+            corrupt[Int(generator.next() % UInt64(body.count))] = UInt8(
+                truncatingIfNeeded: generator.next()
             )
-            // Opened or refused: never a byte too many.
-            if let opened = try? Frame.unpacked(damaged) {
-                #expect(opened.readableBytes <= Frame.unpackedBytesMax)
+            // Corrupt input may decompress or be rejected, but it never exceeds the size limit.
+            if let opened = try? Frame.decompressed(corrupt) {
+                #expect(opened.readableBytes <= Frame.decompressedBytesMax)
             }
         }
     }

@@ -16,24 +16,24 @@ import TestLiterals
 import Testing
 import Platform
 
-/// Three nodes that were founded together, as a `warblerd` runs each: with threads, databases and clocks of
-/// its own, and links to the others over loopback.
+/// A cluster of three nodes that run as in `warblerd`, with real threads, databases and clocks, and
+/// peer links over loopback.
 final class LinkedCluster: Sendable {
     static let map = PartitionMap(count: 6)
     static let all = map.groups
 
-    private let folder = NSTemporaryDirectory() + "linked-\(UUID().uuidString)"
+    private let directory = NSTemporaryDirectory() + "linked-\(UUID().uuidString)"
     private let ring = ClusterRing.create(
         root: SecretKey([UInt8](repeating: 7, count: 32)),
         milliseconds: 1,
         random: { randomBytes($0) }
     )
-    let machines: [Machine]
+    let machines: [LinkedMachine]
 
-    /// Runs a story with nodes that serve, and stops them whatever its end.
-    static func run(_ story: (LinkedCluster) async throws -> Void) async throws {
+    /// Runs a scenario on serving nodes and stops them afterwards, even if it throws.
+    static func run(_ scenario: (LinkedCluster) async throws -> Void) async throws {
         let cluster = try LinkedCluster()
-        defer { try? FileManager.default.removeItem(atPath: cluster.folder) }
+        defer { try? FileManager.default.removeItem(atPath: cluster.directory) }
         do {
             for machine in cluster.machines { try await machine.listen() }
             cluster.introduce()
@@ -41,7 +41,7 @@ final class LinkedCluster: Sendable {
                 for machine in cluster.machines { group.addTask { try await machine.start() } }
                 try await group.waitForAll()
             }
-            try await story(cluster)
+            try await scenario(cluster)
         } catch {
             for machine in cluster.machines { await machine.stop() }
             throw error
@@ -51,31 +51,34 @@ final class LinkedCluster: Sendable {
 
     private init() throws {
         let ids = (1...3).map { NodeID($0) }
-        var machines: [Machine] = []
+        var machines: [LinkedMachine] = []
         for id in ids {
-            machines.append(try Machine(id, among: ids, folder: "\(folder)/\(id)", ring: ring))
+            machines.append(
+                try LinkedMachine(id, among: ids, directory: "\(directory)/\(id)", ring: ring)
+            )
         }
         self.machines = machines
     }
 
-    /// Tells all that run who and where the others are.
+    /// Gives every running node the identities and addresses of its peers.
     func introduce() {
         let peers = machines.map(\.peer)
         for machine in machines { machine.links?.setPeers(peers) }
     }
 
-    /// Puts records into every partition, each asked of the next node that runs, until all are acknowledged.
+    /// Writes entries to every partition, spread across the running nodes, and waits until all are
+    /// acknowledged.
     func write(_ count: Int, _ name: String) async throws {
         let up = machines.compactMap(\.node)
         try await withThrowingTaskGroup { group in
-            for (place, partition) in Self.all.enumerated() {
+            for (offset, partition) in Self.all.enumerated() {
                 for number in 0..<count {
                     group.addTask {
                         try await Self.write(
                             "#\(name)-\(number)",
                             partition,
                             up,
-                            first: place + number
+                            first: offset + number
                         )
                     }
                 }
@@ -93,10 +96,11 @@ final class LinkedCluster: Sendable {
         let action = ReserveAlias(alias: alias, roomID: "!r", creator: "@a", confirm: true)
         let command = Command(
             id: up[0].mintCommandID(),
-            answerLifetime: Command.mintedLifetime,
+            resultLifetime: Command.generatedIDLifetime,
             action: .reserveAlias(action)
         )
-        // Under one ID: whoever did it already says so.
+        // Retries use the same command ID, so a command that already succeeded returns its original
+        // result.
         for attempt in first... {
             switch await up[attempt % up.count].submit(command, to: partition) {
             case .answered: return
@@ -106,7 +110,7 @@ final class LinkedCluster: Sendable {
         }
     }
 
-    /// Until all that run are equally far.
+    /// Waits until all running nodes have applied the same entries.
     func settle() async throws {
         let up = machines.compactMap(\.node)
         while !Self.all.allSatisfy({ partition in Set(up.map { $0.applied(partition) }).count == 1 }
@@ -116,18 +120,18 @@ final class LinkedCluster: Sendable {
     }
 }
 
-/// One of them: what stays while its process comes and goes.
-final class Machine: Sendable {
+/// One machine of a `LinkedCluster`. It holds the state that persists across restarts of its node.
+final class LinkedMachine: Sendable {
     private struct Process: Sendable {
         var node: Node<RocksKeyValueStore>?
         var links: PeerLinks?
         var stores: [RocksKeyValueStore] = []
-        var mark: Mark?
+        var watermark: DurabilityWatermark?
         var address = PeerAddress.ownLoopback
     }
 
     let id: NodeID
-    private let folder: String
+    private let directory: String
     private let ring: ClusterRing
     private let keyring: DataKeyring
     private let process = Mutex(Process())
@@ -137,35 +141,38 @@ final class Machine: Sendable {
     private var key: NodeKey { NodeKey(LinkedNode.secret(id.raw)) }
     var peer: Peer { Peer(id, key.peerKey, at: process.withLock { $0.address }) }
 
-    init(_ id: NodeID, among all: [NodeID], folder: String, ring: ClusterRing) throws {
+    init(_ id: NodeID, among all: [NodeID], directory: String, ring: ClusterRing) throws {
         self.id = id
-        self.folder = folder
+        self.directory = directory
         self.ring = ring
         keyring = try DataKeyring(
             storeID: [UInt8](repeating: 7, count: 16),
             keys: [1: (0..<32).map { $0 }],
             current: 1
         )
-        try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
-        var founding = Founding(
+        try FileManager.default.createDirectory(
+            atPath: directory,
+            withIntermediateDirectories: true
+        )
+        var bootstrap = Bootstrap(
             ClusterID(bytes: ring.clusterID),
             clock: HybridTimestamp(milliseconds: 1_700_000_000_000)
         )
         let store = try openLog()
         for partition in LinkedCluster.all {
-            var log = try MessageLog.recover(partition, from: store, mark: nil).log
-            try founding.begin(&log, as: ReplicaID(of: id), voters: all.map { ReplicaID(of: $0) })
+            var log = try MessageLog.recover(partition, from: store, watermark: nil).log
+            try bootstrap.begin(&log, as: ReplicaID(of: id), voters: all.map { ReplicaID(of: $0) })
         }
-        try store.write(founding.rows, sync: true)
+        try store.write(bootstrap.rows, sync: true)
         try store.close()
-        let mark = Mark(incarnation: 1, entries: founding.marks)
-        process.withLock { $0.mark = mark }
+        let watermark = DurabilityWatermark(bootEpoch: 1, entries: bootstrap.watermarks)
+        process.withLock { $0.watermark = watermark }
     }
 
     private func openLog() throws -> RocksKeyValueStore {
         try RocksKeyValueStore(
             RocksOptions(
-                path: folder + "/log",
+                path: directory + "/log",
                 families: LogFamilies.all.map { RocksFamily($0, compression: .none) },
                 encryption: .keyring(keyring)
             )
@@ -175,7 +182,7 @@ final class Machine: Sendable {
     private func openState() throws -> RocksKeyValueStore {
         try RocksKeyValueStore(
             RocksOptions(
-                path: folder + "/state",
+                path: directory + "/state",
                 families: [RocksFamily(.state)],
                 durability: .noWAL,
                 encryption: .keyring(keyring)
@@ -183,14 +190,14 @@ final class Machine: Sendable {
         )
     }
 
-    /// Opens the databases and the door.
+    /// Opens the databases and the peer listener.
     func listen() async throws {
         let links = try PeerLinks(
             of: id,
             in: ClusterID(bytes: ring.clusterID),
             key: key,
             receive: { [weak self] message, _, isAlone in
-                self?.node?.receive(message, isAlone: isAlone)
+                self?.node?.receive(message, mayRunInline: isAlone)
             },
             event: { event in
                 if case .dropped(let from, let reason) = event {
@@ -210,7 +217,7 @@ final class Machine: Sendable {
             state: state,
             ring: ring,
             entropy: { randomBytes($0) },
-            writeMark: { [weak self] entries in self?.keep(entries) },
+            writeWatermark: { [weak self] entries in self?.keep(entries) },
             send: { links.send($0) },
             publish: { _ in },
             failed: { Issue.record("a node failed: \($0)") }
@@ -224,27 +231,27 @@ final class Machine: Sendable {
         process.withLock { $0.address = address }
     }
 
-    private func keep(_ entries: [MarkEntry]) {
-        process.withLock { process in for entry in entries { process.mark?.set(entry) } }
+    private func keep(_ entries: [WatermarkEntry]) {
+        process.withLock { process in for entry in entries { process.watermark?.set(entry) } }
     }
 
-    /// Returns once it serves, which takes a majority.
+    /// Starts the node and returns once it is serving, which requires a quorum.
     func start() async throws {
         guard let node else { return }
         let found = process.withLock { process in
             defer {
-                process.mark = Mark(
-                    incarnation: Mark.incarnation(after: process.mark),
-                    entries: process.mark?.entries ?? []
+                process.watermark = DurabilityWatermark(
+                    bootEpoch: DurabilityWatermark.bootEpoch(after: process.watermark),
+                    entries: process.watermark?.entries ?? []
                 )
             }
-            return process.mark
+            return process.watermark
         }
         try await withCheckedThrowingContinuation { continuation in
-            let thread = OwnThread {
+            let thread = DedicatedThread {
                 continuation.resume(
                     with: Result {
-                        _ = try node.start(mark: found, willBegin: { self.keep($0) }) { _ in }
+                        _ = try node.start(watermark: found, willBegin: { self.keep($0) }) { _ in }
                     }
                 )
             }

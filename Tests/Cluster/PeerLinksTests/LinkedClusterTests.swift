@@ -3,9 +3,10 @@ import Partitions
 import Primitives
 import Testing
 
-@Suite("Nodes that are linked", .timeLimit(.minutes(5)))
+/// An integration test of replication over TLS links and RocksDB.
+@Suite("Nodes connected by real links", .timeLimit(.minutes(5)))
 struct LinkedClusterTests {
-    @Test("Three real nodes replicate, go on without the busiest leader, and take it back")
+    @Test("Three real nodes replicate, survive the loss of the busiest leader and let it rejoin")
     func killed() async throws {
         try await LinkedCluster.run { cluster in
             try await cluster.write(20, "before")

@@ -6,19 +6,19 @@ import Raft
 import Synchronization
 import TestLiterals
 
-/// One end of the links, with what came in and what happened.
+/// One endpoint of the peer links, which records the messages and events that it receives.
 final class LinkedNode: Sendable {
-    /// Remembers things, and calls whoever waits for some of them.
-    final class Desk: Sendable {
+    /// A recorder of messages and link events on which tests can wait for a condition.
+    final class LinkRecorder: Sendable {
         private struct Waiter: Sendable {
-            let isThere: @Sendable ([Received], [LinkEvent]) -> Bool
+            let condition: @Sendable ([Received], [LinkEvent]) -> Bool
             let resume: CheckedContinuation<Void, Never>
         }
         private struct Contents: Sendable {
             var received: [Received] = []
             var events: [LinkEvent] = []
             var waiters: [Waiter] = []
-            var isGivenUp = false
+            var isCancelled = false
         }
         private let contents = Mutex(Contents())
 
@@ -29,22 +29,22 @@ final class LinkedNode: Sendable {
             let woken = contents.withLock { contents in
                 body(&contents)
                 let (received, events) = (contents.received, contents.events)
-                let woken = contents.waiters.filter { $0.isThere(received, events) }
-                if !woken.isEmpty { contents.waiters.removeAll { $0.isThere(received, events) } }
+                let woken = contents.waiters.filter { $0.condition(received, events) }
+                if !woken.isEmpty { contents.waiters.removeAll { $0.condition(received, events) } }
                 return woken
             }
             for waiter in woken { waiter.resume.resume() }
         }
 
-        /// Throws when the test's time is up.
-        func wait(_ isThere: @escaping @Sendable ([Received], [LinkEvent]) -> Bool) async throws {
+        /// Waits until a condition holds. Throws if the test's time limit cancels the task.
+        func wait(_ condition: @escaping @Sendable ([Received], [LinkEvent]) -> Bool) async throws {
             await withTaskCancellationHandler {
                 await withCheckedContinuation { resume in
                     let isDone = contents.withLock { contents in
-                        if contents.isGivenUp || isThere(contents.received, contents.events) {
+                        if contents.isCancelled || condition(contents.received, contents.events) {
                             return true
                         }
-                        contents.waiters.append(Waiter(isThere: isThere, resume: resume))
+                        contents.waiters.append(Waiter(condition: condition, resume: resume))
                         return false
                     }
                     if isDone { resume.resume() }
@@ -52,7 +52,7 @@ final class LinkedNode: Sendable {
             } onCancel: {
                 let waiters = contents.withLock { contents in
                     defer { contents.waiters = [] }
-                    contents.isGivenUp = true
+                    contents.isCancelled = true
                     return contents.waiters
                 }
                 for waiter in waiters { waiter.resume.resume() }
@@ -80,9 +80,9 @@ final class LinkedNode: Sendable {
     let id: NodeID
     let key: NodeKey
     let links: PeerLinks
-    let desk = Desk()
-    private let place = Mutex<PeerAddress?>(nil)
-    var address: PeerAddress? { place.withLock { $0 } }
+    let recorder = LinkRecorder()
+    private let boundAddress = Mutex<PeerAddress?>(nil)
+    var address: PeerAddress? { boundAddress.withLock { $0 } }
     var peer: Peer { Peer(id, key.peerKey, at: address) }
 
     init(
@@ -96,7 +96,7 @@ final class LinkedNode: Sendable {
     ) throws {
         self.id = NodeID(id)
         self.key = key ?? NodeKey(Self.secret(id))
-        let desk = self.desk
+        let recorder = self.recorder
         links = PeerLinks(
             of: self.id,
             in: cluster,
@@ -105,9 +105,9 @@ final class LinkedNode: Sendable {
             settings: settings,
             receive: { message, from, isAlone in
                 receiving(message)
-                desk.add(Received(message: message, from: from, isAlone: isAlone))
+                recorder.add(Received(message: message, from: from, isAlone: isAlone))
             },
-            event: { desk.add($0) }
+            event: { recorder.add($0) }
         )
     }
 
@@ -117,12 +117,12 @@ final class LinkedNode: Sendable {
 
     func start(at address: PeerAddress = .ownLoopback) async throws {
         let bound = try await links.start(listeningOn: address)
-        place.withLock { $0 = bound }
+        boundAddress.withLock { $0 = bound }
     }
 
     func send(_ message: PeerMessage, to node: LinkedNode) { links.send([(node.id, message)]) }
 
-    /// An append of this node's replica, recognized by its index.
+    /// Returns an append message from this node's replica, identified by its index.
     func append(_ index: UInt64, bytes: Int = 0) -> PeerMessage {
         var message = Message(.append, from: ReplicaID(of: id), to: ReplicaID(of: NodeID(9)))
         message.index = LogIndex(index)
@@ -148,8 +148,8 @@ final class LinkedNode: Sendable {
         .typing(PeerTyping(roomID: "!r", userID: "@u", milliseconds: number))
     }
 
-    /// What a member of the key partition tells one that lacks an epoch.
-    func letterWithKeys(to node: LinkedNode) -> PeerMessage {
+    /// Returns the key ring sync message that a member sends to a node that lacks an epoch.
+    func messageWithKeys(to node: LinkedNode) -> PeerMessage {
         let ring = ClusterRing.create(root: Self.secret(1), milliseconds: 1) { count in
             [UInt8](repeating: 5, count: count)
         }
@@ -159,24 +159,25 @@ final class LinkedNode: Sendable {
             floor: ring.floor,
             epochs: []
         )
-        let letter = RingLetter(
+        let message = KeyRingSyncMessage(
             from: ReplicaID(of: id),
             to: ReplicaID(of: node.id),
             report: report,
-            heard: .none,
-            wantsAnswer: false,
+            acknowledged: .none,
+            needsReply: false,
             handover: ring.handover
         )
-        return .ring(letter)
+        return .keyRingSync(message)
     }
 
-    /// Runs a story with started nodes that know each other, and stops them whatever its end.
-    static func with(_ nodes: [LinkedNode], _ story: () async throws -> Void) async throws {
+    /// Runs a scenario with started nodes that know each other and stops them afterwards, even if
+    /// it throws.
+    static func with(_ nodes: [LinkedNode], _ scenario: () async throws -> Void) async throws {
         do {
             for node in nodes { try await node.start() }
             let peers = nodes.map(\.peer)
             for node in nodes { node.links.setPeers(peers) }
-            try await story()
+            try await scenario()
         } catch {
             for node in nodes { await node.links.stop() }
             throw error
@@ -212,7 +213,7 @@ extension [LinkEvent] {
 }
 
 extension PeerMessage {
-    /// What the messages of these tests are told apart by.
+    /// The number that identifies a message in these tests.
     var number: UInt64? {
         switch self {
         case .raft(_, let message): message.index.raw
@@ -223,7 +224,8 @@ extension PeerMessage {
 }
 
 extension PeerAddress {
-    /// An address of this machine that no other test uses: its port is free again when a node comes back to it.
+    /// A random loopback address that no other test uses, so that its port is still free when a
+    /// node restarts.
     static var ownLoopback: PeerAddress {
         let numbers = (0..<3).map { _ in String(UInt8.random(in: 1...254)) }
         return PeerAddress(host: "127." + numbers.joined(separator: "."), port: 0)

@@ -9,15 +9,15 @@ import Primitives
 import Projections
 import Raft
 
-/// The log and the rows of production, over stores that lose what a disk may lose. Rows are flushed
-/// now and then only, so that a start finds older ones, with the members of that time.
+/// Simulated storage that uses the production log and state store over stores that lose unsynced
+/// data. Rows are flushed only occasionally, so a restart can find a stale membership.
 struct LogStorage: SimulatedStorage {
     typealias Log = ReplicaLog
 
     struct Write {
         var rows: WriteBatch
         var tail: LogTail
-        var mark: MarkEntry
+        var watermark: WatermarkEntry
         var stored: (hardState: HardState, last: LogIndex)
     }
 
@@ -25,36 +25,36 @@ struct LogStorage: SimulatedStorage {
 
     private let log = MemoryKeyValueStore(families: LogFamilies.all)
     private let rows = MemoryKeyValueStore(families: [.state], durability: .noWAL())
-    private var folder: RowFolder
+    private var projector: Projector
     private(set) var stored: (hardState: HardState, last: LogIndex)
-    /// As the node's would be: one write behind the log.
-    private var mark: MarkEntry
-    private var nextMark: MarkEntry
+    /// The durability watermark, which lags the log by one write as it does on a real node.
+    private var watermark: WatermarkEntry
+    private var nextWatermark: WatermarkEntry
 
     init(_ id: ReplicaID, founders: [ReplicaID], showsWritesEarly isEarly: Bool) throws {
-        var begun = try MessageLog.recover(Self.partition, from: log, mark: nil).log
+        var begun = try MessageLog.recover(Self.partition, from: log, watermark: nil).log
         if founders.contains(id) {
-            var founding = Founding(ClusterID(high: 1, low: 2), clock: HybridTimestamp(1))
-            try founding.begin(&begun, as: id, voters: founders)
-            try log.write(founding.rows, sync: true)
+            var bootstrap = Bootstrap(ClusterID(high: 1, low: 2), clock: HybridTimestamp(1))
+            try bootstrap.begin(&begun, as: id, voters: founders)
+            try log.write(bootstrap.rows, sync: true)
         } else {
             var batch = WriteBatch()
             begun.setHardState(term: .zero, vote: .none, replica: id, into: &batch)
             try log.write(batch, sync: true)
         }
-        folder = RowFolder(space: .first(of: Self.partition), store: rows)
-        mark = begun.markEntry
-        nextMark = mark
+        projector = Projector(space: .first(of: Self.partition), store: rows)
+        watermark = begun.watermarkEntry
+        nextWatermark = watermark
         stored = (HardState(term: begun.hardState.term), begun.lastIndex)
     }
 
-    var applied: LogIndex { folder.applied?.index ?? .zero }
+    var applied: LogIndex { projector.applied?.index ?? .zero }
 
     static func command(_ number: UInt64, bytes: Int) -> [UInt8] {
         let alias = RoomAlias(trusted: String(repeating: "a", count: bytes))
         return EntryEnvelope.encode(
-            retention: .kept,
-            // Later commands have later clocks, whoever leads.
+            retention: .permanent,
+            // Later commands have later timestamps, whichever replica is the leader.
             clock: HybridTimestamp(milliseconds: number),
             body: EntryBody.encode([.aliasRemoved(AliasRemoved(alias: alias))])
         )
@@ -65,14 +65,14 @@ struct LogStorage: SimulatedStorage {
         let found = try MessageLog.recover(
             Self.partition,
             from: log,
-            mark: mark,
+            watermark: watermark,
             applied: reader.applied?.index ?? .zero
         )
-        guard found.verdict == .clean else {
-            throw Violation(description: "\(settings.id) starts with \(found.verdict)")
+        guard found.checkResult == .clean else {
+            throw Violation(description: "\(settings.id) starts with \(found.checkResult)")
         }
         let (node, applied) = try ReplicaLog.start(found.log, rows: reader, settings)
-        folder = RowFolder(space: .first(of: Self.partition), store: rows, applied: applied)
+        projector = Projector(space: .first(of: Self.partition), store: rows, applied: applied)
         return node
     }
 
@@ -83,7 +83,7 @@ struct LogStorage: SimulatedStorage {
         return Write(
             rows: batch,
             tail: log.tail,
-            mark: log.markEntry,
+            watermark: log.watermarkEntry,
             stored: (
                 HardState(term: log.hardState.term, vote: log.hardState.vote), log.lastIndex
             )
@@ -94,21 +94,21 @@ struct LogStorage: SimulatedStorage {
         if !write.rows.isEmpty { try log.write(write.rows, sync: syncs) }
         node.reader.log.markDurable(write.tail)
         stored = write.stored
-        (mark, nextMark) = (nextMark, write.mark)
+        (watermark, nextWatermark) = (nextWatermark, write.watermark)
     }
 
     mutating func apply(_ entry: Entry, in node: inout RaftNode<Log>) throws -> Bool {
-        let record = try LogEntry(entry, after: folder.applied?.clock ?? .zero)
+        let record = try LogEntry(entry, after: projector.applied?.clock ?? .zero)
         guard try node.reader.log.record(at: entry.index).entry == record else {
             throw Violation(description: "\(node.id) folds another record than it stored")
         }
-        let group = try folder.fold(FoldInput(record))
+        let group = try projector.apply(ApplyInput(record))
         if let group {
             node.adopt(group.members)
             node.reader.configuration = group.members
         }
-        try rows.write(folder.takeBatch().0, sync: false)
-        folder.written()
+        try rows.write(projector.takeBatch().0, sync: false)
+        projector.written()
         return group != nil && entry.index > LogIndex(1)
     }
 
@@ -119,12 +119,14 @@ struct LogStorage: SimulatedStorage {
         rows.crash()
     }
 
-    /// The chain value: over all that was ever stored up to there, clocks included.
+    /// Returns the hash chain value, which covers all entries up to the index, including their
+    /// timestamps.
     func proof(of index: LogIndex, in node: RaftNode<Log>) throws -> [UInt8] {
         try node.reader.log.chain(at: index).bytes
     }
 
-    // There are no snapshots yet: logs are whole, and newcomers follow from the first record.
+    // The production log has no snapshots yet: logs are complete, and new replicas start from the
+    // first entry.
     mutating func install(_ snapshot: SnapshotMetadata) {}
     mutating func compact(leaving rest: UInt64, in node: inout RaftNode<Log>) {}
 }

@@ -1,12 +1,12 @@
 import Primitives
 import Raft
 
-/// A violated claim.
+/// A violation of a Raft invariant.
 struct Violation: Error, CustomStringConvertible {
     var description: String
 }
 
-/// One replica with a disk that loses what was not synced and a state machine that lags.
+/// One replica with a disk that loses unsynced writes and a state machine that lags behind the log.
 final class SimulatedReplica<Storage: SimulatedStorage> {
     let id: ReplicaID
     var node: RaftNode<Storage.Log>?
@@ -29,14 +29,15 @@ struct ClusterOptions {
     var changesMembers = true
     var showsWritesEarly = false
     var checkQuorum = true
-    /// At most so many ticks at once: high, and clocks run unevenly.
+    /// The maximum number of ticks at once. Higher values make the replicas' clocks run more
+    /// unevenly.
     var ticks = 1
-    /// A bug: promises leave before the disk has what they rest on.
-    var promisesBeforeSync = false
+    /// Injects a bug: responses are sent before the writes on which they depend are durable.
+    var respondsBeforeSync = false
 }
 
-/// Replicas, a lossy network and a scheduler driven by one seed. After every event the claims of
-/// Raft are checked against all that ever happened.
+/// A Raft simulation with replicas, a lossy network and a scheduler, all driven by one seed. Raft's
+/// safety properties are checked against the whole history after every event.
 final class RandomCluster<Storage: SimulatedStorage> {
     typealias Replica = SimulatedReplica<Storage>
 
@@ -50,14 +51,14 @@ final class RandomCluster<Storage: SimulatedStorage> {
     private var nextPayload: UInt64 = 0
     private var nextToken: UInt64 = 0
 
-    // What happened so far.
+    // The history against which the invariants are checked.
     private var leaders: [Term: ReplicaID] = [:]
     private(set) var committed: [Entry] = []
-    /// What the first replica to apply each of them had computed of its log.
+    /// The log digest that the first replica to apply each committed entry computed.
     private var proofs: [[UInt8]] = []
-    /// Where the log was known to be committed when a read was asked for.
+    /// The highest known commit index at the time of each read request, by token.
     private var reads: [UInt64: LogIndex] = [:]
-    private(set) var readsAnswered = 0
+    private(set) var readsServed = 0
     private(set) var crashes = 0
     private(set) var changes = 0
     private(set) var snapshots = 0
@@ -94,14 +95,15 @@ final class RandomCluster<Storage: SimulatedStorage> {
         replica.node = try replica.storage.start(settings)
     }
 
-    // MARK: - Events
+    // MARK: =
 
     func run() throws {
         var crashRate = 0
         var campaignRate = 0
         var phaseEnd = 0
         for step in 0..<options.steps {
-            // Calm and storm take turns: in a storm alone nothing would ever be committed.
+            // Alternate calm and faulty phases, because nothing would be committed under constant
+            // faults.
             if step == phaseEnd {
                 phaseEnd += 50 + below(350)
                 crashRate = [0, 0, 1, 4, 12][below(5)]
@@ -129,7 +131,7 @@ final class RandomCluster<Storage: SimulatedStorage> {
         try heal()
     }
 
-    /// Everything works again: all must agree soon.
+    /// Removes all faults and checks that the replicas converge promptly.
     private func heal() throws {
         partition = []
         for replica in replicas where replica.node == nil { try start(replica) }
@@ -139,17 +141,18 @@ final class RandomCluster<Storage: SimulatedStorage> {
                 for replica in replicas { try drain(replica) }
                 let sent = network
                 network = []
-                for message in sent { try hand(message) }
+                for message in sent { try deliver(message) }
             }
             for replica in replicas { try check(replica) }
-            if round % 10 == 5 { try operate() }
+            if round % 10 == 5 { try maintain() }
             if round % 20 == 19, isSettled { return }
         }
         throw Violation(description: "no agreement after healing: \(summary)")
     }
 
-    /// What the owner of a group must see to: lost snapshots and joint configurations left open.
-    private func operate() throws {
+    /// Does the work that the owner of a Raft group must do: reports lost snapshots and leaves
+    /// joint configurations.
+    private func maintain() throws {
         for replica in replicas {
             try replica.storage.flush()
             compact(replica)
@@ -186,16 +189,16 @@ final class RandomCluster<Storage: SimulatedStorage> {
 
     private func deliverOne() throws {
         guard !network.isEmpty else { return }
-        // Mostly in order, sometimes not.
-        let place = chance(80) ? 0 : below(network.count)
-        let message = network[place]
-        if !chance(options.duplication) { network.remove(at: place) }
+        // Deliver mostly in order, but sometimes reorder.
+        let position = chance(80) ? 0 : below(network.count)
+        let message = network[position]
+        if !chance(options.duplication) { network.remove(at: position) }
         if chance(options.loss) { return }
         if partition.contains(message.from) != partition.contains(message.to) { return }
-        try hand(message)
+        try deliver(message)
     }
 
-    private func hand(_ message: Message) throws {
+    private func deliver(_ message: Message) throws {
         guard let replica = replicas.first(where: { $0.id == message.to }), replica.node != nil
         else { return }
         do {
@@ -208,7 +211,7 @@ final class RandomCluster<Storage: SimulatedStorage> {
         try check(replica)
     }
 
-    /// Some of what a replica owes, in one of the orders that are allowed.
+    /// Performs part of a replica's pending work, in one of the permitted orders.
     private func work(_ replica: Replica) throws {
         try takeReady(replica)
         if chance(60) { try finishAppend(replica) }
@@ -232,12 +235,12 @@ final class RandomCluster<Storage: SimulatedStorage> {
         network += ready.messages
         for read in ready.readStates {
             if let known = reads.removeValue(forKey: read.token) {
-                readsAnswered += 1
+                readsServed += 1
                 if read.index < known { failedRead = "read at \(read.index), known \(known)" }
             }
         }
         if let task = ready.append {
-            if options.promisesBeforeSync { network += task.responses }
+            if options.respondsBeforeSync { network += task.responses }
             replica.appendTasks.append((task, try replica.storage.begin(task, in: &replica.node!)))
         }
         if let task = ready.apply { replica.applyTasks.append(task) }
@@ -251,13 +254,16 @@ final class RandomCluster<Storage: SimulatedStorage> {
         let syncs = task.mustSync || chance(30)
         try replica.storage.finish(write, syncs: syncs, in: &replica.node!)
         if let snapshot = task.snapshot { try install(snapshot, at: replica) }
-        for message in task.responses { try justify(message, by: replica) }
-        for message in task.acknowledgement.ownResponses { try justify(message, by: replica) }
+        for message in task.responses { try checkDurability(message, by: replica) }
+        for message in task.acknowledgement.ownResponses {
+            try checkDurability(message, by: replica)
+        }
         network += task.responses
         replica.node!.appended(task.acknowledgement)
     }
 
-    /// The state machine comes with the snapshot, by another way: here, from the record.
+    /// Installs a snapshot. Its state normally arrives out of band, and here it comes from the
+    /// committed history.
     private func install(_ snapshot: SnapshotMetadata, at replica: Replica) throws {
         guard snapshot.index.raw <= UInt64(committed.count),
             committed[Int(snapshot.index.raw) - 1].term == snapshot.term
@@ -314,7 +320,7 @@ final class RandomCluster<Storage: SimulatedStorage> {
         switch below(10) {
         case 0..<4: break
         case 4..<7:
-            // Most interesting where it hurts: the leader alone.
+            // Isolating the leader is the most demanding network partition.
             if let leader = replicas.first(where: { $0.node?.isLeader ?? false }) {
                 partition.insert(leader.id)
             }
@@ -322,7 +328,7 @@ final class RandomCluster<Storage: SimulatedStorage> {
         }
     }
 
-    /// Trims the log below what the state machine would keep after a crash.
+    /// Trims the log up to what the state machine would retain after a crash.
     private func compact(_ replica: Replica) {
         guard replica.node != nil else { return }
         replica.storage.compact(leaving: UInt64(below(3)), in: &replica.node!)
@@ -366,24 +372,25 @@ final class RandomCluster<Storage: SimulatedStorage> {
         replica.node?.report(events[below(3)])
     }
 
-    // MARK: - Claims
+    // MARK: - Invariants
 
-    /// State machine safety: one entry per index, for ever, and one history behind it.
+    /// Checks State Machine Safety: all replicas apply the same entry, with the same preceding
+    /// history, at each index.
     private func record(_ entry: Entry, by replica: Replica) throws {
-        let place = Int(entry.index.raw) - 1
+        let position = Int(entry.index.raw) - 1
         let proof = try replica.storage.proof(of: entry.index, in: replica.node!)
-        if place == committed.count {
+        if position == committed.count {
             committed.append(entry)
             proofs.append(proof)
-        } else if place > committed.count || committed[place] != entry {
+        } else if position > committed.count || committed[position] != entry {
             throw Violation(description: "\(replica.id) applies another entry at \(entry.index)")
-        } else if proofs[place] != proof {
+        } else if proofs[position] != proof {
             throw Violation(description: "\(replica.id) has another chain at \(entry.index)")
         }
     }
 
-    /// What leaves must rest on what is durable.
-    private func justify(_ message: Message, by replica: Replica) throws {
+    /// Checks that an outgoing response depends only on durable state.
+    private func checkDurability(_ message: Message, by replica: Replica) throws {
         if message.rejects { return }
         let (stored, last) = replica.storage.stored
         switch message.kind {
@@ -403,7 +410,7 @@ final class RandomCluster<Storage: SimulatedStorage> {
     private func check(_ replica: Replica) throws {
         if let failedRead { throw Violation(description: failedRead) }
         guard let node = replica.node else { return }
-        // Election safety.
+        // Check Election Safety.
         if node.isLeader {
             let other = leaders[node.term] ?? node.id
             guard other == node.id else {
@@ -413,7 +420,7 @@ final class RandomCluster<Storage: SimulatedStorage> {
                 try checkCompleteness(of: node)
             }
         }
-        // Nothing moves back, not even over a crash.
+        // The stored term never decreases, even across a crash.
         let stored = replica.storage.stored.hardState.term
         guard stored >= replica.highestTerm else {
             throw Violation(description: "\(replica.id) forgot term \(replica.highestTerm)")
@@ -424,7 +431,7 @@ final class RandomCluster<Storage: SimulatedStorage> {
         }
     }
 
-    /// Leader completeness: a new leader has all that was ever committed.
+    /// Checks Leader Completeness: a new leader has every committed entry.
     private func checkCompleteness(of node: RaftNode<Storage.Log>) throws {
         guard node.last.index.raw >= UInt64(committed.count) else {
             throw Violation(description: "leader \(node.id) lacks committed entries")

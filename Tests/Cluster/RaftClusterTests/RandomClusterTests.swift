@@ -3,9 +3,10 @@ import Primitives
 import Raft
 import Testing
 
-/// Many short lives of small clusters under loss, delay, repetition, crashes, cuts, membership
-/// changes, snapshots and starts from old rows. `WARBLER_RAFT_SEEDS` sets how many.
-@Suite("Random clusters")
+/// Many short simulations of small clusters with message loss, delay and duplication, crashes,
+/// network partitions, membership changes, snapshots and restarts from stale state.
+/// `WARBLER_RAFT_SEEDS` sets the number of runs.
+@Suite("Randomised Raft clusters")
 struct RandomClusterTests {
     static let seeds = Int(ProcessInfo.processInfo.environment["WARBLER_RAFT_SEEDS"] ?? "") ?? 150
 
@@ -23,7 +24,7 @@ struct RandomClusterTests {
         }
     }
 
-    private func claims<Storage: SimulatedStorage>(
+    private func checkInvariants<Storage: SimulatedStorage>(
         of replicas: Int,
         on storage: Storage.Type,
         seeds: Int
@@ -51,7 +52,7 @@ struct RandomClusterTests {
             crashes += cluster.crashes
             changes += cluster.changes
             snapshots += cluster.snapshots
-            reads += cluster.readsAnswered
+            reads += cluster.readsServed
         }
         // A run in which nothing happens proves nothing.
         #expect(entries > seeds * 10)
@@ -61,25 +62,25 @@ struct RandomClusterTests {
         #expect(replicas < 3 || storage == LogStorage.self || snapshots > seeds / 10)
     }
 
-    @Test("All claims of Raft hold, whatever happens", arguments: [1, 2, 3, 5])
+    @Test("Raft's safety properties hold under random faults", arguments: [1, 2, 3, 5])
     func safety(replicas: Int) throws {
-        try claims(of: replicas, on: MemoryStorage.self, seeds: Self.seeds)
+        try checkInvariants(of: replicas, on: MemoryStorage.self, seeds: Self.seeds)
     }
 
     @Test(
-        "They hold on the log and the rows of production, and all replicas have one chain",
+        "Raft's safety properties hold on the production storage, and all replicas have one hash chain",
         arguments: [1, 3, 5]
     )
     func production(replicas: Int) throws {
-        try claims(of: replicas, on: LogStorage.self, seeds: max(8, Self.seeds / 5))
+        try checkInvariants(of: replicas, on: LogStorage.self, seeds: max(8, Self.seeds / 5))
     }
 
-    @Test("Promises that leave before the disk has what they rest on are found out")
-    func findsEarlyPromises() {
+    @Test("The simulation detects responses that are sent before their writes are durable")
+    func findsEarlyResponses() {
         var found: UInt64?
         for seed in 0..<4_000 where found == nil {
             var options = ClusterOptions()
-            options.promisesBeforeSync = true
+            options.respondsBeforeSync = true
             options.changesMembers = false
             options.replicas = seed % 2 == 0 ? 3 : 5
             options.loss = seed % 3 * 5

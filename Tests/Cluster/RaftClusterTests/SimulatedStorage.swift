@@ -1,55 +1,56 @@
 import Primitives
 import Raft
 
-/// Where one replica of a simulated cluster keeps its log and what it folded from it, and what a
-/// crash leaves of both.
+/// The log and state machine storage of one simulated replica, including what survives a crash.
 protocol SimulatedStorage {
     associatedtype Log: LogReader
-    /// An append task on its way to the disk.
+    /// An append task that is being written to disk.
     associatedtype Write
 
-    /// - Parameters:
-    ///   - founders: Who the group begins with.
-    ///   - isEarly: The log shows what is written before the disk has it.
+    /// Creates the storage of one replica.
+    ///
+    /// - Parameter founders: The initial voters of the group.
+    /// - Parameter isEarly: Whether the log exposes writes before they are durable.
     init(_ id: ReplicaID, founders: [ReplicaID], showsWritesEarly isEarly: Bool) throws
 
-    /// What the disk has for certain.
+    /// The state that is known to be durable.
     var stored: (hardState: HardState, last: LogIndex) { get }
     var applied: LogIndex { get }
 
-    /// A command that no other equals.
+    /// Returns a command that is unique to `number`.
     static func command(_ number: UInt64, bytes: Int) -> [UInt8]
 
     mutating func start(_ settings: RaftSettings) throws -> RaftNode<Log>
     func begin(_ task: AppendTask, in node: inout RaftNode<Log>) throws -> Write
     mutating func finish(_ write: Write, syncs: Bool, in node: inout RaftNode<Log>) throws
-    /// Returns whether the entry changed the members.
+    /// Applies an entry and returns whether it changed the membership.
     mutating func apply(_ entry: Entry, in node: inout RaftNode<Log>) throws -> Bool
-    /// What is applied by now survives a crash.
+    /// Makes everything applied so far survive a crash.
     mutating func flush() throws
     mutating func crash()
 
-    /// What every replica must have computed alike for an applied entry.
+    /// Returns a digest of an applied entry that must be equal on all replicas.
     func proof(of index: LogIndex, in node: RaftNode<Log>) throws -> [UInt8]
-    /// Takes the rows that a snapshot stands for.
+    /// Replaces the state machine with the state of a snapshot.
     mutating func install(_ snapshot: SnapshotMetadata)
-    /// Trims the log below what a crash would leave of the rows, but for a few entries.
+    /// Trims the log up to the state that would survive a crash, leaving `rest` entries.
     mutating func compact(leaving rest: UInt64, in node: inout RaftNode<Log>)
 }
 
-/// The log in memory, with snapshots: what the core must cope with beyond what today's log does.
+/// An in-memory log with snapshots, which exercises parts of the Raft core that the production log
+/// does not use yet.
 struct MemoryStorage: SimulatedStorage {
     private var disk = MemoryLog()
-    /// Done but not synced: commit indexes only.
+    /// The writes that are complete but not synced. They contain only commit indexes.
     private var unsynced: [AppendTask] = []
     private(set) var applied = LogIndex.zero
     private var flushed = LogIndex.zero
-    /// The members after each applied change.
+    /// The configuration after each applied membership change.
     private var configurations: [(index: LogIndex, configuration: VoterConfiguration)]
     private let showsWritesEarly: Bool
 
     init(_ id: ReplicaID, founders: [ReplicaID], showsWritesEarly isEarly: Bool) {
-        // A newcomer reads the log from the beginning, so it begins with the first members too.
+        // A new replica reads the log from the start, so it also begins with the initial voters.
         configurations = [(.zero, VoterConfiguration(voters: founders))]
         showsWritesEarly = isEarly
     }

@@ -2,8 +2,8 @@ import Primitives
 import Raft
 import Testing
 
-/// Replicas on the production log whose disks and state machines are done at once, in a network that
-/// the test can cut.
+/// A Raft group on the production log whose writes and applies complete immediately, with a network
+/// that the test can partition.
 private struct StoredGroup {
     private(set) var nodes: [ReplicaID: RaftNode<LogStorage.Log>] = [:]
     private var storages: [ReplicaID: LogStorage] = [:]
@@ -35,14 +35,14 @@ private struct StoredGroup {
         applied[id] = []
     }
 
-    /// The power fails and comes back.
+    /// Simulates a power failure and restart.
     ///
-    /// - Parameter remembers: Whether the disk knows up to where its log was committed.
-    mutating func restart(_ id: UInt64, remembers: Bool) throws {
+    /// - Parameter keepsCommitIndex: Whether the stored commit index survives the restart.
+    mutating func restart(_ id: UInt64, keepsCommitIndex: Bool) throws {
         let id = ReplicaID(id)
         storages[id]!.crash()
         try start(id)
-        guard !remembers, let node = nodes[id] else { return }
+        guard !keepsCommitIndex, let node = nodes[id] else { return }
         nodes[id] = try RaftNode(
             settings: node.settings,
             hardState: HardState(term: node.term, vote: node.vote, commit: node.appliedIndex),
@@ -72,7 +72,7 @@ private struct StoredGroup {
         }
     }
 
-    /// Time passes for some replicas, which hear each other and nobody else.
+    /// Advances time for some replicas, which can communicate only with each other.
     mutating func run(_ ids: [UInt64], ticks: Int = 1) throws {
         let ids = ids.map { ReplicaID($0) }
         for _ in 0..<ticks {
@@ -89,17 +89,18 @@ private struct StoredGroup {
     }
 }
 
-@Suite("Starts from old rows")
+/// Tests that a replica whose state store has an outdated membership cannot form a second quorum.
+@Suite("Restarting from a stale state store")
 struct StaleRowsTests {
-    /// The second case is what it was before the commit index was stored, and proves that the first
-    /// one says something.
+    /// The second case reproduces the behaviour before the commit index was stored, and shows that
+    /// the test can detect the bug.
     @Test(
-        "Who starts with the members of two changes ago elects nobody with them",
+        "Replicas that restart with a membership two changes old do not elect a leader with it",
         arguments: [true, false]
     )
-    func membersOfTwoChangesAgo(remembers: Bool) throws {
+    func membersOfTwoChangesAgo(keepsCommitIndex: Bool) throws {
         var group = try StoredGroup(5, founders: 3)
-        // The first record, which names the members, comes first.
+        // Apply the first entry, which lists the members, before campaigning.
         try group.run([1, 2, 3])
         group[1].campaign()
         try group.run([1, 2, 3])
@@ -113,9 +114,9 @@ struct StaleRowsTests {
         }
         #expect((1...5).allSatisfy { group[$0].configuration.voters.count == 5 })
 
-        // The power fails at two of the first three. Their rows are older than both changes, and
-        // nobody can be reached who knows better.
-        for id in [2, 3] as [UInt64] { try group.restart(id, remembers: remembers) }
+        // Two of the first three replicas lose power. Their state stores predate both changes, and
+        // they cannot reach any replica with a newer membership.
+        for id in [2, 3] as [UInt64] { try group.restart(id, keepsCommitIndex: keepsCommitIndex) }
         #expect(group[2].configuration.voters.count == 3, "the scene is set")
         _ = try group[1].propose([LogStorage.command(7, bytes: 1)])
         try group.run([1, 4, 5], ticks: 3)
@@ -126,8 +127,8 @@ struct StaleRowsTests {
             try group.run([2, 3])
             isLed = group[2].isLeader || group[3].isLeader
         }
-        #expect(isLed == !remembers)
-        guard remembers else { return }
+        #expect(isLed == !keepsCommitIndex)
+        guard keepsCommitIndex else { return }
 
         try group.run([1, 2, 3, 4, 5], ticks: 100)
         for id in 1...5 as ClosedRange<UInt64> {

@@ -1,9 +1,10 @@
 import KeyValue
 import Testing
 
-@Suite("Every store keeps what it promised")
+/// Conformance tests of the durability guarantees of every `KeyValueStore` implementation.
+@Suite("Key-value store durability")
 struct DurabilityTests {
-    @Test("A synced batch and all before it survive a crash", arguments: StoreKind.withLog)
+    @Test("A synced batch and all earlier batches survive a crash", arguments: StoreKind.withLog)
     func syncedSurvives(_ kind: StoreKind) throws {
         let under = try StoreUnderTest(kind)
         defer { under.remove() }
@@ -14,7 +15,10 @@ struct DurabilityTests {
         #expect(try under.store.texts(in: users) == ["b=synced"])
     }
 
-    @Test("Without a log a crash goes back to the last flush", arguments: StoreKind.withoutLog)
+    @Test(
+        "Without a write-ahead log, a crash reverts the store to the last flush",
+        arguments: StoreKind.withoutLog
+    )
     func flushedSurvives(_ kind: StoreKind) throws {
         let under = try StoreUnderTest(kind)
         defer { under.remove() }
@@ -28,7 +32,7 @@ struct DurabilityTests {
         #expect(try under.store.texts(in: users) == ["a=1"])
     }
 
-    @Test("Closing keeps everything", arguments: StoreKind.allCases)
+    @Test("Closing and reopening a store preserves unsynced writes", arguments: StoreKind.allCases)
     func closingKeeps(_ kind: StoreKind) throws {
         let under = try StoreUnderTest(kind)
         defer { under.remove() }
@@ -41,7 +45,10 @@ struct DurabilityTests {
         #expect(try under.store.texts(in: later).count == 50)
     }
 
-    @Test("After close everything says so, views too", arguments: StoreKind.allCases)
+    @Test(
+        "Every operation on a closed store or its views fails as closed",
+        arguments: StoreKind.allCases
+    )
     func closed(_ kind: StoreKind) throws {
         let under = try StoreUnderTest(kind)
         defer { under.remove() }
@@ -69,7 +76,7 @@ struct DurabilityTests {
         }
     }
 
-    @Test("A checkpoint is a store of its own", arguments: StoreKind.allCases)
+    @Test("A checkpoint is an independent store", arguments: StoreKind.allCases)
     func checkpoint(_ kind: StoreKind) throws {
         let under = try StoreUnderTest(kind)
         defer { under.remove() }
@@ -91,7 +98,7 @@ struct DurabilityTests {
         try under.store.verifyChecksums()
     }
 
-    @Test("A table written and taken in stays after a crash", arguments: StoreKind.allCases)
+    @Test("An ingested table file survives a crash", arguments: StoreKind.allCases)
     func ingest(_ kind: StoreKind) throws {
         let under = try StoreUnderTest(kind)
         defer { under.remove() }
@@ -107,7 +114,7 @@ struct DurabilityTests {
         #expect(try under.store.get(bytes("k5"), in: rooms) == bytes("table"))
         try under.store.write(.putting("k5", "newer", in: rooms), sync: true)
         try under.store.verifyChecksums()
-        // The file is the caller's: it can be taken in again, elsewhere.
+        // The caller still owns the file and can ingest it into another store.
         try under.store.flush(wait: true)
         try under.crashAndReopen()
         try under.store.verifyChecksums()
@@ -116,7 +123,10 @@ struct DurabilityTests {
         #expect(try under.store.get(bytes("k9"), in: rooms) == bytes("table"))
     }
 
-    @Test("A bad table is refused and nothing changes", arguments: StoreKind.allCases)
+    @Test(
+        "An invalid table file is rejected and the store is unchanged",
+        arguments: StoreKind.allCases
+    )
     func badTable(_ kind: StoreKind) throws {
         let under = try StoreUnderTest(kind)
         defer { under.remove() }

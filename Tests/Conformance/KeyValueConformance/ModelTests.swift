@@ -2,13 +2,14 @@ import KeyValue
 import Primitives
 import Testing
 
-/// A plain dictionary is the judge: whatever is done to a store, it must agree.
-@Suite("A store agrees with a sorted dictionary under random work")
+/// Model-based tests that apply random operations to a store and to a dictionary, and compare the
+/// two.
+@Suite("A store matches a sorted dictionary under random operations")
 struct ModelTests {
     private typealias Model = [ColumnFamily: [[UInt8]: [UInt8]]]
 
     @Test(
-        "Random batches, flushes, compactions, crashes",
+        "A store matches the model after random batches, flushes, compactions and crashes",
         arguments: StoreKind.allCases,
         [1, 2, 3] as [UInt64]
     )
@@ -33,7 +34,8 @@ struct ModelTests {
                 )
             case 2: try under.closeAndReopen()
             case 3:
-                // Make sure of everything first: how much of the rest stays is the disk's choice.
+                // Make all writes durable first, because it is undefined which unsynced writes
+                // survive.
                 if kind.hasLog {
                     try under.store.write(WriteBatch(), sync: true)
                 } else {

@@ -1,9 +1,13 @@
 import KeyValue
 import Testing
 
-@Suite("Every store reads what was written")
+/// Conformance tests of the reads and writes of every `KeyValueStore` implementation.
+@Suite("Key-value store reads and writes")
 struct ReadWriteTests {
-    @Test("A written value is read back, an absent key is nil", arguments: StoreKind.allCases)
+    @Test(
+        "A read returns the written value, or nil for an absent key",
+        arguments: StoreKind.allCases
+    )
     func getAndPut(_ kind: StoreKind) throws {
         let under = try StoreUnderTest(kind)
         defer { under.remove() }
@@ -18,7 +22,7 @@ struct ReadWriteTests {
         #expect(try store.get([], in: later) == bytes("empty key"))
     }
 
-    @Test("The last word on a key in one batch counts", arguments: StoreKind.allCases)
+    @Test("The last operation on a key in a batch takes effect", arguments: StoreKind.allCases)
     func orderWithinABatch(_ kind: StoreKind) throws {
         let under = try StoreUnderTest(kind)
         defer { under.remove() }
@@ -35,7 +39,7 @@ struct ReadWriteTests {
         #expect(try store.texts(in: rooms) == ["b=2", "d=1"])
     }
 
-    @Test("Many keys at once are answered in their order", arguments: StoreKind.allCases)
+    @Test("multiGet returns the values in the order of the keys", arguments: StoreKind.allCases)
     func multiGet(_ kind: StoreKind) throws {
         let under = try StoreUnderTest(kind)
         defer { under.remove() }
@@ -49,7 +53,7 @@ struct ReadWriteTests {
         #expect(try store.multiGet([], in: users) == [])
     }
 
-    @Test("A scan has its bounds and its direction", arguments: StoreKind.allCases)
+    @Test("A scan respects its bounds, direction and limit", arguments: StoreKind.allCases)
     func scan(_ kind: StoreKind) throws {
         let under = try StoreUnderTest(kind)
         defer { under.remove() }
@@ -95,7 +99,10 @@ struct ReadWriteTests {
         #expect(found == [[0xFF], [0xFF, 0xFF]], "a prefix of 0xFF has no upper bound")
     }
 
-    @Test("A range goes, its bounds stay", arguments: StoreKind.allCases)
+    @Test(
+        "A range deletion removes only the keys in its half-open range",
+        arguments: StoreKind.allCases
+    )
     func deleteRange(_ kind: StoreKind) throws {
         let under = try StoreUnderTest(kind)
         defer { under.remove() }
@@ -117,7 +124,7 @@ struct ReadWriteTests {
         #expect(try store.get(bytes("500"), in: rooms) == nil)
     }
 
-    @Test("A view does not move", arguments: StoreKind.allCases)
+    @Test("A view is unaffected by later writes and compactions", arguments: StoreKind.allCases)
     func views(_ kind: StoreKind) throws {
         let under = try StoreUnderTest(kind)
         defer { under.remove() }
@@ -164,28 +171,31 @@ struct ReadWriteTests {
         #expect(try store.texts(in: rooms).count == 6)
     }
 
-    @Test("A batch with a foreign family changes nothing", arguments: StoreKind.allCases)
+    @Test(
+        "A batch with an unknown column family is rejected and changes nothing",
+        arguments: StoreKind.allCases
+    )
     func unknownFamily(_ kind: StoreKind) throws {
         let under = try StoreUnderTest(kind)
         defer { under.remove() }
         let store = under.store
-        let stranger = ColumnFamily(id: 4, name: "stranger")
+        let unknown = ColumnFamily(id: 4, name: "stranger")
         var batch = WriteBatch.putting("a", "1", in: rooms)
-        batch.put(bytes("a"), bytes("1"), in: stranger)
+        batch.put(bytes("a"), bytes("1"), in: unknown)
         #expect { try store.write(batch, sync: true) } throws: {
             ($0 as? StoreError)?.code == .invalid
         }
-        #expect { try store.get(bytes("a"), in: stranger) } throws: {
+        #expect { try store.get(bytes("a"), in: unknown) } throws: {
             ($0 as? StoreError)?.code == .invalid
         }
-        #expect { try store.texts(in: stranger) } throws: {
+        #expect { try store.texts(in: unknown) } throws: {
             ($0 as? StoreError)?.code == .invalid
         }
         #expect(try store.texts(in: rooms) == [])
         try store.write(.putting("b", "still writable", in: rooms), sync: true)
     }
 
-    @Test("An empty batch is fine, synced or not", arguments: StoreKind.allCases)
+    @Test("An empty batch is accepted, whether synced or not", arguments: StoreKind.allCases)
     func emptyBatch(_ kind: StoreKind) throws {
         let under = try StoreUnderTest(kind)
         defer { under.remove() }
@@ -195,7 +205,7 @@ struct ReadWriteTests {
         #expect(try store.texts(in: rooms) == [])
     }
 
-    @Test("A value of several megabytes comes back whole", arguments: StoreKind.allCases)
+    @Test("A value of several megabytes is read back intact", arguments: StoreKind.allCases)
     func largeValue(_ kind: StoreKind) throws {
         let under = try StoreUnderTest(kind)
         defer { under.remove() }

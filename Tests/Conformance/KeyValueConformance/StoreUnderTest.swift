@@ -3,7 +3,7 @@ import KeyValue
 import RocksKeyValue
 import Testing
 
-/// The implementations that must not be told apart.
+/// The store implementations and configurations that must behave identically.
 enum StoreKind: String, CaseIterable, Sendable, CustomTestStringConvertible {
     case memory, memoryWithoutLog
     case rocks, rocksWithoutLog, rocksPlain
@@ -14,13 +14,13 @@ enum StoreKind: String, CaseIterable, Sendable, CustomTestStringConvertible {
     static let withoutLog = allCases.filter { !$0.hasLog }
 }
 
-/// Families 1 and 2 follow one another; 5 leaves a hole in the numbers.
+/// Column families 1 and 2 are consecutive; family 5 leaves a gap in the IDs.
 let rooms = ColumnFamily(id: 1, name: "rooms")
 let users = ColumnFamily(id: 2, name: "users")
 let later = ColumnFamily(id: 5, name: "later")
 let families: [ColumnFamily] = [.default, rooms, users, later]
 
-/// A store of one kind, and the ways to lose and find it again.
+/// A test fixture that holds a store of one kind and can crash, close, corrupt and reopen it.
 final class StoreUnderTest {
     let kind: StoreKind
     private let directory: String
@@ -43,8 +43,8 @@ final class StoreUnderTest {
         try open()
     }
 
-    /// Closes the store and takes its files away. Explicit, as nothing else says how long a
-    /// test needs them.
+    /// Closes the store and deletes its files. Tests call this explicitly, because the fixture
+    /// cannot know how long they need the files.
     func remove() {
         try? rocks?.close()
         try? FileManager.default.removeItem(atPath: directory)
@@ -57,7 +57,8 @@ final class StoreUnderTest {
 
     func path(_ name: String) -> String { directory + "/" + name }
 
-    /// Ends the process without a word: what was not durable by contract may be gone.
+    /// Simulates a process crash and reopens the store. Writes that were not guaranteed to be
+    /// durable may be lost.
     func crashAndReopen() throws {
         memory?.crash()
         if let rocks {
@@ -77,12 +78,12 @@ final class StoreUnderTest {
         }
     }
 
-    /// Flips a bit in the block of one row, while the store is closed. All rows of the store are in
-    /// `rooms`, in blocks of their own and of equal size.
-    func damage(row: Int, of rows: Int, key: [UInt8]) throws {
+    /// Closes the store, flips a bit in the block of one row and reopens the store. All rows must
+    /// be in `rooms`, have the same size and fill one block each.
+    func corrupt(row: Int, of rows: Int, key: [UInt8]) throws {
         try store.close()
         if let memory {
-            try memory.damage(key, in: rooms)
+            try memory.corrupt(key, in: rooms)
             memory.reopen()
         } else {
             rocks = nil
@@ -144,7 +145,7 @@ extension WriteBatch {
 }
 
 extension KeyValueReader {
-    /// "key=value" of every row in the range.
+    /// Returns every row in the range as "key=value".
     func texts(
         from lower: String = "",
         to upper: String = "",

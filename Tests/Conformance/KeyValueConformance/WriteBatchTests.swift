@@ -2,9 +2,10 @@ import KeyValue
 import Primitives
 import Testing
 
-@Suite("A write batch is its bytes")
+/// Tests of the byte format of `WriteBatch` and of key prefixes.
+@Suite("Write batch encoding")
 struct WriteBatchTests {
-    @Test("The bytes are RocksDB's")
+    @Test("A write batch has the same byte layout as in RocksDB")
     func layout() {
         var batch = WriteBatch()
         batch.put([1, 2], [3], in: .default)
@@ -21,7 +22,7 @@ struct WriteBatchTests {
         #expect(batch.count == 4)
     }
 
-    @Test("Appended batches run one after the other; an emptied one starts again")
+    @Test("Appending a batch adds its operations, and removeAll restores an empty batch")
     func appending() throws {
         var first = WriteBatch.putting("a", "1", in: rooms)
         let second = WriteBatch.putting("b", "2", in: users)
@@ -33,7 +34,7 @@ struct WriteBatchTests {
         #expect(first.rep == WriteBatch().rep)
     }
 
-    @Test("Bytes that are no batch are refused")
+    @Test("Decoding rejects a truncated or malformed write batch")
     func decoding() throws {
         var batch = WriteBatch.putting("key", "value", in: rooms)
         batch.deleteRange(from: [1], to: [2], in: users)

@@ -1,7 +1,8 @@
-/// One command of a data file and the output it should have.
+/// A test case from a data file: one command and its expected output.
 ///
 /// The format is that of cockroachdb/datadriven: a directive line (continued by a trailing
-/// backslash), optional input lines, `----`, the output up to a blank line. `#` begins a comment.
+/// backslash), optional input lines, `----`, and the output up to a blank line. `#` begins a
+/// comment.
 struct DataCase {
     struct Argument {
         var key: String
@@ -15,19 +16,19 @@ struct DataCase {
     }
 
     var line: Int
-    /// Comments, directive and input as they stand in the file, up to `----`.
+    /// The comments, directive and input exactly as they appear in the file, up to `----`.
     var source: [String]
     var command: String
     var arguments: [Argument]
     var input: String
     var expected: String
 
-    /// Values of all arguments with this key.
+    /// Returns the values of all arguments with this key.
     func values(_ key: String) -> [String] {
         arguments.filter { $0.key == key }.flatMap(\.values)
     }
 
-    /// Bare words, in order.
+    /// The arguments without values, in order.
     var words: [String] { arguments.filter { $0.values.isEmpty }.map(\.key) }
 
     static func parse(_ text: String) throws(FormatError) -> [DataCase] {
@@ -83,7 +84,7 @@ struct DataCase {
         return String(slice)
     }
 
-    /// Splits at blanks that are not inside of parentheses.
+    /// Splits a directive at white space outside parentheses.
     private static func split(_ directive: String) -> (String, [Argument]) {
         var parts: [String] = []
         var part = ""

@@ -1,7 +1,7 @@
 import Primitives
 import Raft
 
-/// The text form of the data files.
+/// Formatters that print Raft values in the text format of the etcd-io/raft data files.
 enum Description {
     static func message(_ message: Message, indent: String = "") -> String {
         var text = head(
@@ -14,7 +14,7 @@ enum Description {
         )
         if message.rejects { text += " Rejected (Hint: \(message.rejectHint))" }
         if message.commit != .zero { text += " Commit:\(message.commit)" }
-        // Only reads have one, and the data of etcd-io/raft have no reads.
+        // Only reads have a context, and the etcd-io/raft data contain no reads.
         if message.context != 0 { text += " Context:\(message.context)" }
         text += list(message.entries, indent: indent)
         if let snapshot = message.snapshot {
@@ -147,7 +147,7 @@ enum Description {
         return text
     }
 
-    // MARK: Work for the disk and the state machine
+    // MARK: Append and apply tasks
 
     static func append(_ task: AppendTask, of node: ReplicaID, withResponses: Bool) -> String {
         let state = task.hardState ?? HardState()
@@ -170,8 +170,8 @@ enum Description {
         return text
     }
 
-    /// A node never has both answers for others and for itself to wait in one task, so that
-    /// their order among each other does not matter.
+    /// Formats the responses of an append task. One task never holds both responses to other nodes
+    /// and responses to the node itself, so their relative order does not matter.
     static func responses(
         of task: AppendTask,
         by node: ReplicaID,
@@ -179,7 +179,7 @@ enum Description {
     ) -> [String] {
         let ownAndOthers = task.acknowledgement.ownResponses + task.responses
         var lines = ownAndOthers.map { message($0, indent: indent) }
-        if task.acknowledgement.carriesMark {
+        if task.acknowledgement.carriesPosition {
             lines.append(appended(task.acknowledgement, by: node, indent: indent))
         }
         return lines

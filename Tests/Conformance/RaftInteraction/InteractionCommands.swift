@@ -1,15 +1,16 @@
 import Primitives
 import Raft
 
+/// The interpreter for the commands in the data files.
 extension InteractionEnvironment {
-    /// Carries out one command and returns all of its output.
+    /// Runs one command and returns all of its output.
     mutating func run(_ data: DataCase) -> String {
         output = ""
         do {
             try perform(data)
         } catch {
             let text = (error as? CommandError)?.text ?? "\(error)"
-            // Errors are shown even where everything else is not.
+            // Errors are shown even when other output is suppressed.
             if isQuiet { return text }
             output += text
         }
@@ -20,7 +21,7 @@ extension InteractionEnvironment {
         switch data.command {
         case "add-nodes": try addNodes(data)
         case "crash", "duplicate-msgs", "read-index", "reverse-msgs", "support", "tick":
-            try performOwn(data)
+            try performExtraCommand(data)
         case "campaign": nodes[try first(data)].raft.campaign()
         case "compact": try compact(data)
         case "deliver-msgs": try deliver(data)
@@ -57,7 +58,7 @@ extension InteractionEnvironment {
         }
     }
 
-    // MARK: - Arguments
+    // MARK: =
 
     private func indices(_ data: DataCase) throws -> [Int] {
         try data.words.map { word in
@@ -75,7 +76,7 @@ extension InteractionEnvironment {
         return number - 1
     }
 
-    /// Does something for each node named, under a heading if there are several.
+    /// Runs `body` for each node that the command names, under a heading if there are several.
     private mutating func each(
         _ data: DataCase,
         _ heading: String,
@@ -98,7 +99,7 @@ extension InteractionEnvironment {
         for _ in 0..<times { nodes[node].raft.tick() }
     }
 
-    // MARK: - Commands
+    // MARK: =
 
     private mutating func addNodes(_ data: DataCase) throws {
         func ids(_ key: String) -> [ReplicaID] {
@@ -130,7 +131,7 @@ extension InteractionEnvironment {
             number("inflight") { settings.maxInflightMessages = $0 }
             number("max-committed-size-per-ready") { settings.maxApplyingBytes = $0 }
             if data.values("read-only").first == "lease-based" { settings.readMode = .lease }
-            // Not in the data of etcd-io/raft.
+            // The etcd-io/raft data do not use the following arguments.
             number("max-message-size") { settings.maxMessageBytes = $0 }
             number("inflight-bytes") { settings.maxInflightBytes = $0 }
             number("max-uncommitted-size") { settings.maxUncommittedBytes = $0 }
@@ -237,7 +238,7 @@ extension InteractionEnvironment {
             term: nodes[pair[0]].raft.term
         )
         message.snapshot = nodes[pair[0]].raft.reader.snapshot()
-        flights.append(.message(message))
+        inFlight.append(.message(message))
         write(Description.message(message))
     }
 

@@ -1,8 +1,8 @@
 import Primitives
 import Raft
 
-/// What a data file works on: nodes with their disks and state machines, and the messages under
-/// way between them, in the order they were sent.
+/// The simulated cluster on which a data file runs: nodes with their disks and state machines, and
+/// the messages in flight in the order in which they were sent.
 struct InteractionEnvironment {
     struct CommandError: Error { var text: String }
 
@@ -10,14 +10,14 @@ struct InteractionEnvironment {
         var raft: RaftNode<MemoryLog>
         var appendWork: [AppendTask] = []
         var applyWork: [ApplyTask] = []
-        /// A snapshot for every applied entry; the newest is what followers get.
+        /// A snapshot for every applied entry. Followers receive the newest one.
         var history: [SnapshotMetadata]
         var id: ReplicaID { raft.id }
         var isAsync: Bool { raft.settings.asyncWrites }
     }
 
-    /// Something under way to a node, from another or from its own threads.
-    enum Flight {
+    /// A message in flight to a node, from another node or from the node's own threads.
+    enum InFlightMessage {
         case message(Message)
         case appended(AppendAck, ReplicaID)
         case applied(ApplyTask, ReplicaID)
@@ -29,7 +29,8 @@ struct InteractionEnvironment {
             }
         }
 
-        /// Comes from the node's own threads, which lose nothing.
+        /// Whether the message comes from the node's own threads, in which case it is never
+        /// dropped.
         var isLocal: Bool {
             if case .message(let message) = self { return message.from == message.to }
             return true
@@ -53,10 +54,10 @@ struct InteractionEnvironment {
     }
 
     var nodes: [Node] = []
-    var flights: [Flight] = []
+    var inFlight: [InFlightMessage] = []
     var output = ""
     var isQuiet = false
-    /// Has the last word on every node's settings.
+    /// A closure that overrides every node's settings after all other configuration.
     let adjust: (inout RaftSettings) -> Void
 
     init(adjusting adjust: @escaping (inout RaftSettings) -> Void = { _ in }) {
@@ -78,7 +79,7 @@ struct InteractionEnvironment {
         try body(&self)
     }
 
-    // MARK: - Nodes
+    // MARK: =
 
     mutating func addNodes(
         _ count: Int,
@@ -125,7 +126,7 @@ struct InteractionEnvironment {
         nodes[node].raft.reader.newestSnapshot = newest?.index == .zero ? nil : newest
     }
 
-    // MARK: - Work
+    // MARK: =
 
     mutating func processReady(_ node: Int) {
         let ready = nodes[node].raft.takeReady()
@@ -136,7 +137,7 @@ struct InteractionEnvironment {
             if let task = ready.append { store(task, at: node) }
             if let task = ready.apply { apply(task, at: node) }
         }
-        flights += ready.messages.map(Flight.message)
+        inFlight += ready.messages.map(InFlightMessage.message)
         if isAsync {
             if let task = ready.append { nodes[node].appendWork.append(task) }
             if let task = ready.apply { nodes[node].applyWork.append(task) }
@@ -181,8 +182,8 @@ struct InteractionEnvironment {
         write("Responses:\n")
         for line in Description.responses(of: task, by: id, indent: "") { write(line + "\n") }
         let ack = task.acknowledgement
-        flights += (ack.ownResponses + task.responses).map(Flight.message)
-        if ack.carriesMark { flights.append(.appended(ack.markOnly, id)) }
+        inFlight += (ack.ownResponses + task.responses).map(InFlightMessage.message)
+        if ack.carriesPosition { inFlight.append(.appended(ack.positionOnly, id)) }
     }
 
     mutating func processApplyThread(_ node: Int) {
@@ -195,43 +196,44 @@ struct InteractionEnvironment {
         write("Processing:\n" + Description.apply(task, of: id, withResponses: false) + "\n")
         apply(task, at: node)
         write("Responses:\n" + Description.applied(task, by: id) + "\n")
-        flights.append(.applied(task, id))
+        inFlight.append(.applied(task, id))
     }
 
-    // MARK: - Delivery
+    // MARK: =
 
     struct Recipient {
         var id: ReplicaID
         var drops = false
     }
 
-    /// Takes what is under way to a node out of the list.
-    private mutating func takeFlights(to recipient: Recipient, kind: String?) -> [Flight] {
-        func isMeant(_ flight: Flight) -> Bool {
-            flight.to == recipient.id && !(recipient.drops && flight.isLocal)
-                && (kind == nil || kind == flight.kind)
+    /// Removes and returns the messages in flight to a node.
+    private mutating func takeInFlight(to recipient: Recipient, kind: String?) -> [InFlightMessage]
+    {
+        func matches(_ pending: InFlightMessage) -> Bool {
+            pending.to == recipient.id && !(recipient.drops && pending.isLocal)
+                && (kind == nil || kind == pending.kind)
         }
-        let taken = flights.filter(isMeant)
-        flights.removeAll(where: isMeant)
+        let taken = inFlight.filter(matches)
+        inFlight.removeAll(where: matches)
         return taken
     }
 
-    /// Returns how many were delivered or dropped.
+    /// Delivers or drops the messages for the recipients and returns their number.
     mutating func deliver(to recipients: [Recipient], kind: String? = nil) -> Int {
         var count = 0
         for recipient in recipients {
-            for flight in takeFlights(to: recipient, kind: kind) {
+            for pending in takeInFlight(to: recipient, kind: kind) {
                 count += 1
-                write((recipient.drops ? "dropped: " : "") + flight.text + "\n")
-                if !recipient.drops { step(flight) }
+                write((recipient.drops ? "dropped: " : "") + pending.text + "\n")
+                if !recipient.drops { step(pending) }
             }
         }
         return count
     }
 
-    private mutating func step(_ flight: Flight) {
-        let node = Int(flight.to.raw) - 1
-        switch flight {
+    private mutating func step(_ pending: InFlightMessage) {
+        let node = Int(pending.to.raw) - 1
+        switch pending {
         case .message(let message):
             do {
                 try nodes[node].raft.step(message)
@@ -252,14 +254,14 @@ struct InteractionEnvironment {
         }
     }
 
-    // MARK: - Until nothing happens
+    // MARK: - Running until idle
 
     mutating func stabilize(_ indices: [Int]) {
-        // A bug could keep the nodes talking for ever.
+        // The loop is bounded because a bug could make the nodes exchange messages forever.
         for _ in 0..<1000 where !stabilizeOnce(indices) { continue }
     }
 
-    /// Returns whether there was nothing to do.
+    /// Performs one round of pending work and returns true if there was none.
     private mutating func stabilizeOnce(_ indices: [Int]) -> Bool {
         var isDone = true
         for node in indices where nodes[node].raft.hasReady {
@@ -269,7 +271,7 @@ struct InteractionEnvironment {
         }
         for node in indices {
             let id = nodes[node].id
-            guard flights.contains(where: { $0.to == id }) else { continue }
+            guard inFlight.contains(where: { $0.to == id }) else { continue }
             write("> \(id) receiving messages\n")
             indented { _ = $0.deliver(to: [Recipient(id: id)]) }
             isDone = false

@@ -1,10 +1,11 @@
 import Raft
 import Testing
 
-/// Ways to behave that the data do not expect. A suite that cannot fail proves nothing. Bugs in the
-/// core itself are the simulator's to find (`PlantedBug`).
-enum OtherRules: CaseIterable, Sendable {
-    /// Votes although a leader was heard a moment ago, or does not where it should.
+/// Deliberate changes to the Raft settings that the data files must detect, which proves that the
+/// suite can fail. The simulator covers bugs in the core itself (`PlantedBug`).
+enum SettingsMutation: CaseIterable, Sendable {
+    /// Inverts `checkQuorum`, so that a replica votes despite recent contact with a leader, or
+    /// refuses when it should vote.
     case quorumCheck
     case preVote
 
@@ -16,21 +17,25 @@ enum OtherRules: CaseIterable, Sendable {
     }
 }
 
+/// Tests that the replay of the interaction data detects deviating behaviour.
 @Suite(
-    "The interaction data can fail",
+    "Sensitivity of the Raft interaction tests",
     .enabled(if: ConformanceData.isPresent, ConformanceData.missing)
 )
 struct InteractionStrengthTests {
-    @Test("Cores that behave otherwise fail at least one file", arguments: OtherRules.allCases)
-    func shows(rules: OtherRules) throws {
+    @Test(
+        "A Raft core with mutated settings fails at least one data file",
+        arguments: SettingsMutation.allCases
+    )
+    func detectsMutation(mutation: SettingsMutation) throws {
         let failing = try ConformanceData.files(in: "testdata").filter {
-            try Interaction.replay($0, adjusting: rules.adjust) != nil
+            try Interaction.replay($0, adjusting: mutation.adjust) != nil
         }
-        #expect(!failing.isEmpty, "no file notices \(rules)")
+        #expect(!failing.isEmpty, "no file notices \(mutation)")
     }
 
-    @Test("The replay looks at all 558 commands, and at what they print")
-    func looksAtEverything() throws {
+    @Test("The replay covers all 558 commands and compares their output")
+    func comparesAllCommands() throws {
         var commands = 0
         var linesCompared = 0
         for file in ConformanceData.files(in: "testdata") {
@@ -42,7 +47,8 @@ struct InteractionStrengthTests {
             }
         }
         #expect(commands == 558)
-        // 4,584 lines of output less 605 log lines, and an "ok" where nothing else is left.
+        // The files have 4,584 output lines, of which 605 are log lines. An output that is empty
+        // without its log lines counts as one "ok".
         #expect(linesCompared > 3_900)
     }
 }

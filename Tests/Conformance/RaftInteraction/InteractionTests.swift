@@ -1,7 +1,7 @@
 import Raft
 import Testing
 
-/// The result of replaying one file: the first difference, or nil.
+/// The first mismatch between the expected and the actual output of a data file.
 struct Difference: CustomStringConvertible {
     var file: String
     var line: Int
@@ -14,8 +14,10 @@ struct Difference: CustomStringConvertible {
     }
 }
 
+/// The runner that replays data files and compares their output.
 enum Interaction {
-    /// Replays a file. A command's output is complete before the expected text is looked at.
+    /// Replays a file and returns the first difference, or nil. Each command runs to completion
+    /// before its expected output is read.
     static func replay(
         _ file: String,
         adjusting adjust: @escaping (inout RaftSettings) -> Void = { _ in }
@@ -45,7 +47,8 @@ enum Interaction {
         return nil
     }
 
-    /// Log lines are the wording of one implementation; all else must be equal.
+    /// Removes log lines, because their wording is specific to one implementation. All other output
+    /// must match.
     static func withoutLogLines(_ text: String) -> String {
         let levels = ["DEBUG ", "INFO ", "WARN ", "ERROR ", "FATAL "]
         let kept = text.split(separator: "\n").filter { line in
@@ -65,13 +68,16 @@ enum Interaction {
     .enabled(if: ConformanceData.isPresent, ConformanceData.missing)
 )
 struct InteractionTests {
-    @Test("Every command has the same output", arguments: ConformanceData.files(in: "testdata"))
+    @Test(
+        "Every command produces the same output as in etcd-io/raft",
+        arguments: ConformanceData.files(in: "testdata")
+    )
     func replay(file: String) throws {
         let difference = try Interaction.replay(file)
         #expect(difference == nil, "\(difference.map(\.description) ?? "")")
     }
 
-    @Test("All 28 files are there")
+    @Test("All 28 interaction data files are present")
     func completeness() {
         #expect(ConformanceData.files(in: "testdata").count == 28)
     }

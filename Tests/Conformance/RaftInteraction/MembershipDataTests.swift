@@ -2,15 +2,15 @@ import Primitives
 import Raft
 import Testing
 
-/// The data of etcd-io/raft on membership changes: the configuration and the progress of its
-/// members after each, or why it is refused.
+/// Tests that replay the membership data of etcd-io/raft. Each case gives the configuration and the
+/// members' progress after a change, or the reason why the change is rejected.
 @Suite(
     "Membership data of etcd-io/raft",
     .enabled(if: ConformanceData.isPresent, ConformanceData.missing)
 )
 struct MembershipDataTests {
     @Test(
-        "Every change has the same result",
+        "Every membership change has the same result as in etcd-io/raft",
         arguments: ConformanceData.files(in: "confchange/testdata")
     )
     func replay(file: String) throws {
@@ -38,7 +38,7 @@ struct MembershipDataTests {
         }
     }
 
-    @Test("There are 58 cases")
+    @Test("All 58 membership cases are present")
     func completeness() throws {
         let counts = try ConformanceData.files(in: "confchange/testdata").map {
             try ConformanceData.load($0, in: "confchange/testdata").count
@@ -73,7 +73,7 @@ struct MembershipDataTests {
         _ members: [Progress]
     ) -> String {
         let lines = members.map { member in
-            // The data do not show activity: a newcomer counts as active.
+            // The data do not show activity, because a new member counts as active.
             "\(member.id): \(Description.progress(member))"
         }
         return ([configuration.description] + lines).joined(separator: "\n")

@@ -26,15 +26,16 @@ enum ConformanceData {
         FileManager.default.fileExists(atPath: directory.appendingPathComponent("testdata").path)
     }
 
-    /// Names of the files in one folder, in order; empty if the data are missing.
-    static func files(in folder: String) -> [String] {
-        let path = root.appendingPathComponent(folder).path
+    /// Returns the sorted names of the data files in a subdirectory, or an empty array if the data
+    /// are missing.
+    static func files(in subdirectory: String) -> [String] {
+        let path = root.appendingPathComponent(subdirectory).path
         let names = (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? []
         return names.filter { $0.hasSuffix(".txt") }.sorted()
     }
 
-    static func load(_ name: String, in folder: String) throws -> [DataCase] {
-        let url = root.appendingPathComponent(folder).appendingPathComponent(name)
+    static func load(_ name: String, in subdirectory: String) throws -> [DataCase] {
+        let url = root.appendingPathComponent(subdirectory).appendingPathComponent(name)
         return try DataCase.parse(String(contentsOf: url, encoding: .utf8))
     }
 }

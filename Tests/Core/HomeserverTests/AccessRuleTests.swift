@@ -5,55 +5,62 @@ import TestLiterals
 import Testing
 
 private let hour: UInt64 = 3_600_000
-/// Where a `Leader`'s clock begins.
+/// The initial time of a `Leader`'s clock.
 private let start: WallTime = 1_700_000_000_000
 
 private func holder(_ role: Role, _ name: UserID = "@a:t") -> RoleHolder {
     RoleHolder(name, RoleRow(role: role))
 }
 
-private func may(_ role: Role) -> Set<AccessAction> {
-    Set(AccessAction.allCases.filter { Access.decide(.desk(holder(role)), $0).answer != .no })
+private func allowedActions(_ role: Role) -> Set<AccessAction> {
+    Set(AccessAction.allCases.filter { Access.decide(.remoteCLI(holder(role)), $0).outcome != .no })
 }
 
-@Suite("Who may do what")
+@Suite("Role-based access control")
 struct AccessRuleTests {
-    @Test("Nobody changes an account that may more than they, or gives such a role")
-    func nobodyRises() {
+    @Test(
+        "A user cannot change an account that has more permissions, or assign a role that has more"
+    )
+    func noPrivilegeEscalation() {
         for role in Role.allCases {
-            for other in Role.allCases where !may(other).isSubset(of: may(role)) {
-                let (own, asker) = (holder(role), Access.Asker.desk(holder(role)))
+            for other in Role.allCases
+            where !allowedActions(other).isSubset(of: allowedActions(role)) {
+                let (own, asker) = (holder(role), Access.AccessPrincipal.remoteCLI(holder(role)))
                 #expect(!role.includes(other))
                 for action in [AccessAction.supportUsers, .manageUsers, .eraseUsers, .assignRoles] {
-                    #expect(Access.decide(asker, action, on: holder(other, "@b:t")).answer == .no)
-                    for subject in [own, holder(.person, "@b:t")] {
+                    #expect(Access.decide(asker, action, on: holder(other, "@b:t")).outcome == .no)
+                    for subject in [own, holder(.user, "@b:t")] {
                         #expect(
-                            Access.decide(asker, action, on: subject, giving: other).answer == .no
+                            Access.decide(asker, action, on: subject, giving: other).outcome == .no
                         )
                     }
                 }
             }
         }
         let own = holder(.administrator)
-        #expect(Access.decide(.desk(own), .assignRoles, on: own, giving: .support).answer == .yes)
+        #expect(
+            Access.decide(.remoteCLI(own), .assignRoles, on: own, giving: .support).outcome == .yes
+        )
     }
 
-    @Test("A chat session only chats, and a locked owner is a stranger")
+    @Test(
+        "A chat session may only chat, and a locked owner has the permissions of an anonymous client"
+    )
     func withoutRole() {
         let open: [AccessAction] = [.discover, .login, .bench]
-        let locked = RoleHolder("@a:t", RoleRow(), isFounder: true, obstacle: .locked)
+        let locked = RoleHolder("@a:t", RoleRow(), isInitialOwner: true, restriction: .locked)
         #expect(locked.role == .owner)
         for action in AccessAction.allCases where !open.contains(action) {
-            #expect(Access.decide(.stranger, action).answer == .no)
-            #expect(Access.decide(.desk(locked), action).answer == .no)
-            #expect(Access.decide(.chatSession, action).answer == (action == .chat ? .yes : .no))
+            #expect(Access.decide(.anonymous, action).outcome == .no)
+            #expect(Access.decide(.remoteCLI(locked), action).outcome == .no)
+            #expect(Access.decide(.matrixSession, action).outcome == (action == .chat ? .yes : .no))
         }
     }
 
-    @Test("Of two owners who step down, each relying on the other, one is refused")
+    @Test("If two owners step down and each relies on the other to remain, the second is rejected")
     func crossing() throws {
         var leader = try Leader(seed: 1, of: .control)
-        let (one, two, none) = (holder(.owner), holder(.owner, "@b:t"), RoleRow(role: .person))
+        let (one, two, none) = (holder(.owner), holder(.owner, "@b:t"), RoleRow(role: .user))
         #expect(try leader.run(.setRole(SetRole(one, to: none, relyingOn: [two]))).facts != nil)
         #expect(
             try leader.run(.setRole(SetRole(two, to: none, relyingOn: [one]))).rejection
@@ -61,31 +68,33 @@ struct AccessRuleTests {
         )
     }
 
-    @Test("No provider makes an owner")
+    @Test("An identity provider cannot assign the owner role")
     func providers() throws {
         var leader = try Leader(seed: 1, of: .control)
         var row = RoleRow(role: .owner)
         row.provider = "ldap"
         #expect(
-            try leader.run(.setRole(SetRole(holder(.person), to: row))).rejection?.status == 403
+            try leader.run(.setRole(SetRole(holder(.user), to: row))).rejection?.status == 403
         )
     }
 
-    @Test("A clock that is an hour off, the asked node's or the leader's, shortens no wait")
+    @Test(
+        "A clock skew of one hour on the receiving node or the leader does not shorten the erasure delay"
+    )
     func clocks() throws {
         var leader = try Leader(seed: 1, of: .control)
         func run(_ step: AdvanceErasure.Step, _ id: String, at time: WallTime) throws -> Int? {
             let command = AdvanceErasure(step, id: id, subject: "!\(id)", by: "@a:t", at: time)
             return try leader.run(.advanceErasure(command)).rejection?.status
         }
-        #expect(try run(.ask, "new", at: start.subtracting(milliseconds: hour)) == nil)
-        #expect(try #require(try leader.reader.erasures().first).row.askedAt > start)
+        #expect(try run(.request, "new", at: start.subtracting(milliseconds: hour)) == nil)
+        #expect(try #require(try leader.reader.erasures().first).row.requestedAt > start)
         for (id, age) in [("young", 23 * hour + hour / 2), ("due", 24 * hour), ("old", 169 * hour)]
         {
             let row = ErasureRow(
                 subject: "!\(id)",
-                asker: "@a:t",
-                askedAt: start.subtracting(milliseconds: age)
+                requester: "@a:t",
+                requestedAt: start.subtracting(milliseconds: age)
             )
             try leader.record([.erasureSet(ErasureSet(id: id, row: row))])
         }
@@ -97,21 +106,26 @@ struct AccessRuleTests {
         #expect(try leader.reader.erasures().map(\.id) == ["due", "new", "young"])
     }
 
-    @Test("Accounts that one person may hold are not two people")
-    func puppets() {
+    @Test("Two accounts that one user could control do not satisfy two-person approval")
+    func provisionedAccounts() {
         var rows: [UserID: RoleRow] = [:]
         for (user, patron) in [("b", "a"), ("c", "b"), ("d", "a"), ("a", "c")] as [(UserID, UserID)]
         {
-            rows[user, default: RoleRow()].add(patron: patron, at: start)
+            rows[user, default: RoleRow()].add(provisioner: patron, at: start)
         }
         rows["e"] = rows["d"]
         rows["x", default: RoleRow()].provider = "ldap"
         rows["y", default: RoleRow()].provider = "company"
         func areTwo(_ users: UserID..., after hours: UInt64 = 25) -> Bool {
             let both = users.map { user in
-                Patronage(of: RoleHolder(user, rows[user] ?? RoleRow())) { rows[$0] ?? RoleRow() }
+                ProvisioningChain(of: RoleHolder(user, rows[user] ?? RoleRow())) {
+                    rows[$0] ?? RoleRow()
+                }
             }
-            return both[0].doubt(about: both[1], now: start.adding(milliseconds: hours * hour))
+            return both[0].independenceProblem(
+                about: both[1],
+                now: start.adding(milliseconds: hours * hour)
+            )
                 == nil
         }
         #expect(areTwo("a", "z") && areTwo("x", "z") && areTwo("d", "e"))
@@ -119,22 +133,24 @@ struct AccessRuleTests {
         #expect(!areTwo("d", "e", after: 23))
     }
 
-    @Test("After a restore nobody may more than at its moment, or at any time since")
+    @Test(
+        "After a restore, a user has only permissions held at the restore point and at all times since"
+    )
     func restored() {
-        let stories: [(then: Role, since: [Role], now: Role)] = [
-            (.administrator, [.person], .person), (.administrator, [.support], .support),
-            (.administrator, [.auditor], .person), (.support, [.owner], .support),
-            (.owner, [.person, .owner], .person), (.person, [.owner, .support], .person),
+        let scenarios: [(then: Role, since: [Role], now: Role)] = [
+            (.administrator, [.user], .user), (.administrator, [.support], .support),
+            (.administrator, [.auditor], .user), (.support, [.owner], .support),
+            (.owner, [.user, .owner], .user), (.user, [.owner, .support], .user),
         ]
-        for story in stories {
+        for scenario in scenarios {
             var roles = RestoredRoles()
-            roles.keep(.roleSet(RoleSet(userID: "@a:t", row: RoleRow(role: story.then))))
-            for role in story.since {
+            roles.keep(.roleSet(RoleSet(userID: "@a:t", row: RoleRow(role: scenario.then))))
+            for role in scenario.since {
                 roles.undo(.roleSet(RoleSet(userID: "@a:t", row: RoleRow(role: role))))
             }
-            var now: Role? = story.then
+            var now: Role? = scenario.then
             for case .roleSet(let fact) in roles.facts { now = fact.row.role }
-            #expect(now == story.now, "\(story)")
+            #expect(now == scenario.now, "\(scenario)")
         }
     }
 }

@@ -7,20 +7,20 @@ import Projections
 import TestLiterals
 import Testing
 
-@Suite("Acts and their lines")
+@Suite("Audit events and audit entries")
 struct AuditTests {
     private let anna: UserID = "@anna:t.example"
     private let month = MonthKeys(month: 1, names: 50, details: 51)
 
     private func read(_ leaf: [UInt8], without gone: [UInt64] = []) throws -> [String] {
-        let line = try #require(AuditLine(leaf))
-        let openers = line.openers { id in
+        let entry = try #require(AuditEntry(leaf))
+        let entryKeys = entry.entryKeys { id in
             guard !gone.contains(id), case .found(let key) = NumberedKeys().key(id) else {
                 return nil
             }
             return key
         }
-        return line.opened(with: openers).map(\.value)
+        return entry.decryptedDetails(with: entryKeys).map(\.value)
     }
 
     private func leaves(in outcome: Leader.Outcome) throws -> [[UInt8]] {
@@ -28,15 +28,17 @@ struct AuditTests {
             guard case .outboxQueued(let queued) = fact, queued.target == PartitionID.audit.raw
             else { return nil }
             var reader = ByteReader(queued.message)
-            guard case .auditLineAdded(let added) = try Fact(from: &reader) else { return nil }
+            guard case .auditEntryAdded(let added) = try Fact(from: &reader) else { return nil }
             return added.leaf
         }
     }
 
-    @Test("An act and its line are one entry, and each part of the line goes with its own keys")
+    @Test(
+        "An action and its audit entry share one log entry, and each field is erased with its own keys"
+    )
     func together() throws {
         var leader = try Leader(withAccount: anna)
-        let act = AuditAct(
+        let event = AuditEvent(
             "user.lock",
             actor: ByteString("@sam:t"),
             role: "owner",
@@ -44,11 +46,11 @@ struct AuditTests {
             subject: anna
         )
         let lock = LockAccount(userID: anna, for: .byAdministrator, isLocked: true)
-        let draft = LineDraft(act, month: month, actorKey: 9, subjectKey: 1)
+        let draft = AuditEntryDraft(event, month: month, actorKey: 9, subjectKey: 1)
         let command = Command.Action.audited(Audited(.lockAccount(lock), draft))
         let leaf = try #require(try leaves(in: leader.run(command)).first)
         #expect(try leader.reader.account(anna)?.locks == .byAdministrator)
-        let (gone, rest) = (AuditLine.erased, ["owner", "active", "locked"])
+        let (gone, rest) = (AuditEntry.erased, ["owner", "active", "locked"])
         #expect(try read(leaf) == ["@sam:t", "::1", anna.raw] + rest)
         #expect(try read(leaf, without: [9]) == ["@sam:t", gone, anna.raw] + rest)
         #expect(try read(leaf, without: [1]) == ["@sam:t", "::1", gone] + rest)
@@ -57,48 +59,72 @@ struct AuditTests {
         #expect(try leader.run(command).facts == nil, "nothing happened the second time")
     }
 
-    @Test("The line of a new account goes with that account's key")
+    @Test("The subject of an account creation audit entry is erased with that account's key")
     func newAccount() throws {
         var leader = try Leader(seed: 1)
         let create = Command.Action.createAccount(
             CreateAccount(userID: anna, passwordHash: "", isAdministrator: false, device: nil)
         )
-        let draft = LineDraft(try #require(create.ownAct), month: month)
+        let draft = AuditEntryDraft(try #require(create.defaultAuditEvent), month: month)
         let leaf = try #require(try leaves(in: leader.run(.audited(Audited(create, draft)))).first)
         #expect(try read(leaf).first == anna.raw)
-        #expect(try read(leaf, without: [1]).first == AuditLine.erased)
+        #expect(try read(leaf, without: [1]).first == AuditEntry.erased)
     }
 
-    @Test("A full disk takes the lines of acts, and none of strangers or of who was refused")
+    @Test(
+        "A full disk still accepts audit entries for privileged actions, but not for logins or denied actions"
+    )
     func reserve() throws {
         var leader = try Leader(seed: 1, of: .audit)
         leader.space = .critical
-        let refused = LineDraft(AuditAct("user.lock", .refused), month: month)
-        #expect(try leader.run(.noteActs(NoteActs([refused]))).rejection == .storageFull)
-        let login = LineDraft(AuditAct("login"), month: month)
-        #expect(try leader.run(.noteActs(NoteActs([login]))).rejection == .storageFull)
-        let failures = CountFailures([.init(time: 0, count: 1, draft: refused)])
-        #expect(try leader.run(.countFailures(failures)).rejection == .storageFull)
-        #expect(try leader.run(.beginMonth(BeginMonth(2))).facts != nil)
-        _ = try leader.run(.noteActs(NoteActs([LineDraft(AuditAct("a", .begun), month: month)])))
+        let refused = AuditEntryDraft(AuditEvent("user.lock", .refused), month: month)
+        #expect(
+            try leader.run(.recordAuditEvents(RecordAuditEvents([refused]))).rejection
+                == .storageFull
+        )
+        let login = AuditEntryDraft(AuditEvent("login"), month: month)
+        #expect(
+            try leader.run(.recordAuditEvents(RecordAuditEvents([login]))).rejection == .storageFull
+        )
+        let failures = CountLoginFailures([.init(time: 0, count: 1, draft: refused)])
+        #expect(try leader.run(.countLoginFailures(failures)).rejection == .storageFull)
+        #expect(try leader.run(.beginAuditMonth(BeginAuditMonth(2))).facts != nil)
+        _ = try leader.run(
+            .recordAuditEvents(
+                RecordAuditEvents([AuditEntryDraft(AuditEvent("a", .begun), month: month)])
+            )
+        )
         #expect(try leader.reader.auditTree().size == 1)
     }
 
-    @Test("What three nodes counted of one account, network and minute is one line")
+    @Test(
+        "Login failures that three nodes count for one account, network and minute form one audit entry"
+    )
     func failures() throws {
         var leader = try Leader(seed: 1, of: .audit)
         for (count, network) in [(5, "a"), (6, "a"), (7, "a"), (1, "b")] as [(UInt64, String)] {
-            let draft = LineDraft(AuditAct("login", .failed, address: network), month: month)
-            let tally = CountFailures.Tally(time: 1_699_999_940_000, count: count, draft: draft)
-            _ = try leader.run(.countFailures(CountFailures([tally])))
+            let draft = AuditEntryDraft(
+                AuditEvent("login", .failed, address: network),
+                month: month
+            )
+            let tally = CountLoginFailures.LoginFailureCount(
+                time: 1_699_999_940_000,
+                count: count,
+                draft: draft
+            )
+            _ = try leader.run(.countLoginFailures(CountLoginFailures([tally])))
         }
-        for _ in 0..<20 { _ = try leader.run(.countFailures(CountFailures([]))) }
-        let lines = try leader.reader.auditLines(0..<9).map { try read($0).joined(separator: " ") }
-        #expect(lines.sorted() == ["a 18", "b 1"])
-        #expect(try !leader.reader.hasWaitingFailures())
+        for _ in 0..<20 { _ = try leader.run(.countLoginFailures(CountLoginFailures([]))) }
+        let entries = try leader.reader.auditEntries(0..<9).map {
+            try read($0).joined(separator: " ")
+        }
+        #expect(entries.sorted() == ["a 18", "b 1"])
+        #expect(try !leader.reader.hasPendingLoginFailures())
     }
 
-    @Test("No detail gets older than 90 days, and no name goes before its year")
+    @Test(
+        "Audit details expire within 90 days, and names are kept for at least their retention period"
+    )
     func ages() {
         let day: UInt64 = 86_400_000
         #expect(MonthKeys.month(at: WallTime(milliseconds: 30 * day)) == 1)

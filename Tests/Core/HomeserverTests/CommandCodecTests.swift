@@ -4,27 +4,28 @@ import Primitives
 import TestLiterals
 import Testing
 
-@Suite("Commands as bytes")
+@Suite("Command encoding")
 struct CommandCodecTests {
-    /// What comes before the kind: version, command ID, lifetime.
+    /// The bytes that precede the kind: the version, the command ID and the lifetime.
     private static let head = "01" + "0000000000000001" + "0000000000000002" + "80b89929"
 
     private func command(_ action: Command.Action) -> Command {
         Command(
             id: CommandID(high: 1, low: 2),
-            answerLifetime: Command.clientLifetime,
+            resultLifetime: Command.clientLifetime,
             action: action
         )
     }
 
-    @Test("A command is written and read as it always was", arguments: GoldenCommand.all)
-    func bothWays(golden: GoldenCommand) throws {
+    @Test("A command encodes to and decodes from its golden bytes", arguments: GoldenCommand.all)
+    func roundTrip(golden: GoldenCommand) throws {
         let command = command(golden.action)
         #expect(hexadecimal(command.encoded) == Self.head + golden.hex)
         #expect(try Command(bytes(Self.head + golden.hex)[...]) == command)
     }
 
-    /// A switch without a default: a new kind does not compile here before it has golden bytes.
+    /// The switch has no default, so a new kind causes a compile error here as a reminder to add
+    /// golden bytes.
     private func name(_ action: Command.Action) -> String {
         switch action {
         case .createRoom: "createRoom"
@@ -42,7 +43,7 @@ struct CommandCodecTests {
         case .addDevice: "addDevice"
         case .renameDevice: "renameDevice"
         case .removeDevices: "removeDevices"
-        case .takeUpRenewal: "takeUpRenewal"
+        case .confirmRefresh: "takeUpRenewal"
         case .setAccountData: "setAccountData"
         case .storeFilter: "storeFilter"
         case .forgetRoom: "forgetRoom"
@@ -53,14 +54,14 @@ struct CommandCodecTests {
         case .advanceErasure: "advanceErasure"
         case .lockAccount: "lockAccount"
         case .audited: "audited"
-        case .noteActs: "noteActs"
+        case .recordAuditEvents: "noteActs"
         case .signCheckpoint: "signCheckpoint"
-        case .beginMonth: "beginMonth"
-        case .setAuditMemo: "setAuditMemo"
-        case .countFailures: "countFailures"
-        case .setForeignAccount: "setForeignAccount"
-        case .createForeignAccount: "createForeignAccount"
-        case .endPageSessions: "endPageSessions"
+        case .beginAuditMonth: "beginMonth"
+        case .setAuditMetadata: "setAuditMemo"
+        case .countLoginFailures: "countFailures"
+        case .setExternalAccount: "setForeignAccount"
+        case .createExternalAccount: "createForeignAccount"
+        case .endBrowserSessions: "endPageSessions"
         case .uploadKeys: "uploadKeys"
         case .claimKeys: "claimKeys"
         case .sendToDevice: "sendToDevice"
@@ -82,15 +83,15 @@ struct CommandCodecTests {
         case .moveAlias: "moveAlias"
         case .createKeys: "createKeys"
         case .destroyKeys: "destroyKeys"
-        case .restateKeys: "restateKeys"
+        case .rewrapKeys: "restateKeys"
         case .deliverMessage: "deliverMessage"
         case .acknowledgeOutbox: "acknowledgeOutbox"
         case .changeNode: "changeNode"
-        case .changeList: "changeList"
-        case .confirmList: "confirmList"
-        case .approveDeskCode: "approveDeskCode"
-        case .openDeskLogin: "openDeskLogin"
-        case .closeDeskLogin: "closeDeskLogin"
+        case .changeIPRules: "changeList"
+        case .confirmIPRules: "confirmList"
+        case .approveDeviceCode: "approveDeskCode"
+        case .openCLILogin: "openDeskLogin"
+        case .closeCLILogin: "closeDeskLogin"
         case .setJoinToken: "setJoinToken"
         case .setBackupPlan: "setBackupPlan"
         case .recordDrill: "recordDrill"
@@ -99,7 +100,7 @@ struct CommandCodecTests {
         }
     }
 
-    @Test("Every kind that can be read has golden bytes")
+    @Test("Every decodable command kind has golden bytes")
     func complete() {
         let golden = Set(GoldenCommand.all.map { bytes($0.hex)[0] })
         let known = (UInt8.min...UInt8.max).filter { kind in
@@ -115,7 +116,10 @@ struct CommandCodecTests {
         #expect(Set(GoldenCommand.all.map { name($0.action) }).count == known.count)
     }
 
-    @Test("Another version is refused by its number", arguments: GoldenCommand.all)
+    @Test(
+        "Decoding a command with an unknown version fails and reports the version",
+        arguments: GoldenCommand.all
+    )
     func versions(golden: GoldenCommand) {
         var other = bytes(Self.head + golden.hex)
         let next = other[bytes(Self.head).count + 1] + 1
@@ -125,7 +129,10 @@ struct CommandCodecTests {
         #expect(throws: DecodeError.unknownVersion(3)) { try Command(other[...]) }
     }
 
-    @Test("A command that is cut short or goes on is refused", arguments: GoldenCommand.all)
+    @Test(
+        "Decoding rejects a command that is truncated or has trailing bytes",
+        arguments: GoldenCommand.all
+    )
     func length(golden: GoldenCommand) {
         let whole = bytes(Self.head + golden.hex)
         for count in 0..<whole.count {
@@ -134,7 +141,7 @@ struct CommandCodecTests {
         #expect(throws: DecodeError.trailingBytes(1)) { try Command((whole + [0])[...]) }
     }
 
-    @Test("What is confirmed is confirmed once: bytes do not nest")
+    @Test("Decoding rejects nested password confirmations")
     func nesting() {
         let layer = "21010440613a7400"
         let whole = Self.head + String(repeating: layer, count: 100_000)
@@ -143,24 +150,27 @@ struct CommandCodecTests {
         }
     }
 
-    @Test("Whatever bytes come, a command is read or refused", arguments: GoldenCommand.all)
+    @Test(
+        "Decoding a mutated command succeeds or throws, and never crashes",
+        arguments: GoldenCommand.all
+    )
     func garbage(golden: GoldenCommand) throws {
         let whole = bytes(Self.head + golden.hex)
         var generator = SeededGenerator(seed: UInt64(whole.count))
         for _ in 0..<2_000 {
             var changed = whole
             for _ in 0...Int(generator.next() % 3) {
-                let place = Int(generator.next() % UInt64(changed.count))
+                let position = Int(generator.next() % UInt64(changed.count))
                 switch generator.next() % 4 {
-                case 0: changed[place] = UInt8(truncatingIfNeeded: generator.next())
-                case 1: changed[place] = 0xFF
-                case 2: changed.insert(0x80, at: place)
-                default: changed.removeSubrange(place..<min(changed.count, place + 2))
+                case 0: changed[position] = UInt8(truncatingIfNeeded: generator.next())
+                case 1: changed[position] = 0xFF
+                case 2: changed.insert(0x80, at: position)
+                default: changed.removeSubrange(position..<min(changed.count, position + 2))
                 }
                 if changed.isEmpty { changed = [1] }
             }
             guard let command = try? Command(changed[...]) else { continue }
-            // What is read says the same again.
+            // A command that decodes must survive a round trip.
             #expect(try Command(command.encoded[...]) == command)
         }
     }

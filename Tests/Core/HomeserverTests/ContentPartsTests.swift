@@ -4,10 +4,10 @@ import Primitives
 import TestLiterals
 import Testing
 
-@Suite("Parts of an event's content")
+@Suite("Clear and encrypted parts of event content")
 struct ContentPartsTests {
     @Test(
-        "What a redaction leaves of an event can be read without a key",
+        "The content that survives a redaction is readable without a key",
         arguments: RoomVersion.allCases
     )
     func redaction(version: RoomVersion) throws {

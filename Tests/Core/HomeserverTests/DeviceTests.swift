@@ -9,9 +9,10 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
-@Suite("Devices that log in")
+@Suite("Device login and the device limit")
 struct DeviceTests {
-    /// A leader of an account that has these devices, each a second older than the next.
+    /// Returns a leader with one account that has these devices, created one second apart in the
+    /// given order.
     private func leader(devices: [DeviceID], most: Int = 3) throws -> Leader {
         var leader = try Leader(seed: 1)
         leader.limits.devices = most
@@ -47,7 +48,7 @@ struct DeviceTests {
         try leader.reader.devices(alice).map(\.deviceID)
     }
 
-    @Test("One device too many takes the place of the one that was not used for longest")
+    @Test("A login above the device limit evicts the least recently used device")
     func limit() throws {
         var leader = try leader(devices: ["A", "B", "C"])
         _ = try leader.run(login("D"))
@@ -57,8 +58,8 @@ struct DeviceTests {
         #expect(try devices(leader) == ["B", "D", "E"])
     }
 
-    @Test("A device that its owner vouched for never gives way to another")
-    func vouched() throws {
+    @Test("The device limit never evicts a cross-signed device")
+    func crossSigned() throws {
         var leader = try leader(devices: ["A", "B", "C"])
         func key(_ name: String) -> [UInt8] {
             Array(#"{"keys":{"ed25519:\#(name)":"\#(name)"}}"#.utf8)
@@ -83,7 +84,9 @@ struct DeviceTests {
         #expect(try devices(leader) == ["A", "B", "C", "E"])
     }
 
-    @Test("A device that nobody holds is not counted, and stays when all others go")
+    @Test(
+        "A dehydrated device does not count towards the limit and survives a logout of all devices"
+    )
     func dehydrated() throws {
         var leader = try leader(devices: ["B", "C", "D"])
         func sleep(_ device: DeviceID) -> Command.Action {
@@ -107,7 +110,7 @@ struct DeviceTests {
         #expect(try leader.run(login("A")).rejection != nil)
         _ = try leader.run(.removeDevices(RemoveDevices(userID: alice, deviceIDs: [])))
         #expect(try devices(leader) == ["A"])
-        // Another one takes its place, and none is left.
+        // A new dehydrated device replaces the old one, and removing it by ID leaves no devices.
         _ = try leader.run(sleep("F"))
         #expect(try devices(leader) == ["F"])
         #expect(try leader.reader.dehydratedDevice(of: alice)?.deviceID == "F")
@@ -116,7 +119,7 @@ struct DeviceTests {
         #expect(try devices(leader) == [])
     }
 
-    @Test("Where fewer devices are allowed than there are, as many go as have to")
+    @Test("After the device limit is lowered, a login evicts enough devices to meet it")
     func lowered() throws {
         var leader = try leader(devices: ["A", "B", "C"])
         leader.limits.devices = 1
@@ -124,7 +127,7 @@ struct DeviceTests {
         #expect(try devices(leader) == ["D"])
     }
 
-    @Test("A known device that logs in is still the same: its name, its age, and nobody has to go")
+    @Test("A repeated login keeps the device's name and creation time and evicts no other device")
     func known() throws {
         var leader = try leader(devices: ["A", "B"])
         _ = try leader.run(login("C", name: "Phone"))
@@ -138,7 +141,7 @@ struct DeviceTests {
         #expect(try devices(leader) == ["A", "B", "C"])
     }
 
-    @Test("An account knows where it logged in from lately, and each place once")
+    @Test("An account stores its most recent login networks without duplicates")
     func networks() throws {
         var leader = try leader(devices: [])
         for network in [7, 1, 2, 7, 0] + Array(20..<34 as Range<UInt64>) {
@@ -157,10 +160,10 @@ struct DeviceTests {
         #expect(try leader.reader.account(alice)?.networks == [2, 7] + Array(20..<34))
     }
 
-    @Test("Tokens are said to be void only where there were some")
+    @Test("A login reports revoked tokens only if the device already had a token")
     func changes() throws {
         let store = MemoryKeyValueStore(families: [.state], durability: .noWAL())
-        var folder = RowFolder(space: .first(of: PartitionID(1)), store: store)
+        var projector = Projector(space: .first(of: PartitionID(1)), store: store)
         func added(_ token: UInt8, at index: UInt64) throws -> [Change] {
             let fact = DeviceAdded(
                 userID: alice,
@@ -170,15 +173,15 @@ struct DeviceTests {
                 sealedName: [],
                 networks: []
             )
-            try folder.fold(
+            try projector.apply(
                 [.deviceAdded(fact)],
                 at: LogIndex(index),
                 term: Term(1),
                 clock: HybridTimestamp(milliseconds: 1)
             )
-            return folder.takeBatch().1
+            return projector.takeBatch().1
         }
         #expect(try added(1, at: 1) == [])
-        #expect(try added(2, at: 2) == [.tokensVoided(userID: alice, deviceIDs: ["A"])])
+        #expect(try added(2, at: 2) == [.tokensRevoked(userID: alice, deviceIDs: ["A"])])
     }
 }

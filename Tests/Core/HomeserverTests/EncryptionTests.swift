@@ -9,7 +9,7 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
-@Suite("What an account keeps for its devices to encrypt with")
+@Suite("Storage of end-to-end encryption keys and to-device messages")
 struct EncryptionTests {
     private func begin() -> Command.Action {
         .setKeyBackup(
@@ -45,14 +45,14 @@ struct EncryptionTests {
         return .backUpKeys(BackUpKeys(userID: alice, version: version, keys: keys))
     }
 
-    @Test("An account has so many key backups and no more")
+    @Test("Creating more key backups than the account limit is rejected")
     func backups() throws {
         var leader = try Leader(withAccount: alice)
         for _ in 0..<SetKeyBackup.countMax { _ = try version(leader.run(begin())) }
         #expect(try leader.run(begin()).rejection?.code == .userLimitExceeded)
     }
 
-    @Test("A full backup takes better keys, and gives up what it has")
+    @Test("A full key backup rejects new keys but accepts better keys and deletions")
     func full() throws {
         var leader = try Leader(withAccount: alice)
         let version = try version(leader.run(begin()))
@@ -78,8 +78,8 @@ struct EncryptionTests {
         #expect(try count() == UInt64(most - together))
     }
 
-    @Test("Who ends their account leaves no keys and no backups")
-    func ended() throws {
+    @Test("Deactivating an account deletes its cross-signing keys and key backups")
+    func deactivated() throws {
         var leader = try Leader(withAccount: alice)
         let version = try version(leader.run(begin()))
         _ = try leader.run(keys(0..<3, in: version))
@@ -115,7 +115,9 @@ struct EncryptionTests {
         )
     }
 
-    @Test("A full inbox takes new messages, and gives up the oldest of whoever sent most")
+    @Test(
+        "A full to-device inbox accepts new messages and drops the oldest from the largest sender"
+    )
     func inbox() throws {
         var leader = try Leader(withAccount: alice)
         _ = try leader.run(login("D"))
@@ -131,11 +133,11 @@ struct EncryptionTests {
         }
         try send(3, by: "@few:t")
         for _ in 0..<10 { try send(1_000, by: "@many:t") }
-        #expect(try leader.reader.deviceTally(alice, "D").dropped == 0)
+        #expect(try leader.reader.deviceCounts(alice, "D").dropped == 0)
         try send(1, by: "@few:t")
-        let tally = try leader.reader.deviceTally(alice, "D")
-        #expect(tally.dropped == 500)
-        #expect(tally.waiting == 10_004 - 500)
+        let counts = try leader.reader.deviceCounts(alice, "D")
+        #expect(counts.dropped == 500)
+        #expect(counts.waiting == 10_004 - 500)
         var few = 0
         try leader.reader.toDevice(alice, "D") { _, row in
             if row.sender == "@few:t" { few += 1 }
@@ -144,20 +146,21 @@ struct EncryptionTests {
         #expect(few == 4)
     }
 
-    @Test("Rooms hear of other keys by the very record that has them: no crash comes between")
-    func spread() throws {
+    @Test("A key upload and its device list updates for rooms are committed in one log entry")
+    func deviceListUpdate() throws {
         var leader = try Leader(withAccount: alice)
         _ = try leader.run(login("D"))
         _ = try leader.run(join("!r:t", 1))
         let upload = UploadKeys(userID: alice, deviceID: "D", published: Array("{}".utf8))
         let facts = try #require(try leader.run(.uploadKeys(upload)).facts)
         #expect(facts.contains { if case .deviceKeysUploaded = $0 { true } else { false } })
-        #expect(tells(facts))
+        #expect(queuesOutboxMessage(facts))
     }
 
-    /// A room tells the account that its user has come in.
+    /// Returns the outbox delivery with which a room reports to the account that its user has
+    /// joined.
     private func join(_ room: RoomID, _ sequence: UInt64) -> Command.Action {
-        let joined = MembershipNoted(
+        let joined = MembershipChanged(
             userID: alice,
             roomID: room,
             membership: "join",
@@ -166,29 +169,29 @@ struct EncryptionTests {
             roomPartition: 1,
             position: 1,
             strippedState: [],
-            directTo: false
+            isDirect: false
         )
         return .deliverMessage(
             DeliverMessage(
                 source: PartitionID(1),
                 sequence: sequence,
                 after: nil,
-                message: .membershipNoted(joined)
+                message: .membershipChanged(joined)
             )
         )
     }
 
-    private func tells(_ facts: [Fact]?) -> Bool {
+    private func queuesOutboxMessage(_ facts: [Fact]?) -> Bool {
         (facts ?? []).contains { if case .outboxQueued = $0 { true } else { false } }
     }
 
     @Test(
-        "A room that the account hears of late is told of devices that changed meanwhile, and once"
+        "A room whose join reaches the account late is notified once of device changes in between"
     )
     func late() throws {
         var leader = try Leader(withAccount: alice)
         _ = try leader.run(login("D"))
-        #expect(try !tells(leader.run(join("!quiet:t", 1)).facts))
+        #expect(try !queuesOutboxMessage(leader.run(join("!quiet:t", 1)).facts))
         func upload(_ text: String) -> Command.Action {
             .uploadKeys(
                 UploadKeys(
@@ -199,18 +202,18 @@ struct EncryptionTests {
             )
         }
         _ = try leader.run(upload("a"))
-        // Others were busy.
+        // Unrelated entries advance the log.
         for _ in 0..<2_000 { try leader.record([]) }
-        #expect(try tells(leader.run(join("!r:t", 2)).facts))
-        // A new name comes back from each room.
-        #expect(try !tells(leader.run(join("!r:t", 3)).facts))
-        // Both are under way.
+        #expect(try queuesOutboxMessage(leader.run(join("!r:t", 2)).facts))
+        // After a display name change, each room reports the membership again.
+        #expect(try !queuesOutboxMessage(leader.run(join("!r:t", 3)).facts))
+        // The upload and the join are both in flight.
         var other = leader
         _ = try other.decide(upload("b"))
         guard case .append(let facts, _) = try other.decide(join("!s:t", 4)) else {
             throw MatrixError.notFound()
         }
-        #expect(tells(facts))
+        #expect(queuesOutboxMessage(facts))
         _ = try leader.decide(join("!s:t", 4))
         guard case .wait = try leader.decide(upload("c")) else {
             Issue.record("the room would never hear of it")
@@ -218,25 +221,25 @@ struct EncryptionTests {
         }
     }
 
-    @Test("Of ten thousand members with other devices none is passed over")
-    func everybody() throws {
+    @Test("A device list query returns all of 10,000 members whose devices changed")
+    func largeRoom() throws {
         let store = MemoryKeyValueStore(families: [.state], durability: .noWAL())
         let space = RowSpace.first(of: PartitionID(1))
-        var folder = RowFolder(space: space, store: store)
+        var projector = Projector(space: space, store: store)
         let room = RoomCreated(roomID: "!r:t", version: "11", keyID: 1, creator: alice)
         let users: [UserID] = (0..<10_000).map { "@u\($0):t" }
         let changed = users.map {
             Fact.deviceListChanged(DeviceListChanged(userID: $0, roomID: "!r:t"))
         }
         for (number, facts) in [[.roomCreated(room)], changed].enumerated() {
-            try folder.fold(
+            try projector.apply(
                 facts,
                 at: LogIndex(UInt64(number + 1)),
                 term: Term(1),
                 clock: HybridTimestamp(milliseconds: 1)
             )
         }
-        try store.write(folder.takeBatch().0, sync: false)
+        try store.write(projector.takeBatch().0, sync: false)
         let reader = StateReader(space, store)
         let row = try #require(try reader.room("!r:t"))
         let found = try reader.deviceLists(in: row, since: LogIndex(1), until: LogIndex(2))
@@ -244,7 +247,7 @@ struct EncryptionTests {
     }
 
     @Test(
-        "After a restore nobody is handed a key that was there, and its device sees that one is left, or none"
+        "After a restore, no earlier one-time key can be claimed, and the device sees a count of one or zero"
     )
     func restored() throws {
         var leader = try Leader(withAccount: alice)
@@ -259,38 +262,38 @@ struct EncryptionTests {
             fallbacks: [key("F")]
         )
         func claim() throws -> Bool {
-            let wish = ClaimKeys.Wish(deviceID: "D", algorithm: "a")
-            let outcome = try leader.run(.claimKeys(ClaimKeys(userID: alice, wishes: [wish])))
-            let answer = outcome.repeated.map { "\($0)" } ?? "\(outcome.decision)"
-            return answer.contains("a:F")
+            let request = ClaimKeys.DeviceKeyRequest(deviceID: "D", algorithm: "a")
+            let outcome = try leader.run(.claimKeys(ClaimKeys(userID: alice, requests: [request])))
+            let result = outcome.repeated.map { "\($0)" } ?? "\(outcome.decision)"
+            return result.contains("a:F")
         }
-        func void(_ last: NamedKey?) throws -> DeviceTallyRow {
+        func void(_ last: NamedKey?) throws -> DeviceCountsRow {
             let devices = [OneTimeKeysVoided.Device("D", last: last), .init("GONE", last: last)]
             try leader.record([
                 .oneTimeKeysVoided(OneTimeKeysVoided(userID: alice, devices: devices))
             ])
-            return try leader.reader.deviceTally(alice, "D")
+            return try leader.reader.deviceCounts(alice, "D")
         }
         _ = try leader.run(.uploadKeys(upload))
         #expect(try !claim())
-        // Also where it is restored twice.
+        // The same holds after a second restore.
         for _ in 0..<2 {
-            let tally = try void(key("2"))
-            #expect(tally.oneTime == ["a": 1] && tally.unusedFallbacks.isEmpty)
+            let counts = try void(key("2"))
+            #expect(counts.oneTime == ["a": 1] && counts.unusedFallbacks.isEmpty)
             #expect(try claim())
         }
-        // The same upload again brings nothing back.
+        // Repeating the upload does not make the keys available again.
         #expect(try leader.run(.uploadKeys(upload)).repeated == .done)
         #expect(try claim())
-        // What was held goes when others come.
+        // The withheld key is removed when the device uploads new keys.
         let next = UploadKeys(userID: alice, deviceID: "D", oneTime: [key("3"), key("4")])
         _ = try leader.run(.uploadKeys(next))
-        #expect(try leader.reader.deviceTally(alice, "D").oneTime == ["a": 2])
+        #expect(try leader.reader.deviceCounts(alice, "D").oneTime == ["a": 2])
         for _ in 0..<2 { #expect(try !claim()) }
         #expect(try claim())
-        // Of keys that were all handed out, none can be held.
+        // If all keys were already claimed, there is no key to withhold.
         #expect(try void(key("4")).oneTime.isEmpty)
-        // Nor does what was held outlive its device.
+        // A withheld key is deleted with its device.
         _ = try leader.run(
             .uploadKeys(UploadKeys(userID: alice, deviceID: "D", oneTime: [key("5")]))
         )
@@ -298,10 +301,10 @@ struct EncryptionTests {
         try leader.record([.devicesRemoved(DevicesRemoved(userID: alice, deviceIDs: ["D"]))])
         _ = try leader.run(login("D"))
         _ = try leader.run(.uploadKeys(upload))
-        #expect(try leader.reader.deviceTally(alice, "D").oneTime == ["a": 2])
+        #expect(try leader.reader.deviceCounts(alice, "D").oneTime == ["a": 2])
     }
 
-    @Test("A signature by a key that was replaced meanwhile is not kept")
+    @Test("A signature made with a key that has since been replaced is not stored")
     func stale() throws {
         var leader = try Leader(withAccount: alice)
         func key(_ name: String) -> [UInt8] {

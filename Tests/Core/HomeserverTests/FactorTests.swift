@@ -7,9 +7,9 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
-@Suite("What opens an account")
+@Suite("Authentication factors")
 struct FactorTests {
-    /// Where the clock of a `Leader` begins; each command takes it on by a second.
+    /// The initial time of a `Leader`'s clock, which advances by one second with each command.
     private let start: WallTime = 1_700_000_000_000
 
     private func change(_ changes: FactorChange..., device: DeviceID? = nil) -> Command.Action {
@@ -23,19 +23,21 @@ struct FactorTests {
         .init(id: [id], publicKey: [], signCount: count, name: "", createdAt: 0)
     }
 
-    @Test("A code of the app works once, and no earlier one after it")
+    @Test("A TOTP code works once and invalidates all earlier codes")
     func authenticator() throws {
         var leader = try Leader(withAccount: alice)
         #expect(try leader.run(change(.useAuthenticator(step: 9))).rejection?.status == 403)
         _ = try leader.run(change(.setAuthenticator(.init(secret: [1], lastStep: 5))))
         for (step, isRight) in [(5, false), (7, true), (7, false), (6, false), (8, true)] {
-            let refusal = try leader.run(change(.useAuthenticator(step: UInt64(step)))).rejection
-            #expect((refusal == nil) == isRight, "step \(step)")
+            let rejection = try leader.run(change(.useAuthenticator(step: UInt64(step)))).rejection
+            #expect((rejection == nil) == isRight, "step \(step)")
         }
     }
 
-    @Test("Of two who bring the same code at once, the second waits for what becomes of the first")
-    func atOnce() throws {
+    @Test(
+        "Of two concurrent uses of one recovery code, the second waits for the outcome of the first"
+    )
+    func concurrentUse() throws {
         var leader = try Leader(withAccount: alice)
         _ = try leader.run(change(.setRecoveryCodes([[1]])))
         guard case .append = try leader.decide(change(.useRecoveryCode([1]))),
@@ -56,16 +58,16 @@ struct FactorTests {
         #expect(try leader.run(change(.useRecoveryCode([2]))).rejection?.status == 403)
     }
 
-    @Test("A passkey answers each question once, and its count never falls")
+    @Test("A passkey challenge works once, and the signature counter never decreases")
     func passkeys() throws {
         var leader = try Leader(withAccount: alice)
         _ = try leader.run(
             change(.addPasskey(passkey(1, count: 5)), .addPasskey(passkey(2, count: 0)))
         )
         #expect(try leader.run(change(.addPasskey(passkey(1, count: 0)))).rejection?.status == 400)
-        func use(_ id: UInt8, _ count: UInt32, _ question: UInt8) throws -> Int? {
-            let question = ExpiringName([question], until: start.adding(milliseconds: 60_000))
-            return try leader.run(change(.usePasskey([id], signCount: count, question: question)))
+        func use(_ id: UInt8, _ count: UInt32, _ challenge: UInt8) throws -> Int? {
+            let challenge = ExpiringName([challenge], until: start.adding(milliseconds: 60_000))
+            return try leader.run(change(.usePasskey([id], signCount: count, challenge: challenge)))
                 .rejection?.status
         }
         #expect(try use(1, 5, 1) == 403, "the count stands still")
@@ -75,12 +77,12 @@ struct FactorTests {
         #expect(try use(3, 9, 3) == 403, "it is nobody's")
         let old = ExpiringName([9], until: start)
         #expect(
-            try leader.run(change(.usePasskey([2], signCount: 0, question: old))).rejection?.status
+            try leader.run(change(.usePasskey([2], signCount: 0, challenge: old))).rejection?.status
                 == 403
         )
     }
 
-    @Test("What an app password logged in goes with it, and nothing else")
+    @Test("Removing an app password logs out only the devices that used it")
     func appPasswords() throws {
         var leader = try Leader(withAccount: alice)
         let password = Factors.AppPassword(
@@ -105,7 +107,7 @@ struct FactorTests {
         #expect(try leader.reader.device(alice, "BOT") == nil)
     }
 
-    @Test("Of several changes all happen, or none")
+    @Test("Several factor changes in one command are applied atomically")
     func together() throws {
         var leader = try Leader(withAccount: alice)
         let wrong = change(.setRecoveryCodes([[1]]), .useAuthenticator(step: 1))
@@ -113,17 +115,17 @@ struct FactorTests {
         #expect(try leader.run(change(.useRecoveryCode([1]))).rejection?.status == 403)
     }
 
-    @Test("Each list has an end, and the refusal says what to do")
+    @Test("Adding a passkey above the limit fails with a message that says what to do")
     func limits() throws {
         var leader = try Leader(withAccount: alice)
         for number in 0..<UInt8(Factors.passkeysMax) {
             #expect(try leader.run(change(.addPasskey(passkey(number, count: 0)))).rejection == nil)
         }
-        let refusal = try leader.run(change(.addPasskey(passkey(99, count: 0)))).rejection
-        #expect(refusal?.status == 400 && refusal?.message.contains("Remove one") == true)
+        let rejection = try leader.run(change(.addPasskey(passkey(99, count: 0)))).rejection
+        #expect(rejection?.status == 400 && rejection?.message.contains("Remove one") == true)
     }
 
-    @Test("An account is open once there is no reason left to lock it")
+    @Test("An account is unlocked only when all of its lock reasons are cleared")
     func locks() throws {
         var leader = try Leader(withAccount: alice)
         func lock(_ reason: AccountLocks, _ isLocked: Bool) throws -> AccountLocks? {
@@ -132,19 +134,19 @@ struct FactorTests {
             return try leader.reader.account(alice)?.locks
         }
         #expect(try lock(.byAdministrator, true) == .byAdministrator)
-        #expect(try lock(.byDirectory, true) == [.byAdministrator, .byDirectory])
-        #expect(try lock(.byAdministrator, false) == .byDirectory)
-        #expect(try lock(.byDirectory, false) == [])
-        let nobody = LockAccount(userID: "@b:t", for: .byAdministrator, isLocked: true)
-        #expect(try leader.run(.lockAccount(nobody)).rejection?.status == 404)
+        #expect(try lock(.byLDAP, true) == [.byAdministrator, .byLDAP])
+        #expect(try lock(.byAdministrator, false) == .byLDAP)
+        #expect(try lock(.byLDAP, false) == [])
+        let unknownUser = LockAccount(userID: "@b:t", for: .byAdministrator, isLocked: true)
+        #expect(try leader.run(.lockAccount(unknownUser)).rejection?.status == 404)
     }
 
-    @Test("A closed account leaves nothing of it")
-    func closed() throws {
+    @Test("Deactivating an account deletes its authentication factors")
+    func deactivated() throws {
         var leader = try Leader(withAccount: alice)
         _ = try leader.run(change(.setRecoveryCodes([[1]])))
         _ = try leader.run(.deactivateAccount(DeactivateAccount(userID: alice, erase: false)))
-        #expect(try leader.reader.sealedFactors(of: alice) == nil)
+        #expect(try leader.reader.encryptedFactors(of: alice) == nil)
         #expect(try leader.run(change(.useRecoveryCode([1]))).rejection?.code == .userDeactivated)
     }
 }

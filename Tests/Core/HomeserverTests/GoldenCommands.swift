@@ -11,8 +11,8 @@ private let room: RoomID = "!r:t"
 private let time: WallTime = 1_700_000_000_000
 private let empty = Array("{}".utf8)
 private let anna = Member(userID: alice, keyID: 300, displayName: "Anna", avatarURL: nil)
-private let draft = LineDraft(
-    AuditAct("a", actor: alice, details: [AuditDetail("n", "v")]),
+private let draft = AuditEntryDraft(
+    AuditEvent("a", actor: alice, details: [AuditDetail("n", "v")]),
     month: MonthKeys(month: 1, names: 2, details: 3),
     actorKey: 4
 )
@@ -23,9 +23,10 @@ private let phone = AddDevice(
     displayName: "Phone"
 )
 
-/// Commands and the bytes that another implementation of `Specs/Reference/Formats/Commands.md` made of them,
-/// from the kind on. They may never change: a new layout is a new version, with golden bytes of its
-/// own.
+/// A command and its golden bytes, from the kind onwards, as produced by an independent
+/// implementation of `Specs/Reference/Formats/Commands.md`.
+///
+/// The bytes must never change. A new layout needs a new version with its own golden bytes.
 struct GoldenCommand: Sendable, CustomStringConvertible {
     let action: Command.Action
     let hex: String
@@ -33,7 +34,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
     var description: String { String("\(action)".prefix { $0 != "(" }) }
 
     static let all: [GoldenCommand] =
-        rooms + GoldenDesks.commands + accounts + directory + partitions
+        rooms + GoldenAdminAccess.commands + accounts + directory + partitions
 
     private static let rooms: [GoldenCommand] = [
         GoldenCommand(
@@ -74,7 +75,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
                         relation: Relation(kind: "m.thread", eventID: "$root"),
                         redacts: "$x"
                     ),
-                    answersRoom: true,
+                    returnsRoomID: true,
                     isDirect: false,
                     requiredMemberships: [.leave, .invite]
                 )
@@ -126,7 +127,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         ),
         GoldenCommand(
             action: .changePassword(
-                ChangePassword(userID: alice, passwordHash: "$h$", isRenewal: true)
+                ChangePassword(userID: alice, passwordHash: "$h$", isRehash: true)
             ),
             hex: "15030440613a740324682401"
         ),
@@ -204,7 +205,9 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "1c010440613a7402024431024432"
         ),
         GoldenCommand(
-            action: .takeUpRenewal(TakeUpRenewal(userID: alice, tokenMAC: [9, 8], renewal: 300)),
+            action: .confirmRefresh(
+                ConfirmRefresh(userID: alice, tokenMAC: [9, 8], generation: 300)
+            ),
             hex: "2f010440613a74020908ac02"
         ),
         GoldenCommand(
@@ -246,16 +249,16 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
                         .setAuthenticator(.init(secret: [1, 2], lastStep: 300)),
                         .removeAuthenticator, .useAuthenticator(step: 301),
                         .addPasskey(passkey), .removePasskey([5]),
-                        .usePasskey([5], signCount: 8, question: ExpiringName([9], until: time)),
+                        .usePasskey([5], signCount: 8, challenge: ExpiringName([9], until: time)),
                         .setRecoveryCodes([[1], [2]]), .useRecoveryCode([1]),
                         .addAppPassword(
                             .init(mac: [3], name: "bot", createdAt: time, expiresAt: 0)
                         ),
                         .removeAppPassword([3]), .useAppPassword([3], device: "DEV"),
-                        .link(ForeignIdentity(provider: "idp", subject: "s"), byUser: false),
-                        .unlink(ForeignIdentity(provider: "idp", subject: "s")),
+                        .link(ExternalIdentity(provider: "idp", subject: "s"), byUser: false),
+                        .unlink(ExternalIdentity(provider: "idp", subject: "s")),
                         .approve(ExpiringName([4], until: time)),
-                        .link(ForeignIdentity(provider: "idp", subject: "s"), byUser: true),
+                        .link(ExternalIdentity(provider: "idp", subject: "s"), byUser: true),
                     ]
                 )
             ),
@@ -286,36 +289,40 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "39010440613a740101"
         ),
         GoldenCommand(
-            action: .audited(Audited(.beginMonth(BeginMonth(5)), draft)),
+            action: .audited(Audited(.beginAuditMonth(BeginAuditMonth(5)), draft)),
             hex: "7801016109737563636565646564010440613a74000000000001016e01760001020304007b0105"
         ),
         GoldenCommand(
-            action: .noteActs(NoteActs([draft])),
+            action: .recordAuditEvents(RecordAuditEvents([draft])),
             hex: "790101016109737563636565646564010440613a74000000000001016e0176000102030400"
         ),
         GoldenCommand(action: .signCheckpoint(SignCheckpoint(seed: 1)), hex: "7a0101"),
-        GoldenCommand(action: .beginMonth(BeginMonth(300)), hex: "7b01ac02"),
-        GoldenCommand(action: .setAuditMemo(SetAuditMemo("n", "v")), hex: "7c01016e0176"),
+        GoldenCommand(action: .beginAuditMonth(BeginAuditMonth(300)), hex: "7b01ac02"),
+        GoldenCommand(action: .setAuditMetadata(SetAuditMetadata("n", "v")), hex: "7c01016e0176"),
         GoldenCommand(
-            action: .countFailures(CountFailures([.init(time: 6, count: 7, draft: draft)])),
+            action: .countLoginFailures(
+                CountLoginFailures([.init(time: 6, count: 7, draft: draft)])
+            ),
             hex: "7d01010607016109737563636565646564010440613a74000000000001016e0176000102030400"
         ),
         GoldenCommand(
-            action: .setForeignAccount(SetForeignAccount("n", userID: alice, basis: nil)),
+            action: .setExternalAccount(
+                SetExternalAccount("n", userID: alice, expectedUserID: nil)
+            ),
             hex: "3a01016e010440613a7400"
         ),
         GoldenCommand(
-            action: .createForeignAccount(
-                CreateForeignAccount(
+            action: .createExternalAccount(
+                CreateExternalAccount(
                     userID: alice,
-                    for: ForeignIdentity(provider: "idp", subject: "s"),
+                    for: ExternalIdentity(provider: "idp", subject: "s"),
                     displayName: "Ada"
                 )
             ),
             hex: "3b010440613a740369647001730103416461"
         ),
         GoldenCommand(
-            action: .endPageSessions(EndPageSessions(of: alice)),
+            action: .endBrowserSessions(EndBrowserSessions(of: alice)),
             hex: "37010440613a74"
         ),
         GoldenCommand(
@@ -333,7 +340,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             action: .claimKeys(
                 ClaimKeys(
                     userID: alice,
-                    wishes: [.init(deviceID: "D", algorithm: "a")],
+                    requests: [.init(deviceID: "D", algorithm: "a")],
                     claimant: "@b:t"
                 )
             ),
@@ -352,9 +359,9 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         ),
         GoldenCommand(
             action: .takeToDevice(
-                TakeToDevice(
+                AcknowledgeToDevice(
                     userID: alice,
-                    places: [ToDevicePlace(deviceID: "D", position: StreamPosition(5))]
+                    positions: [ToDevicePosition(deviceID: "D", position: StreamPosition(5))]
                 )
             ),
             hex: "25010440613a740101440000000000000005"
@@ -399,7 +406,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         ),
         GoldenCommand(
             action: .notePushed(
-                NotePushed(
+                RecordPushProgress(
                     EventsPushed(
                         userID: alice,
                         id: PusherID(app: "app", pushKey: "key"),
@@ -491,7 +498,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "33010205ac02"
         ),
         GoldenCommand(
-            action: .restateKeys(RestateKeys(epoch: 3, limit: 128)),
+            action: .rewrapKeys(RewrapKeys(epoch: 3, limit: 128)),
             hex: "3401000000038001"
         ),
         GoldenCommand(

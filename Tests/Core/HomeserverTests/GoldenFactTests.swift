@@ -12,15 +12,16 @@ struct GoldenFactTests {
         return writer.bytes
     }
 
-    @Test("A fact is written and read as it always was", arguments: GoldenFact.all)
-    func bothWays(golden: GoldenFact) throws {
+    @Test("A fact encodes to and decodes from its golden bytes", arguments: GoldenFact.all)
+    func roundTrip(golden: GoldenFact) throws {
         #expect(hexadecimal(encode(golden.fact)) == golden.hex)
         var reader = ByteReader(bytes(golden.hex))
         #expect(try Fact(from: &reader) == golden.fact)
         try reader.expectEnd()
     }
 
-    /// A switch without a default: a new kind does not compile here before it has golden bytes.
+    /// The switch has no default, so a new kind causes a compile error here as a reminder to add
+    /// golden bytes.
     private func name(_ fact: Fact) -> String {
         switch fact {
         case .roomCreated: "roomCreated"
@@ -35,11 +36,11 @@ struct GoldenFactTests {
         case .deviceAdded: "deviceAdded"
         case .deviceRenamed: "deviceRenamed"
         case .devicesRemoved: "devicesRemoved"
-        case .tokensRenewed: "tokensRenewed"
+        case .tokensRefreshed: "tokensRenewed"
         case .profileSet: "profileSet"
         case .accountDataSet: "accountDataSet"
         case .filterStored: "filterStored"
-        case .membershipNoted: "membershipNoted"
+        case .membershipChanged: "membershipNoted"
         case .roomForgotten: "roomForgotten"
         case .loginTokenIssued: "loginTokenIssued"
         case .loginTokenSpent: "loginTokenSpent"
@@ -49,11 +50,11 @@ struct GoldenFactTests {
         case .roleSet: "roleSet"
         case .erasureSet: "erasureSet"
         case .accountLocked: "accountLocked"
-        case .auditLineAdded: "auditLineAdded"
+        case .auditEntryAdded: "auditLineAdded"
         case .checkpointSigned: "checkpointSigned"
-        case .monthBegun: "monthBegun"
-        case .auditMemoSet: "auditMemoSet"
-        case .foreignAccountSet: "foreignAccountSet"
+        case .auditMonthBegun: "monthBegun"
+        case .auditMetadataSet: "auditMemoSet"
+        case .externalAccountSet: "foreignAccountSet"
         case .deviceKeysUploaded: "deviceKeysUploaded"
         case .keysClaimed: "keysClaimed"
         case .toDeviceSent: "toDeviceSent"
@@ -78,30 +79,30 @@ struct GoldenFactTests {
         case .outboxReceived: "outboxReceived"
         case .outboxAcknowledged: "outboxAcknowledged"
         case .keyBlockGranted: "keyBlockGranted"
-        case .profileSpread: "profileSpread"
-        case .departureAsked: "departureAsked"
+        case .profileUpdateRequested: "profileSpread"
+        case .leaveRequested: "departureAsked"
         case .keysCreated: "keysCreated"
         case .keysDestroyed: "keysDestroyed"
         case .keyLogBegun: "keyLogBegun"
-        case .keysRestated: "keysRestated"
+        case .keysRewrapped: "keysRestated"
         case .nodeChanged: "nodeChanged"
-        case .accessListSet: "accessListSet"
-        case .listTrialSet: "listTrialSet"
-        case .deskCodeSet: "deskCodeSet"
-        case .deskLoginsSet: "deskLoginsSet"
+        case .ipRulesChanged: "accessListSet"
+        case .pendingRuleChangeSet: "listTrialSet"
+        case .deviceCodeSet: "deskCodeSet"
+        case .cliLoginsSet: "deskLoginsSet"
         case .joinTokenSet: "joinTokenSet"
         case .backupPlanSet: "backupPlanSet"
         case .backupDrilled: "backupDrilled"
         case .clusterRestored: "clusterRestored"
         case .recordAppended: "recordAppended"
-        case .commandAnswered: "commandAnswered"
+        case .commandCompleted: "commandAnswered"
         }
     }
 
-    @Test("Every kind that can be read has golden bytes")
+    @Test("Every decodable fact kind has golden bytes")
     func complete() {
         let golden = Set(GoldenFact.all.map { bytes($0.hex)[0] })
-        // Whatever a kind's number is, an empty body tells whether there is one.
+        // Decoding an empty body shows whether a kind with this number exists.
         let known = (UInt8.min...UInt8.max).filter { kind in
             var reader = ByteReader([kind, 1])
             do {
@@ -116,7 +117,7 @@ struct GoldenFactTests {
         #expect(Set(GoldenFact.all.map { name($0.fact) }).count == known.count)
     }
 
-    @Test("Another version of a fact or an event is refused", arguments: GoldenFact.all)
+    @Test("Decoding rejects a fact with an unknown version", arguments: GoldenFact.all)
     func versions(golden: GoldenFact) {
         var other = bytes(golden.hex)
         other[1] += 1
@@ -126,7 +127,7 @@ struct GoldenFactTests {
         }
     }
 
-    @Test("Every fact that is cut short is refused", arguments: GoldenFact.all)
+    @Test("Decoding rejects every truncated fact", arguments: GoldenFact.all)
     func short(golden: GoldenFact) {
         let whole = bytes(golden.hex)
         for count in 0..<whole.count {
@@ -135,7 +136,7 @@ struct GoldenFactTests {
         }
     }
 
-    @Test("An entry's body is its version, a count, and the facts one after another")
+    @Test("An entry body consists of a version, a count and the concatenated facts")
     func entry() throws {
         let removed = Fact.aliasRemoved(AliasRemoved(alias: "#n:t"))
         let forgotten = Fact.roomForgotten(RoomForgotten(userID: "@a:t", roomID: "!r:t"))
@@ -145,23 +146,23 @@ struct GoldenFactTests {
     }
 
     @Test(
-        "A command's answer is written and read as it always was",
+        "A command result encodes to and decodes from its golden bytes",
         arguments: [
-            (CommandAnswer.done, "00"), (.event("$e"), "01022465"),
+            (CommandResult.done, "00"), (.event("$e"), "01022465"),
             (.room("!r:t"), "020421723a74"), (.device("DEV"), "0303444556"), (.text("x"), "040178"),
         ]
     )
-    func answers(answer: CommandAnswer, golden: String) throws {
-        #expect(hexadecimal(answer.encoded) == golden)
-        #expect(try CommandAnswer(bytes(golden)) == answer)
+    func results(result: CommandResult, golden: String) throws {
+        #expect(hexadecimal(result.encoded) == golden)
+        #expect(try CommandResult(bytes(golden)) == result)
     }
 
-    @Test("A record is kept as soon as one of its facts is")
+    @Test("A log entry is permanent if any of its facts is permanent")
     func retention() {
-        let kept = Fact.aliasRemoved(AliasRemoved(alias: "#n:t"))
-        let passing = Fact.loginTokenSpent(LoginTokenSpent(userID: "@a:t", tokenMAC: [1]))
-        #expect(EntryBody.retention(of: [passing]) == .passing)
-        #expect(EntryBody.retention(of: [passing, kept]) == .kept)
-        #expect(EntryBody.retention(of: []) == .passing)
+        let permanent = Fact.aliasRemoved(AliasRemoved(alias: "#n:t"))
+        let compactable = Fact.loginTokenSpent(LoginTokenSpent(userID: "@a:t", tokenMAC: [1]))
+        #expect(EntryBody.retention(of: [compactable]) == .compactable)
+        #expect(EntryBody.retention(of: [compactable, permanent]) == .permanent)
+        #expect(EntryBody.retention(of: []) == .compactable)
     }
 }

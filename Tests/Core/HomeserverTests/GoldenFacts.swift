@@ -8,15 +8,17 @@ private let alice: UserID = "@a:t"
 private let room: RoomID = "!r:t"
 private let time: WallTime = 1_700_000_000_000
 
-/// Facts and the bytes that another implementation of `Specs/Reference/Formats/Facts.md` made of them. They
-/// may never change: a new layout is a new version, with golden bytes of its own.
+/// A fact and its golden bytes, as produced by an independent implementation of
+/// `Specs/Reference/Formats/Facts.md`.
+///
+/// The bytes must never change. A new layout needs a new version with its own golden bytes.
 struct GoldenFact: Sendable, CustomStringConvertible {
     let fact: Fact
     let hex: String
 
     var description: String { String("\(fact)".prefix { $0 != "(" }) }
 
-    /// Every field is set.
+    /// An event with every field set.
     private static let full = StoredEvent(
         eventID: "$e",
         type: "m.room.member",
@@ -42,7 +44,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
         contentSize: 77
     )
 
-    /// No field is set that need not be.
+    /// An event with only the required fields set.
     static let bare = StoredEvent(
         eventID: "$m",
         type: "m.room.message",
@@ -70,7 +72,8 @@ struct GoldenFact: Sendable, CustomStringConvertible {
         timestamp: time
     )
 
-    static let all: [GoldenFact] = rooms + GoldenDesks.facts + accounts + directory + partitions
+    static let all: [GoldenFact] =
+        rooms + GoldenAdminAccess.facts + accounts + directory + partitions
 
     private static let rooms: [GoldenFact] = [
         GoldenFact(
@@ -131,14 +134,14 @@ struct GoldenFact: Sendable, CustomStringConvertible {
                     keyID: 9,
                     createdAt: time,
                     isAdministrator: true,
-                    sealedCredentials: [1, 2]
+                    encryptedCredentials: [1, 2]
                 )
             ),
             hex: "1e010440613a740980d095ffbc3101020102"
         ),
         GoldenFact(
             fact: .credentialsChanged(
-                CredentialsChanged(userID: alice, sealedCredentials: [3], passwordVersion: 300)
+                CredentialsChanged(userID: alice, encryptedCredentials: [3], passwordVersion: 300)
             ),
             hex: "1f020440613a740103ac02"
         ),
@@ -168,13 +171,13 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "23010440613a74020344455603504f54"
         ),
         GoldenFact(
-            fact: .tokensRenewed(
-                TokensRenewed(tokenMAC: [7, 7], renewal: 300, takenUpAt: time)
+            fact: .tokensRefreshed(
+                TokensRenewed(tokenMAC: [7, 7], generation: 300, confirmedAt: time)
             ),
             hex: "3502020707ac0280d095ffbc31"
         ),
         GoldenFact(
-            fact: .profileSet(ProfileSet(userID: alice, sealed: [10])),
+            fact: .profileSet(ProfileSet(userID: alice, ciphertext: [10])),
             hex: "24010440613a74010a"
         ),
         GoldenFact(
@@ -188,8 +191,8 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "26010440613a740166010c"
         ),
         GoldenFact(
-            fact: .membershipNoted(
-                MembershipNoted(
+            fact: .membershipChanged(
+                MembershipChanged(
                     userID: alice,
                     roomID: room,
                     membership: "invite",
@@ -198,7 +201,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
                     roomPartition: 3,
                     position: 1_024,
                     strippedState: [bare],
-                    directTo: true
+                    isDirect: true
                 )
             ),
             hex: "27010440613a740421723a7406696e766974650224650440623a740003000000000000"
@@ -237,7 +240,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "43010440613a7401010d80d095ffbc31"
         ),
         GoldenFact(
-            fact: .factorsSet(FactorsSet(userID: alice, sealed: [1, 2])),
+            fact: .factorsSet(FactorsSet(userID: alice, ciphertext: [1, 2])),
             hex: "44010440613a74020102"
         ),
         GoldenFact(
@@ -249,18 +252,18 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "8d010169010221720440613a74ac0200"
         ),
         GoldenFact(
-            fact: .accountLocked(AccountLocked(userID: alice, locks: .byDirectory)),
+            fact: .accountLocked(AccountLocked(userID: alice, locks: .byLDAP)),
             hex: "45010440613a7402"
         ),
-        GoldenFact(fact: .auditLineAdded(AuditLineAdded(leaf: [1, 2])), hex: "7801020102"),
+        GoldenFact(fact: .auditEntryAdded(AuditEntryAdded(leaf: [1, 2])), hex: "7801020102"),
         GoldenFact(fact: .checkpointSigned(CheckpointSigned(note: "n")), hex: "7901016e"),
         GoldenFact(
-            fact: .monthBegun(MonthBegun(MonthKeys(month: 300, names: 2, details: 3))),
+            fact: .auditMonthBegun(AuditMonthBegun(MonthKeys(month: 300, names: 2, details: 3))),
             hex: "7a01ac020203"
         ),
-        GoldenFact(fact: .auditMemoSet(AuditMemoSet("n", [9])), hex: "7b01016e0109"),
+        GoldenFact(fact: .auditMetadataSet(AuditMetadataSet("n", [9])), hex: "7b01016e0109"),
         GoldenFact(
-            fact: .foreignAccountSet(ForeignAccountSet("n", userID: alice)),
+            fact: .externalAccountSet(ExternalAccountSet("n", userID: alice)),
             hex: "4a01016e010440613a74"
         ),
         GoldenFact(
@@ -292,7 +295,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
                     sender: "@b:t",
                     type: "m.t",
                     deliveries: [.init(deviceIDs: ["D"], sealed: [1, 2])],
-                    dropped: [ToDevicePlace(deviceID: "D", position: StreamPosition(5))]
+                    dropped: [ToDevicePosition(deviceID: "D", position: StreamPosition(5))]
                 )
             ),
             hex: "2e010440613a740440623a74036d2e7401010144020102010144"
@@ -302,7 +305,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             fact: .toDeviceTaken(
                 ToDeviceTaken(
                     userID: alice,
-                    places: [ToDevicePlace(deviceID: "D", position: StreamPosition(5))]
+                    positions: [ToDevicePosition(deviceID: "D", position: StreamPosition(5))]
                 )
             ),
             hex: "2f010440613a740101440000000000000005"
@@ -312,7 +315,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
                 CrossSigningSet(
                     userID: alice,
                     keys: CrossSigningKeys(master: [1], selfSigning: [2, 3]),
-                    isOther: true
+                    replacesKeys: true
                 )
             ),
             hex: "30010440613a7401010202030001"
@@ -478,13 +481,18 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "3f01ac0240"
         ),
         GoldenFact(
-            fact: .profileSpread(
-                ProfileSpread(userID: alice, roomID: room, sealedProfile: [14], userKeyID: 300)
+            fact: .profileUpdateRequested(
+                ProfileUpdateRequested(
+                    userID: alice,
+                    roomID: room,
+                    encryptedProfile: [14],
+                    userKeyID: 300
+                )
             ),
             hex: "40010440613a740421723a74010eac02"
         ),
         GoldenFact(
-            fact: .departureAsked(DepartureAsked(userID: alice, roomID: room, userKeyID: 300)),
+            fact: .leaveRequested(LeaveRequested(userID: alice, roomID: room, userKeyID: 300)),
             hex: "41010440613a740421723a74ac02"
         ),
         GoldenFact(
@@ -504,19 +512,25 @@ struct GoldenFact: Sendable, CustomStringConvertible {
                     destroyedUnder: 2,
                     nextKeyID: 300,
                     numbers: [KeyLogBegun.LastNumber(target: 258, last: 300)],
-                    waiting: [KeyLogBegun.Waiting(target: 258, sequence: 300, message: [15, 16])],
+                    queued: [
+                        KeyLogBegun.QueuedOutboxMessage(
+                            target: 258,
+                            sequence: 300,
+                            message: [15, 16]
+                        )
+                    ],
                     group: [18]
                 )
             ),
             hex: "48010000000300000002ac02010102ac02010102ac02020f100112"
         ),
         GoldenFact(
-            fact: .keysRestated(
-                KeysRestated(
+            fact: .keysRewrapped(
+                KeysRewrapped(
                     epoch: 3,
                     through: 300,
                     isLast: true,
-                    keys: [KeysRestated.Key(id: 1, wrapped: [15])],
+                    keys: [KeysRewrapped.Key(id: 1, wrapped: [15])],
                     destroyed: [2..<300]
                 )
             ),
@@ -526,7 +540,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             fact: .nodeChanged(
                 NodeChanged(
                     node: NodeID(258),
-                    standing: .draining,
+                    state: .draining,
                     description: NodeDescription(
                         name: "n3",
                         address: "h:1",
@@ -571,10 +585,10 @@ struct GoldenFact: Sendable, CustomStringConvertible {
         GoldenFact(
             fact: .clusterRestored(
                 ClusterRestored(
-                    incarnation: 2,
-                    history: 9,
+                    timeline: 2,
+                    historyID: 9,
                     at: 3,
-                    moment: 4,
+                    restorePoint: 4,
                     ends: [.init(PartitionID(5), LogIndex(6))]
                 )
             ),
@@ -583,11 +597,11 @@ struct GoldenFact: Sendable, CustomStringConvertible {
         ),
         GoldenFact(fact: .recordAppended(RecordAppended(bytes: [9, 8])), hex: "6401020908"),
         GoldenFact(
-            fact: .commandAnswered(
-                CommandAnswered(
+            fact: .commandCompleted(
+                CommandCompleted(
                     command: CommandID(high: 0x0102_0304_0506_0708, low: 9),
                     expiresAt: time,
-                    answer: CommandAnswer.event("$e").encoded
+                    result: CommandResult.event("$e").encoded
                 )
             ),
             hex: "50010102030405060708000000000000000980d095ffbc310401022465"

@@ -14,19 +14,21 @@ private let time: WallTime = 1_700_000_000_000
 extension RoleRow {
     static var golden: RoleRow {
         var row = RoleRow(role: .support)
-        (row.revision, row.tenure, row.provider) = (2, 1, "p")
-        (row.lapsesAt, row.leavesUntil) = (300, 4)
-        row.add(patron: alice, at: 3)
+        (row.revision, row.roleGeneration, row.provider) = (2, 1, "p")
+        (row.expiresAt, row.departingUntil) = (300, 4)
+        row.add(provisioner: alice, at: 3)
         return row
     }
 }
 
 extension ErasureRow {
-    static let golden = ErasureRow(subject: "!r", asker: alice, askedAt: 300)
+    static let golden = ErasureRow(subject: "!r", requester: alice, requestedAt: 300)
 }
 
-/// Rows and the bytes that another implementation of `Specs/Reference/Formats/Keyspace.md` made of them. They
-/// may never change: a row that is laid out anew is a new version, with golden bytes of its own.
+/// Tests that compare rows with golden bytes produced by an independent implementation of
+/// `Specs/Reference/Formats/Keyspace.md`.
+///
+/// The bytes must never change. A new row layout needs a new version with its own golden bytes.
 @Suite("Golden rows")
 struct GoldenRowTests {
     private static let eventHex =
@@ -42,35 +44,35 @@ struct GoldenRowTests {
         #expect(throws: DecodeError.trailingBytes(1)) { try R(bytes(golden) + [0]) }
     }
 
-    @Test("Rows of lists, and of logins of the command line")
-    func desks() throws {
-        try check(GoldenDesks.list, "01" + GoldenDesks.listHex)
-        try check(GoldenDesks.trial, "01" + GoldenDesks.trialHex)
-        try check(GoldenDesks.approval, "01" + GoldenDesks.approvalHex)
+    @Test("IP rule and CLI login rows match their golden bytes")
+    func adminAccess() throws {
+        try check(GoldenAdminAccess.list, "01" + GoldenAdminAccess.listHex)
+        try check(GoldenAdminAccess.pendingChange, "01" + GoldenAdminAccess.pendingChangeHex)
+        try check(GoldenAdminAccess.approval, "01" + GoldenAdminAccess.approvalHex)
     }
 
-    @Test("The key of an accessList row contains the names of the role and the listener")
+    @Test("The key of an IP rule row contains the names of the role and the listener")
     func accessListKey() {
         let keys = StateKeys(RowSpace(.control, .first))
-        func check(_ scope: ListScope, _ golden: String) {
-            #expect(keys.accessList(scope).bytes == bytes("000001a8") + Array(golden.utf8))
+        func check(_ scope: IPRuleScope, _ golden: String) {
+            #expect(keys.ipRuleSet(scope).bytes == bytes("000001a8") + Array(golden.utf8))
         }
-        check(ListScope(), "role=any listener=any")
-        check(ListScope(role: .support, listener: .admin), "role=support listener=admin")
+        check(IPRuleScope(), "role=any listener=any")
+        check(IPRuleScope(role: .support, listener: .admin), "role=support listener=admin")
         let roles = "owner administrator operator moderator auditor support user bot"
         #expect(Role.allCases.map(\.name).joined(separator: " ") == roles)
         #expect(Listener.allCases.map(\.name) == ["client", "admin", "metrics"])
     }
 
-    @Test("Rows of the record")
-    func record() throws {
+    @Test("Audit log rows match their golden bytes")
+    func auditLog() throws {
         try check(MonthKeys(month: 300, names: 2, details: 3), "01ac020203")
         var tree = MerkleTree()
         tree.append(.zero)
         try check(AuditTreeRow(tree), "010000000000000001" + String(repeating: "00", count: 32))
     }
 
-    @Test("Rows of a partition itself")
+    @Test("Partition metadata rows match their golden bytes")
     func partition() throws {
         try check(
             AppliedRow(index: LogIndex(5), term: Term(6), clock: HybridTimestamp(7)),
@@ -78,7 +80,7 @@ struct GoldenRowTests {
         )
         try check(GroupRow(since: LogIndex(5), group: [1, 2]), "010000000000000005020102")
         try check(
-            CommandResultRow(expiresAt: time, answer: CommandAnswer.done.encoded),
+            CommandResultRow(expiresAt: time, result: CommandResult.done.encoded),
             "0180d095ffbc310100"
         )
         try check(KeyBlockRow(ranges: [5..<7, 300..<301]), "01020507ac02ad02")
@@ -92,7 +94,7 @@ struct GoldenRowTests {
         try check(erasure, "0100000001000000020000000000000009ac02c80101")
     }
 
-    @Test("Rows of rooms")
+    @Test("Room rows match their golden bytes")
     func rooms() throws {
         try check(
             RoomRow(number: 1_024, version: "11", keyID: 300, creator: alice),
@@ -105,8 +107,8 @@ struct GoldenRowTests {
         head.counts = RoomCounts(
             joined: 4,
             invited: 5,
-            people: 300,
-            introduced: 6,
+            members: 300,
+            addedByOthers: 6,
             memberBytes: 301,
             entries: 7,
             bytes: 302
@@ -148,7 +150,7 @@ struct GoldenRowTests {
         )
     }
 
-    @Test("Rows of relations")
+    @Test("Relation rows match their golden bytes")
     func relations() throws {
         var row = RelationRow(GoldenFact.bare, as: "m.thread", to: StreamPosition(1_024))
         row.thread = "$r"
@@ -167,7 +169,7 @@ struct GoldenRowTests {
         try check(summary, "010203048010")
     }
 
-    @Test("Rows of pushers")
+    @Test("Pusher rows match their golden bytes")
     func pushers() throws {
         try check(
             PusherRow(deviceID: "D", setAt: time, sealed: [1, 2]),
@@ -175,12 +177,12 @@ struct GoldenRowTests {
         )
     }
 
-    @Test("Rows of the control plane")
+    @Test("Control partition rows match their golden bytes")
     func control() throws {
         var description = NodeDescription(name: "n3", address: "h:1", region: "eu", zone: "a")
         description.key = [1, 2]
         try check(
-            NodeRow(standing: .removed, description: description),
+            NodeRow(state: .removed, description: description),
             "0203026e3303683a310265750161020102"
         )
         try check(
@@ -189,36 +191,36 @@ struct GoldenRowTests {
         )
     }
 
-    @Test("Rows of roles and approvals")
+    @Test("Role and erasure approval rows match their golden bytes")
     func roles() throws {
         try check(RoleRow.golden, "01020101060170ac02010440613a740304")
         try check(RoleRow(), "010000000000000000")
         try check(ErasureRow.golden, "010221720440613a74ac0200")
     }
 
-    @Test("Rows of accounts and aliases")
+    @Test("Account and alias rows match their golden bytes")
     func accounts() throws {
         var account = AccountRow(
             keyID: 300,
             createdAt: time,
             isAdministrator: true,
             isDeactivated: false,
-            sealedCredentials: [1, 2, 3]
+            encryptedCredentials: [1, 2, 3]
         )
         account.passwordVersion = 300
         account.networks = [258]
-        account.locks = .byDirectory
+        account.locks = .byLDAP
         try check(account, "03ac0280d095ffbc31010003010203ac0201000000000000010202")
         try check(
             DeviceRow(tokenMAC: [9, 8], createdAt: time, sealedName: [4]),
             "0102090880d095ffbc310104"
         )
-        var token = TokenRow(userID: alice, deviceID: "DEV", renewal: 300)
-        token.renewedAt = time
+        var token = TokenRow(userID: alice, deviceID: "DEV", refreshGeneration: 300)
+        token.refreshedAt = time
         try check(token, "030440613a7403444556ac0280d095ffbc31")
-        try check(SealedRow(index: LogIndex(5), sealed: [1, 2]), "010000000000000005020102")
-        try check(ForeignAccountRow(userID: "@a:t"), "010440613a74")
-        try check(AccountDataTallyRow(items: 3, bytes: 300), "0103ac02")
+        try check(EncryptedRow(index: LogIndex(5), ciphertext: [1, 2]), "010000000000000005020102")
+        try check(ExternalAccountRow(userID: "@a:t"), "010440613a74")
+        try check(AccountDataUsageRow(items: 3, bytes: 300), "0103ac02")
         try check(
             MembershipRow(
                 index: LogIndex(5),
@@ -249,7 +251,7 @@ struct GoldenRowTests {
         )
     }
 
-    @Test("What opens an account, as it is sealed")
+    @Test("The plaintext encoding of authentication factors matches its golden bytes")
     func factors() throws {
         var factors = Factors()
         factors.authenticator = .init(secret: [1, 2], lastStep: 300)
@@ -259,8 +261,8 @@ struct GoldenRowTests {
         factors.recoveryCodes = [[1]]
         factors.appPasswords = [.init(mac: [3], name: "bot", createdAt: time, expiresAt: 0)]
         factors.appPasswords[0].devices = ["DEV"]
-        factors.identities = [ForeignIdentity(provider: "idp", subject: "s")]
-        factors.answered = [ExpiringName([9], until: time)]
+        factors.identities = [ExternalIdentity(provider: "idp", subject: "s")]
+        factors.usedChallenges = [ExpiringName([9], until: time)]
         factors.userLinks = factors.identities
         let golden =
             "0201020102ac02010105010600000007016b80d095ffbc3101010101010303626f7480d095ffbc31"
@@ -269,7 +271,7 @@ struct GoldenRowTests {
         #expect(try Factors(versioned: bytes(golden)[...]) == factors)
     }
 
-    @Test("Rows of devices' keys and messages are written and read as they always were")
+    @Test("Device key and to-device message rows match their golden bytes")
     func devices() throws {
         let key = NamedKey(name: "a:1", content: [0x32])
         try check(
@@ -281,13 +283,13 @@ struct GoldenRowTests {
             OneTimeKeyNameRow(position: StreamPosition(5), digest: 6),
             "0100000000000000050000000000000006"
         )
-        var tally = DeviceTallyRow(since: LogIndex(7))
-        tally.oneTime = ["a": 2]
-        tally.unusedFallbacks = ["b"]
-        tally.waiting = 3
-        tally.waitingBytes = 5
-        tally.dropped = 4
-        try check(tally, "0107010161020101620305" + "04")
+        var counts = DeviceCountsRow(since: LogIndex(7))
+        counts.oneTime = ["a": 2]
+        counts.unusedFallbacks = ["b"]
+        counts.waiting = 3
+        counts.waitingBytes = 5
+        counts.dropped = 4
+        try check(counts, "0107010161020101620305" + "04")
         try check(
             CrossSigningKeys(master: [1], selfSigning: [2, 3], userSigning: []),
             "0101010202" + "0300"
@@ -307,7 +309,7 @@ struct GoldenRowTests {
         )
     }
 
-    @Test("Rows of uploaded files")
+    @Test("Media rows match their golden bytes")
     func media() throws {
         let (blob, digits) = (
             Digest([UInt8](repeating: 0xAA, count: 32)), String(repeating: "aa", count: 32)
@@ -327,11 +329,11 @@ struct GoldenRowTests {
         )
         let details = MediaDetails(key: [7], type: "image/png", name: "p")
         #expect(hexadecimal(details.withVersion()) == "01010709696d6167652f706e670170")
-        var tally = MediaTallyRow()
-        (tally.files, tally.bytes) = (2, 300)
-        tally.awaited = [.init(mediaID: "m", until: time)]
-        try check(tally, "0102ac0201016d80d095ffbc31")
-        try check(BlobNoteRow(size: 300), "0101ac02")
-        try check(BlobNoteRow(size: nil), "010000")
+        var counts = MediaUsageRow()
+        (counts.files, counts.bytes) = (2, 300)
+        counts.awaited = [.init(mediaID: "m", until: time)]
+        try check(counts, "0102ac0201016d80d095ffbc31")
+        try check(BlobChangeRow(size: 300), "0101ac02")
+        try check(BlobChangeRow(size: nil), "010000")
     }
 }

@@ -4,9 +4,9 @@ import Primitives
 import TestLiterals
 import Testing
 
-@Suite("Who joins the cluster")
+@Suite("Join tokens")
 struct JoinTokenTests {
-    /// Where the clock of a `Leader` begins; each command takes it on by a second.
+    /// The initial time of a `Leader`'s clock, which advances by one second with each command.
     private let start: WallTime = 1_700_000_000_000
 
     private func add(
@@ -23,12 +23,12 @@ struct JoinTokenTests {
         .admitNode(AdmitNode(tokenHash: [hash], key: [key], address: "h:\(key)"))
     }
 
-    /// Decides, and records what follows.
+    /// Runs a command and returns whether it produced a log entry.
     private func run(_ leader: inout Leader, _ action: Command.Action) throws -> Bool {
         try leader.run(action).facts != nil
     }
 
-    @Test("A token lets one machine in, which may ask again")
+    @Test("A join token admits one node, which may retry its request")
     func once() throws {
         var leader = try Leader(seed: 1, of: .control)
         #expect(try run(&leader, add("b", 1)))
@@ -36,7 +36,7 @@ struct JoinTokenTests {
         #expect(try run(&leader, admit(2, 7)))
         #expect(try leader.reader.node(NodeID(2))?.description.name == "c")
         #expect(try leader.reader.node(NodeID(2))?.description.key == [7])
-        // It did not hear the answer.
+        // The node did not receive the response and retries.
         #expect(try run(&leader, admit(2, 7)))
         #expect(try leader.reader.nodes().map(\.id) == [NodeID(2)])
         #expect(try !run(&leader, admit(2, 8)), "another machine with the same line")
@@ -45,7 +45,7 @@ struct JoinTokenTests {
         #expect(try leader.reader.nodes().count == 2)
     }
 
-    @Test("Nobody comes in with a token that is made up, expired or revoked")
+    @Test("An unknown, expired or revoked join token admits no node")
     func refused() throws {
         var leader = try Leader(seed: 1, of: .control)
         #expect(try !run(&leader, admit(1, 7)))
@@ -58,7 +58,7 @@ struct JoinTokenTests {
         #expect(try leader.reader.nodes().isEmpty)
     }
 
-    @Test("A node that was removed comes back under another number only")
+    @Test("A removed node can rejoin only with a new node ID")
     func removed() throws {
         var leader = try Leader(seed: 1, of: .control)
         #expect(try run(&leader, add("b", 1)))
@@ -73,9 +73,9 @@ struct JoinTokenTests {
         #expect(try leader.reader.node(NodeID(3))?.description.name == "b")
     }
 
-    @Test("Who is called by a number is not taken for the node that has it")
+    @Test("A numeric node name takes precedence over the node ID with the same number")
     func names() {
-        // Names of digits alone are from before they were refused.
+        // Names that consist only of digits were created before such names were rejected.
         let nodes = [(NodeID(1), "a"), (NodeID(2), "1"), (NodeID(3), "2"), (NodeID(4), "d")]
             .map { (id: $0.0, name: $0.1) }
         #expect(NodeName.find("2", among: nodes) == NodeID(3))
@@ -84,13 +84,13 @@ struct JoinTokenTests {
         #expect(NodeName.find("5", among: nodes) == nil)
     }
 
-    @Test("A name is one that people can type, and expired tokens make room")
+    @Test("Join tokens need a valid node name, and expired tokens do not count towards the limit")
     func limits() throws {
         var leader = try Leader(seed: 1, of: .control)
         for name in ["", "B", "a b", "ä", String(repeating: "a", count: 64), "2"] {
             #expect(try !run(&leader, add(name, 1)))
         }
-        for number in 0..<SetJoinToken.openMax {
+        for number in 0..<SetJoinToken.unusedMax {
             let end = start.adding(milliseconds: number == 0 ? 120_000 : 900_000)
             #expect(try run(&leader, add("n\(number)", UInt8(number), until: end)))
         }
@@ -101,6 +101,6 @@ struct JoinTokenTests {
         )
         #expect(try run(&leader, add("n5", 201)), "in the place of the last one")
         while try !run(&leader, add("m", 200)) {}
-        #expect(try leader.reader.joinTokens().count == SetJoinToken.openMax)
+        #expect(try leader.reader.joinTokens().count == SetJoinToken.unusedMax)
     }
 }

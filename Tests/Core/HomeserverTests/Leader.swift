@@ -8,7 +8,7 @@ import Projections
 import TestLiterals
 import Testing
 
-/// Every key there could be, each a function of its number.
+/// A key reader in which every key exists and is derived from its ID.
 struct NumberedKeys: KeyReader {
     func key(_ id: UInt64) -> KeyLookup {
         var generator = SeededGenerator(seed: id)
@@ -25,7 +25,8 @@ struct NumberedKeys: KeyReader {
     func unwrap(_ wrapped: [UInt8]) -> SecretKey? { nil }
 }
 
-/// A partition's leader over rows in memory, without the log between: decides, folds, writes.
+/// A partition leader for tests, with an in-memory state store and no Raft log. It decides
+/// commands, applies the facts and writes the rows.
 struct Leader {
     static let name = "t.example"
     static let partition = PartitionID(1)
@@ -33,19 +34,19 @@ struct Leader {
     let store = MemoryKeyValueStore(families: [.state], durability: .noWAL())
     private let partition: PartitionID
     private(set) var decider: Decider
-    private var folder: RowFolder
+    private var projector: Projector
     private var index = LogIndex.zero
     private var milliseconds: UInt64 = 1_700_000_000_000
     private var commands: UInt64 = 0
 
     init(seed: UInt8, of partition: PartitionID = Self.partition) throws {
         self.partition = partition
-        folder = RowFolder(space: .first(of: partition), store: store)
+        projector = Projector(space: .first(of: partition), store: store)
         decider = Self.server(of: partition, over: store, seed: seed)
         try record([.keyBlockGranted(KeyBlockGranted(first: 1, count: 64))])
     }
 
-    /// One with an account, which has a password.
+    /// Creates a leader with one account that has a password.
     init(withAccount user: UserID) throws {
         try self.init(seed: 1)
         let account = CreateAccount(
@@ -86,23 +87,23 @@ struct Leader {
         StateReader(.first(of: partition), store)
     }
 
-    /// What no command leads to.
+    /// Applies facts directly, including facts that no command produces.
     mutating func record(_ facts: [Fact]) throws {
         index = index.next
-        try folder.fold(
+        try projector.apply(
             facts,
             at: index,
             term: Term(1),
             clock: HybridTimestamp(milliseconds: milliseconds)
         )
-        let (batch, _) = folder.takeBatch()
+        let (batch, _) = projector.takeBatch()
         try store.write(batch, sync: false)
-        folder.written()
+        projector.written()
         decider.applied(upTo: index)
     }
 
-    /// What became of a command, and what another leader, that has read the rows only, would have
-    /// made of it.
+    /// The decision on a command, with the facts that a new leader would have produced from the
+    /// state store alone.
     struct Outcome {
         var decision: Decision
         var facts: [Fact]?
@@ -111,9 +112,9 @@ struct Leader {
         var rejection: MatrixError? {
             if case .rejected(let error) = decision { error } else { nil }
         }
-        /// What was answered without anything being recorded.
-        var repeated: CommandAnswer? {
-            if case .repeated(let answer, _) = decision { answer } else { nil }
+        /// The result, if the command was answered without a new log entry.
+        var repeated: CommandResult? {
+            if case .repeated(let result, _) = decision { result } else { nil }
         }
     }
 
@@ -122,19 +123,19 @@ struct Leader {
         commands += 1
         let command = Command(
             id: CommandID(high: commands, low: 0),
-            answerLifetime: Command.clientLifetime,
+            resultLifetime: Command.clientLifetime,
             action: action
         )
         let context = DecisionContext(
             now: WallTime(milliseconds: milliseconds),
-            recordTime: WallTime(milliseconds: milliseconds),
+            logTime: WallTime(milliseconds: milliseconds),
             nextIndex: index.next,
             visible: index
         )
         return (command, context)
     }
 
-    /// Decides a command and records nothing yet: what follows from it is under way.
+    /// Decides a command without applying its facts, so that the entry remains in flight.
     mutating func decide(_ action: Command.Action) throws -> Decision {
         let (command, context) = next(action)
         return try decider.decide(command, context)
@@ -155,7 +156,7 @@ struct Leader {
         return outcome
     }
 
-    /// Makes a room's counts what they would be after years, for a leader that begins now.
+    /// Overwrites a room's counts to simulate years of use, and resets the leader's cached state.
     mutating func count(_ roomID: RoomID, as counts: RoomCounts) throws {
         let room = try #require(try reader.room(roomID))
         var head = try #require(try reader.head(room))
@@ -163,7 +164,11 @@ struct Leader {
         var batch = WriteBatch()
         batch.put(reader.keys.roomHead(room.number).bytes, head.encoded, in: .state)
         try store.write(batch, sync: false)
-        folder = RowFolder(space: .first(of: partition), store: store, applied: folder.applied)
+        projector = Projector(
+            space: .first(of: partition),
+            store: store,
+            applied: projector.applied
+        )
         decider.reset()
     }
 

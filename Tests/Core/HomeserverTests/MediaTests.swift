@@ -5,9 +5,9 @@ import Primitives
 import TestLiterals
 import Testing
 
-@Suite("Uploaded files as rows")
+@Suite("Media rows")
 struct MediaRowTests {
-    /// Where the clock of a `Leader` begins; each command takes it on by a second.
+    /// The initial time of a `Leader`'s clock, which advances by one second with each command.
     private let start: WallTime = 1_700_000_000_000
     private let alice: UserID = "@a:t"
 
@@ -26,30 +26,30 @@ struct MediaRowTests {
         )
     }
 
-    @Test("What came and what went is told in order, to whoever keeps copies")
-    func notes() throws {
+    @Test("Blob additions and removals are listed in log order for replication")
+    func blobChanges() throws {
         var leader = try Leader(withAccount: alice)
         for number in 1...3 { _ = try leader.run(store("m\(number)", UInt8(number))) }
-        let came = try leader.reader.blobNotes(behind: .zero, limit: 2)
-        #expect(came.map(\.blob) == [blob(1), blob(2)])
-        #expect(came.map(\.size) == [1, 2])
-        let rest = try leader.reader.blobNotes(behind: came[1].index, limit: 9)
+        let added = try leader.reader.blobChanges(after: .zero, limit: 2)
+        #expect(added.map(\.blob) == [blob(1), blob(2)])
+        #expect(added.map(\.size) == [1, 2])
+        let rest = try leader.reader.blobChanges(after: added[1].index, limit: 9)
         #expect(rest.map(\.blob) == [blob(3)])
-        #expect(try leader.reader.mediaTally(of: alice).bytes == 6)
+        #expect(try leader.reader.mediaUsage(of: alice).bytes == 6)
         _ = try leader.run(.removeMedia(RemoveMedia(userID: alice, mediaIDs: ["m1", "m3", "x"])))
-        let gone = try leader.reader.blobNotes(behind: rest[0].index, limit: 1)
-        // All of an entry, or nothing of it.
-        #expect(gone.map(\.blob) == [blob(1), blob(3)])
-        #expect(gone.allSatisfy { $0.size == nil })
+        let removed = try leader.reader.blobChanges(after: rest[0].index, limit: 1)
+        // A page never splits the changes of one log entry.
+        #expect(removed.map(\.blob) == [blob(1), blob(3)])
+        #expect(removed.allSatisfy { $0.size == nil })
         #expect(
-            try leader.reader.blobNotes(behind: .zero, limit: 9).map(\.blob) == [blob(2)]
-                + gone.map(\.blob)
+            try leader.reader.blobChanges(after: .zero, limit: 9).map(\.blob) == [blob(2)]
+                + removed.map(\.blob)
         )
         #expect(try leader.reader.mediaIDs(of: alice, limit: 9) == ["m2"])
-        #expect(try leader.reader.mediaTally(of: alice).files == 1)
+        #expect(try leader.reader.mediaUsage(of: alice).files == 1)
     }
 
-    @Test("An ID that nothing came for is forgotten with the next one")
+    @Test("An expired media ID with no upload is deleted when the next ID is reserved")
     func expired() throws {
         var leader = try Leader(withAccount: alice)
         func waits(_ id: String, until: WallTime) throws {
@@ -59,8 +59,8 @@ struct MediaRowTests {
         try waits("m1", until: start.adding(milliseconds: 500))
         try waits("m2", until: .distantFuture)
         #expect(try leader.reader.media("m1") == nil)
-        #expect(try leader.reader.mediaTally(of: alice).awaited.map(\.mediaID) == ["m2"])
+        #expect(try leader.reader.mediaUsage(of: alice).awaited.map(\.mediaID) == ["m2"])
         _ = try leader.run(store("m2", 5, isAwaited: true))
-        #expect(try leader.reader.mediaTally(of: alice).awaited.isEmpty)
+        #expect(try leader.reader.mediaUsage(of: alice).awaited.isEmpty)
     }
 }

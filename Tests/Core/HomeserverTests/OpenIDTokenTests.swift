@@ -4,9 +4,9 @@ import Primitives
 import TestLiterals
 import Testing
 
-@Suite("OpenID tokens as rows")
+@Suite("OpenID token rows")
 struct OpenIDTokenTests {
-    /// Where the clock of a `Leader` begins; each command takes it on by a second.
+    /// The initial time of a `Leader`'s clock, which advances by one second with each command.
     private let start: WallTime = 1_700_000_000_000
 
     private func issue(_ number: UInt8, of user: UserID, expiresAt: WallTime) -> Command.Action {
@@ -14,7 +14,7 @@ struct OpenIDTokenTests {
         return .issueOpenIDToken(IssueOpenIDToken(userID: user, token: token))
     }
 
-    @Test("The oldest token of a user makes room for one too many")
+    @Test("Issuing an OpenID token above the limit evicts the user's oldest token")
     func limit() throws {
         var leader = try Leader(seed: 1)
         let count = UInt8(IssueOpenIDToken.perUserMax)
@@ -25,7 +25,7 @@ struct OpenIDTokenTests {
     }
 
     @Test(
-        "What has expired goes, also of somebody who never comes back",
+        "Expired OpenID tokens are deleted even for users who never request another",
         arguments: ["@a:t", "@z:t"] as [UserID]
     )
     func expired(asking: UserID) throws {

@@ -6,7 +6,7 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
-@Suite("A new password")
+@Suite("Password changes")
 struct PasswordChangeTests {
     private let newPassword = Command.Action.revokeCredentials(
         RevokeCredentials(userID: alice, passwordHash: "$i$")
@@ -20,7 +20,7 @@ struct PasswordChangeTests {
         .confirmed(Confirmed(userID: alice, passwordVersion: version, action: action))
     }
 
-    @Test("What was confirmed by the old password does not happen any more")
+    @Test("A command confirmed with the old password is rejected after a password change")
     func begunBefore() throws {
         var leader = try Leader(withAccount: alice)
         let late: [Command.Action] = [
@@ -38,8 +38,8 @@ struct PasswordChangeTests {
         #expect(try leader.reader.devices(alice).map(\.deviceID) == ["C"])
     }
 
-    @Test("While it is under way, nobody can say yet what the old one still confirms")
-    func underWay() throws {
+    @Test("A password-confirmed command waits while a password change is in flight")
+    func inFlight() throws {
         var leader = try Leader(withAccount: alice)
         _ = try leader.decide(newPassword)
         guard case .wait = try leader.decide(confirmed(.addDevice(device("A")), by: 0)) else {
@@ -48,7 +48,7 @@ struct PasswordChangeTests {
         }
     }
 
-    @Test("A login token logs one device in, once, and ends with the password it was made with")
+    @Test("A login token logs in one device once and is invalidated by a password change")
     func loginTokens() throws {
         var leader = try Leader(withAccount: alice)
         func spend(_ token: UInt8, on device: AddDevice?) throws -> Bool {
@@ -60,9 +60,9 @@ struct PasswordChangeTests {
             let issue = IssueLoginToken(userID: alice, tokenMAC: [token], expiresAt: .distantFuture)
             _ = try leader.run(.issueLoginToken(issue))
         }
-        var stranger = device("X")
-        stranger.userID = "@b:t"
-        #expect(try !spend(1, on: stranger))
+        var otherUsersDevice = device("X")
+        otherUsersDevice.userID = "@b:t"
+        #expect(try !spend(1, on: otherUsersDevice))
         #expect(try spend(1, on: device("A")))
         #expect(try !spend(1, on: device("B")))
         #expect(try leader.reader.devices(alice).map(\.deviceID) == ["A"])

@@ -5,8 +5,10 @@ import MatrixModel
 import Primitives
 import TestLiterals
 
-/// Facts of every kind about a small world, so that they meet again and again: not all of them
-/// make sense after one another, and a fold takes them all.
+/// A generator of random facts of every kind. It uses few distinct IDs, so that facts often affect
+/// the same rows.
+///
+/// Not every sequence is meaningful, but the projector must accept them all.
 struct RandomFacts {
     struct Entry: Sendable {
         let facts: [Fact]
@@ -39,7 +41,7 @@ struct RandomFacts {
     private mutating func entry(at index: LogIndex) -> Entry {
         now = now.adding(milliseconds: UInt64(below(2_000)))
         latest = index
-        let facts = (0..<below(4)).map { _ in fact() } + [answer()]
+        let facts = (0..<below(4)).map { _ in fact() } + [commandResult()]
         return Entry(
             facts: below(12) == 0 ? [] : facts,
             index: index,
@@ -47,13 +49,14 @@ struct RandomFacts {
         )
     }
 
-    /// Of a command ID that some sweep comes by, soon or long expired.
-    private mutating func answer() -> Fact {
-        .commandAnswered(
-            CommandAnswered(
+    /// Returns a command result with a random expiry time and a command ID that an expiry sweep
+    /// will visit.
+    private mutating func commandResult() -> Fact {
+        .commandCompleted(
+            CommandCompleted(
                 command: CommandID(high: UInt64(below(24)) << 52, low: UInt64(below(50))),
                 expiresAt: now.adding(milliseconds: UInt64(below(60_000))),
-                answer: sealed()
+                result: sealed()
             )
         )
     }
@@ -158,14 +161,14 @@ struct RandomFacts {
                     keyID: UInt64(below(300)),
                     createdAt: now,
                     isAdministrator: false,
-                    sealedCredentials: sealed()
+                    encryptedCredentials: sealed()
                 )
             )
         case 1:
             return .credentialsChanged(
                 CredentialsChanged(
                     userID: user,
-                    sealedCredentials: sealed(),
+                    encryptedCredentials: sealed(),
                     passwordVersion: UInt64(below(9))
                 )
             )
@@ -186,15 +189,15 @@ struct RandomFacts {
                 DeviceRenamed(userID: user, deviceID: device(), sealedName: sealed())
             )
         case 6 where below(3) == 0:
-            return .tokensRenewed(
+            return .tokensRefreshed(
                 TokensRenewed(
                     tokenMAC: mac(),
-                    renewal: UInt64(below(9)),
-                    takenUpAt: now
+                    generation: UInt64(below(9)),
+                    confirmedAt: now
                 )
             )
         case 6: return .devicesRemoved(DevicesRemoved(userID: user, deviceIDs: [device()]))
-        case 7: return .profileSet(ProfileSet(userID: user, sealed: sealed()))
+        case 7: return .profileSet(ProfileSet(userID: user, ciphertext: sealed()))
         case 8:
             return .accountDataSet(
                 AccountDataSet(
@@ -209,8 +212,8 @@ struct RandomFacts {
                 FilterStored(userID: user, filterID: "f\(below(3))", sealed: sealed())
             )
         case 10:
-            return .membershipNoted(
-                MembershipNoted(
+            return .membershipChanged(
+                MembershipChanged(
                     userID: user,
                     roomID: room(),
                     membership: one(of: ["join", "invite", "leave", "ban"]),
@@ -219,17 +222,17 @@ struct RandomFacts {
                     roomPartition: 1,
                     position: generator.next(),
                     strippedState: [],
-                    directTo: false
+                    isDirect: false
                 )
             )
         case 11 where below(3) == 0:
-            return .factorsSet(FactorsSet(userID: user, sealed: sealed()))
+            return .factorsSet(FactorsSet(userID: user, ciphertext: sealed()))
         case 11 where below(3) == 0:
             let locks = AccountLocks(rawValue: UInt8(below(4)))
             return .accountLocked(AccountLocked(userID: user, locks: locks))
         case 11 where below(3) == 0:
             let owner = below(2) == 0 ? nil : user
-            return .foreignAccountSet(ForeignAccountSet("n\(below(9))", userID: owner))
+            return .externalAccountSet(ExternalAccountSet("n\(below(9))", userID: owner))
         case 11 where below(3) == 0:
             return .roleSet(RoleSet(userID: user, row: below(2) == 0 ? RoleRow() : .golden))
         case 11 where below(2) == 0:
@@ -237,12 +240,13 @@ struct RandomFacts {
         case 11: return .roomForgotten(RoomForgotten(userID: user, roomID: room()))
         case 12 where below(2) == 0:
             let month = MonthKeys(month: UInt64(below(3)), names: 1, details: 2)
-            let ofRecord: [Fact] = [
-                .auditLineAdded(AuditLineAdded(leaf: mac())),
-                .checkpointSigned(CheckpointSigned(note: user.raw)), .monthBegun(MonthBegun(month)),
-                .auditMemoSet(AuditMemoSet(user.raw, below(2) == 0 ? [] : mac())),
+            let auditFacts: [Fact] = [
+                .auditEntryAdded(AuditEntryAdded(leaf: mac())),
+                .checkpointSigned(CheckpointSigned(note: user.raw)),
+                .auditMonthBegun(AuditMonthBegun(month)),
+                .auditMetadataSet(AuditMetadataSet(user.raw, below(2) == 0 ? [] : mac())),
             ]
-            return ofRecord[below(ofRecord.count)]
+            return auditFacts[below(auditFacts.count)]
         case 12 where below(3) == 0:
             let codes = (0..<below(4)).map { _ in ExpiringName(mac(), until: now) }
             return .codesSpent(CodesSpent(userID: user, codes: codes))
@@ -263,15 +267,15 @@ struct RandomFacts {
         }
     }
 
-    /// Places in entries that were just folded, or will be.
+    /// Returns a position in an entry that was applied recently or is about to be applied.
     private mutating func position() -> StreamPosition {
         StreamPosition(LogIndex(latest.raw - min(latest.raw, UInt64(below(12)))), below(2))
     }
 
     private mutating func deviceFact() -> Fact {
         let user = user()
-        let places = (0..<below(4)).map { _ in
-            ToDevicePlace(deviceID: device(), position: position())
+        let positions = (0..<below(4)).map { _ in
+            ToDevicePosition(deviceID: device(), position: position())
         }
         switch below(13) {
         case 12: return pusherFact(of: user)
@@ -307,7 +311,7 @@ struct RandomFacts {
                 )
             )
         case 2:
-            let claims = places.map {
+            let claims = positions.map {
                 KeysClaimed.Claim(
                     deviceID: $0.deviceID,
                     algorithm: one(of: ["a", "b"]),
@@ -325,10 +329,10 @@ struct RandomFacts {
                     sender: self.user(),
                     type: "m.t",
                     deliveries: deliveries,
-                    dropped: below(4) == 0 ? places : []
+                    dropped: below(4) == 0 ? positions : []
                 )
             )
-        case 4: return .toDeviceTaken(ToDeviceTaken(userID: user, places: places))
+        case 4: return .toDeviceTaken(ToDeviceTaken(userID: user, positions: positions))
         default: return .deviceListChanged(DeviceListChanged(userID: user, roomID: room()))
         }
     }
@@ -394,7 +398,7 @@ struct RandomFacts {
                 CrossSigningSet(
                     userID: user,
                     keys: CrossSigningKeys(master: sealed()),
-                    isOther: below(2) == 0
+                    replacesKeys: below(2) == 0
                 )
             )
         }
@@ -407,7 +411,7 @@ struct RandomFacts {
         return .signaturesAdded(SignaturesAdded(userID: user, signatures: [signature]))
     }
 
-    /// No version that was deleted comes again.
+    /// Returns a key backup fact. A deleted backup version is never reused.
     private mutating func keyBackupFact(of user: UserID) -> Fact {
         let version = latest.raw / 40
         if below(4) == 0 {
@@ -450,16 +454,16 @@ struct RandomFacts {
                 BackupDrilled(
                     target: "/\(below(5))",
                     key: one(of: DrillKind.allCases),
-                    drill: BackupDrill(beganAt: now, records: UInt64(below(9)))
+                    drill: BackupDrill(beganAt: now, entries: UInt64(below(9)))
                 )
             )
         case 10 where below(2) == 0:
             return .clusterRestored(
                 ClusterRestored(
-                    incarnation: UInt64(below(4)),
-                    history: UInt64(below(99)),
+                    timeline: UInt64(below(4)),
+                    historyID: UInt64(below(99)),
                     at: now,
-                    moment: now,
+                    restorePoint: now,
                     ends: [.init(PartitionID(target), LogIndex(UInt64(below(99))))]
                 )
             )
@@ -473,7 +477,7 @@ struct RandomFacts {
             return .nodeChanged(
                 NodeChanged(
                     node: NodeID(UInt32(below(5))),
-                    standing: one(of: NodeStanding.allCases),
+                    state: one(of: NodeState.allCases),
                     description: NodeDescription(name: "n\(below(5))", address: "")
                 )
             )
@@ -494,7 +498,7 @@ struct RandomFacts {
         case 3...4:
             sent[target, default: 0] += 1
             return .outboxQueued(OutboxQueued(target: target, message: sealed()))
-        case 5 where below(2) == 0: return one(of: GoldenDesks.facts).fact
+        case 5 where below(2) == 0: return one(of: GoldenAdminAccess.facts).fact
         case 5:
             return .outboxReceived(
                 OutboxReceived(source: target, sequence: generator.next() >> 8)

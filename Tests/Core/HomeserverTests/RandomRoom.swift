@@ -4,7 +4,7 @@ import MatrixRules
 import Primitives
 import TestLiterals
 
-/// What people may want of a room, much of it not allowed.
+/// A generator of random room commands, many of which the authorisation rules reject.
 struct RandomRoom {
     static let roomID: RoomID = "!room:t.example"
     static let users: [UserID] = (0..<6).map { "@u\($0):t.example" }
@@ -48,9 +48,9 @@ struct RandomRoom {
         )
     }
 
-    /// The next wish of somebody.
+    /// Returns the next command, from a random user.
     mutating func next(in room: RoomID, version: RoomVersion) -> Command.Action {
-        // The creator most often: others may do little.
+        // The creator sends most often, because the other users have few permissions.
         let sender = below(2) == 0 ? Self.users[0] : one(of: Self.users)
         switch below(14) {
         case 0...1: return send(room, sender, "m.room.message", nil, #"{"body":"x"}"#)
@@ -88,7 +88,7 @@ struct RandomRoom {
 
     private mutating func membership(_ room: RoomID, _ sender: UserID) -> Command.Action {
         let target = below(2) == 0 ? sender : one(of: Self.users)
-        // The creator stays: nobody could do much in a room without one.
+        // The creator never leaves, because the other users could do little without the creator.
         let own = target == Self.users[0] ? ["join"] : ["join", "leave", "knock"]
         let word = one(of: target == sender ? own : ["invite", "leave", "ban"])
         return send(
@@ -102,7 +102,7 @@ struct RandomRoom {
     }
 
     private mutating func powerLevels(_ version: RoomVersion) -> String {
-        // Creators of version 12 stand above all levels and are not listed.
+        // In room version 12, creators outrank all power levels and are not listed.
         var users = version.creatorsAreAboveLevels ? [] : [#""\#(Self.users[0])":100"#]
         for user in Self.users.dropFirst() where below(3) == 0 {
             users.append(#""\#(user)":\#(one(of: [0, 25, 50]))"#)

@@ -6,7 +6,7 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
-@Suite("What a leader remembers of those who are written to")
+@Suite("The leader's cache of to-device recipients")
 struct RecipientTests {
     private func login(_ device: DeviceID) -> Command.Action {
         .addDevice(
@@ -44,29 +44,33 @@ struct RecipientTests {
         return facts
     }
 
-    /// To whom an outcome brings messages.
-    private func told(_ outcome: Leader.Outcome) -> [DeviceID] {
+    /// Returns the devices to which the outcome delivers messages.
+    private func recipients(_ outcome: Leader.Outcome) -> [DeviceID] {
         (outcome.facts ?? []).flatMap { fact -> [DeviceID] in
             guard case .toDeviceSent(let sent) = fact else { return [] }
             return sent.deliveries.flatMap(\.deviceIDs)
         }
     }
 
-    @Test("A device that logs out is not written to any more, and one that logs in is at once")
+    @Test(
+        "A device stops receiving to-device messages at logout and receives them immediately after login"
+    )
     func devices() throws {
         var leader = try Leader(withAccount: alice)
-        #expect(told(try leader.run(send(to: "D"))) == [])
+        #expect(recipients(try leader.run(send(to: "D"))) == [])
         _ = try leader.run(login("D"))
         _ = try leader.run(login("E"))
-        for _ in 0..<3 { #expect(told(try leader.run(send(to: "D", "E", "F"))) == ["D", "E"]) }
+        for _ in 0..<3 {
+            #expect(recipients(try leader.run(send(to: "D", "E", "F"))) == ["D", "E"])
+        }
         _ = try leader.run(logout)
-        for _ in 0..<3 { #expect(told(try leader.run(send(to: "D", "E"))) == ["E"]) }
+        for _ in 0..<3 { #expect(recipients(try leader.run(send(to: "D", "E"))) == ["E"]) }
         _ = try leader.run(login("D"))
-        #expect(told(try leader.run(send(to: "D", "E"))) == ["D", "E"])
-        #expect(try leader.reader.deviceTally(alice, "D").waiting == 1)
+        #expect(recipients(try leader.run(send(to: "D", "E"))) == ["D", "E"])
+        #expect(try leader.reader.deviceCounts(alice, "D").waiting == 1)
     }
 
-    @Test("Who writes while a device logs out does not have it remembered")
+    @Test("Sending during an in-flight logout does not leave the device in the recipient cache")
     func meanwhile() throws {
         var leader = try Leader(withAccount: alice)
         _ = try leader.run(login("D"))
@@ -75,7 +79,7 @@ struct RecipientTests {
         let sent = try facts(try leader.decide(send(to: "D")))
         try leader.record(removed)
         try leader.record(sent)
-        #expect(told(try leader.run(send(to: "D"))) == [])
+        #expect(recipients(try leader.run(send(to: "D"))) == [])
         var left = 0
         try leader.reader.toDevice(alice, "D") { _, _ in
             left += 1
@@ -84,16 +88,18 @@ struct RecipientTests {
         #expect(left == 0)
     }
 
-    @Test("An account that ended is not written to any more")
-    func ended() throws {
+    @Test("A deactivated account receives no to-device messages")
+    func deactivated() throws {
         var leader = try Leader(withAccount: alice)
         _ = try leader.run(login("D"))
-        #expect(told(try leader.run(send(to: "D"))) == ["D"])
+        #expect(recipients(try leader.run(send(to: "D"))) == ["D"])
         _ = try leader.run(.deactivateAccount(DeactivateAccount(userID: alice, erase: false)))
         #expect(try leader.run(send(to: "D", "*")).facts == nil)
     }
 
-    @Test("A leader that remembers an inbox notices when it is full, and when it is not any more")
+    @Test(
+        "A leader with a cached inbox size detects when the inbox is full and when it has space again"
+    )
     func bytes() throws {
         var leader = try Leader(withAccount: alice)
         _ = try leader.run(login("D"))
@@ -105,37 +111,39 @@ struct RecipientTests {
             }
             return dropped
         }
-        // Seven times three megabytes are more than twenty.
+        // Seven batches of 3 MB exceed the limit of 20 MB.
         for _ in 0..<7 { #expect(try run() == 0) }
         #expect(try run() == 350)
-        #expect(try leader.reader.deviceTally(alice, "D").waiting == 50)
+        #expect(try leader.reader.deviceCounts(alice, "D").waiting == 50)
         #expect(try run() == 0)
     }
 
-    @Test("Messages are taken once, with others among them that stay")
-    func taken() throws {
+    @Test("Acknowledging to-device messages deletes each once and keeps the messages between them")
+    func acknowledged() throws {
         var leader = try Leader(withAccount: alice)
         _ = try leader.run(login("D"))
         for _ in 0..<6 { _ = try leader.run(send(to: "D")) }
-        func places() throws -> [ToDevicePlace] {
-            var places: [ToDevicePlace] = []
+        func positions() throws -> [ToDevicePosition] {
+            var positions: [ToDevicePosition] = []
             try leader.reader.toDevice(alice, "D") { position, _ in
-                places.append(ToDevicePlace(deviceID: "D", position: position))
+                positions.append(ToDevicePosition(deviceID: "D", position: position))
                 return true
             }
-            return places
+            return positions
         }
-        let all = try places()
+        let all = try positions()
         let some = [all[0], all[2], all[3], all[3]]
-        let take = Command.Action.takeToDevice(TakeToDevice(userID: alice, places: some))
-        let bytes = try leader.reader.deviceTally(alice, "D").waitingBytes
-        #expect(try leader.run(take).facts != nil)
-        #expect(try leader.run(take).facts == nil)
-        // By somebody who did not know yet.
-        try leader.record([.toDeviceTaken(ToDeviceTaken(userID: alice, places: some))])
-        #expect(try places() == [all[1], all[4], all[5]])
-        let tally = try leader.reader.deviceTally(alice, "D")
-        #expect(tally.waiting == 3)
-        #expect(tally.waitingBytes == bytes / 2)
+        let acknowledge = Command.Action.takeToDevice(
+            AcknowledgeToDevice(userID: alice, positions: some)
+        )
+        let bytes = try leader.reader.deviceCounts(alice, "D").waitingBytes
+        #expect(try leader.run(acknowledge).facts != nil)
+        #expect(try leader.run(acknowledge).facts == nil)
+        // A duplicate acknowledgement, decided before the first was known, changes nothing.
+        try leader.record([.toDeviceTaken(ToDeviceTaken(userID: alice, positions: some))])
+        #expect(try positions() == [all[1], all[4], all[5]])
+        let counts = try leader.reader.deviceCounts(alice, "D")
+        #expect(counts.waiting == 3)
+        #expect(counts.waitingBytes == bytes / 2)
     }
 }

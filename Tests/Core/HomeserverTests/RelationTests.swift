@@ -6,7 +6,7 @@ import Projections
 import TestLiterals
 import Testing
 
-/// What events of a room say of each other, as its leader lets them.
+/// Tests of how a room's leader validates and indexes relations between events.
 @Suite("Relations")
 struct RelationTests {
     private static let room = RandomRoom.roomID
@@ -52,7 +52,7 @@ struct RelationTests {
 
     private struct Refused: Error { let decision: String }
 
-    @Test("Nobody reacts twice in the same way, unless they took it back")
+    @Test("A duplicate reaction is rejected unless the first was redacted")
     func annotations() throws {
         var leader = try leader()
         let target = try eventID(leader.run(event()).decision)
@@ -68,23 +68,23 @@ struct RelationTests {
         #expect(try leader.run(react("+1")).rejection?.code == .duplicateAnnotation)
     }
 
-    @Test("What is under way counts: a reaction, and that it was taken back")
-    func underWay() throws {
+    @Test("The duplicate reaction check includes in-flight reactions and redactions")
+    func inFlight() throws {
         var leader = try leader()
         let target = try eventID(leader.run(event()).decision)
         let reaction = event("m.reaction", "m.annotation", target, key: "+1")
         let first = try eventID(leader.decide(reaction))
-        guard case .rejected(let refusal) = try leader.decide(reaction) else {
+        guard case .rejected(let rejection) = try leader.decide(reaction) else {
             Issue.record("it was taken twice")
             return
         }
-        #expect(refusal.code == .duplicateAnnotation)
+        #expect(rejection.code == .duplicateAnnotation)
         _ = try eventID(leader.decide(event("m.room.redaction", redacts: first)))
         _ = try eventID(leader.decide(reaction))
     }
 
-    @Test("A reaction in the rows that is being taken back may be made again at once")
-    func takenBack() throws {
+    @Test("A stored reaction can be sent again while its redaction is in flight")
+    func redactionInFlight() throws {
         var leader = try leader()
         let target = try eventID(leader.run(event()).decision)
         let reaction = event("m.reaction", "m.annotation", target, key: "+1")
@@ -93,18 +93,18 @@ struct RelationTests {
         _ = try eventID(leader.decide(reaction))
     }
 
-    @Test("A thread begins with an event that relates to none")
+    @Test("A thread root must not itself relate to another event")
     func threads() throws {
         var leader = try leader()
         let root = try eventID(leader.run(event()).decision)
         let reply = try eventID(leader.run(event("m.room.message", "m.thread", root)).decision)
-        let refusal = try leader.run(event("m.room.message", "m.thread", reply)).rejection
-        #expect(refusal?.code == .unknown && refusal?.status == 400)
+        let rejection = try leader.run(event("m.room.message", "m.thread", reply)).rejection
+        #expect(rejection?.code == .unknown && rejection?.status == 400)
         _ = try eventID(leader.run(event("m.room.message", "m.thread", root)).decision)
         _ = try eventID(leader.run(event("m.room.message", "m.thread", "$elsewhere")).decision)
     }
 
-    @Test("A thread's order is mended wherever an event is taken out of it")
+    @Test("A thread stays correctly linked when an event at any position is redacted")
     func order() throws {
         var leader = try leader()
         let root = try eventID(leader.run(event()).decision)

@@ -7,7 +7,7 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
-@Suite("Values made from what is there")
+@Suite("Compare-and-set of account data and profiles")
 struct ReplacingTests {
     private func tags(_ content: String, replacing index: LogIndex?) -> Command.Action {
         .setAccountData(
@@ -27,10 +27,13 @@ struct ReplacingTests {
         )
     }
 
-    @Test("Of two that were made from the same, the second is refused until it was made anew")
+    @Test(
+        "Of two updates based on the same version, the second is rejected until it uses the new version"
+    )
     func second() throws {
         var leader = try Leader(withAccount: alice)
-        /// Whether it was recorded. If not, then for what is there by now.
+        /// Returns whether the command was logged, and checks that any rejection is a version
+        /// conflict.
         func run(_ action: Command.Action) throws -> Bool {
             if try leader.run(action).facts != nil { return true }
             guard case .rejected(.changedMeanwhile) = try leader.decide(action) else {
@@ -56,7 +59,7 @@ struct ReplacingTests {
     }
 
     private func note(_ room: RoomID, number: UInt64) -> Command.Action {
-        let note = MembershipNoted(
+        let note = MembershipChanged(
             userID: alice,
             roomID: room,
             membership: "join",
@@ -65,20 +68,20 @@ struct ReplacingTests {
             roomPartition: 1,
             position: 1,
             strippedState: [],
-            directTo: false
+            isDirect: false
         )
         return .deliverMessage(
             DeliverMessage(
                 source: PartitionID(2),
                 sequence: number,
                 after: number > 1 ? number - 1 : nil,
-                message: .membershipNoted(note)
+                message: .membershipChanged(note)
             )
         )
     }
 
-    @Test("What rooms say of a user is recorded at once; who reads in which they are waits for it")
-    func notes() throws {
+    @Test("Membership changes do not wait for each other, but a profile change waits for them")
+    func membershipChanges() throws {
         var leader = try Leader(withAccount: alice)
         for number in 1...UInt64(3) {
             guard case .append = try leader.decide(note("!r\(number):t", number: number)) else {
@@ -92,8 +95,8 @@ struct ReplacingTests {
         }
     }
 
-    @Test("While an entry under way sets the same item, nobody can say yet")
-    func underWay() throws {
+    @Test("A conditional update waits while an in-flight entry sets the same item")
+    func inFlight() throws {
         var leader = try Leader(withAccount: alice)
         guard case .append = try leader.decide(tags("{}", replacing: nil)) else {
             Issue.record("an item is set whatever is there")
@@ -103,7 +106,7 @@ struct ReplacingTests {
             Issue.record("it was decided against rows that are about to change")
             return
         }
-        // Who replaces any waits for nothing.
+        // An unconditional update does not wait.
         guard case .append = try leader.decide(tags("{}", replacing: nil)) else {
             Issue.record("an item is set whatever is under way")
             return

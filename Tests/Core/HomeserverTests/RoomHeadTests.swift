@@ -6,16 +6,16 @@ import Projections
 import TestLiterals
 import Testing
 
-/// What the leader keeps in memory of a room is what its rows say.
+/// Tests that the leader's in-memory state of a room matches the room's rows.
 @Suite("Room heads")
 struct RoomHeadTests {
-    /// All state keys that the random wishes touch.
-    private static let asked =
+    /// All state slots that the random commands change.
+    private static let queriedSlots =
         (RoomHead.strippedTypes + ["m.room.power_levels"]).map { StateSlot($0) }
         + RandomRoom.users.map { StateSlot("m.room.member", $0.raw) }
         + (0..<3).map { StateSlot("m.room.third_party_invite", "token\($0)") }
 
-    /// Everything of a head that a decision may ask, as text.
+    /// Returns, as text, every property of a room head that a decision can read.
     private func facets(_ head: RoomHead) -> [String] {
         var facets = [
             "last \(head.lastEventID?.raw ?? "none") at \(head.depth)", "public \(head.isPublic)",
@@ -23,7 +23,7 @@ struct RoomHeadTests {
             "create \(head.power.map { "\($0.create)" } ?? "none")",
             "levels \(head.power?.levels.map(levels) ?? "none")",
         ]
-        for slot in Self.asked {
+        for slot in Self.queriedSlots {
             let event = head.event(at: slot)
             facets.append("\(slot) \(event.map { "\($0)" } ?? "none")")
             if slot.type == "m.room.member" {
@@ -49,20 +49,20 @@ struct RoomHeadTests {
     }
 
     @Test(
-        "After each of several hundred random events, the head read from rows is the one in memory",
+        "After each of 300 random events, the room head read from rows equals the one in memory",
         arguments: [RoomVersion.v3, .v8, .v11, .v12],
         UInt8(1)...3
     )
     func rowsAndMemory(version: RoomVersion, seed: UInt8) throws {
         var leader = try Leader(seed: seed)
-        var wishes = RandomRoom(seed: UInt64(seed))
+        var commands = RandomRoom(seed: UInt64(seed))
         var head: RoomHead?
         var seen: [ByteString: Int] = [:]
-        var refused = 0
+        var rejected = 0
         func take(_ outcome: Leader.Outcome) throws {
             #expect(outcome.facts == outcome.factsFromRows, "two leaders decide alike")
             guard let facts = outcome.facts else {
-                refused += 1
+                rejected += 1
                 return
             }
             for fact in facts {
@@ -76,33 +76,35 @@ struct RoomHeadTests {
                     )
                 case .eventAppended(let fact):
                     head?.advance(fact.event)
-                    wishes.events.append(fact.event.eventID)
+                    commands.events.append(fact.event.eventID)
                     seen[fact.event.type, default: 0] += 1
                 case .roomPublished(let fact): head?.isPublic = fact.isPublic
                 default: break
                 }
             }
             let memory = try #require(head)
-            let rows = try #require(try leader.reader.roomHead(memory.roomID, knowing: Self.asked))
+            let rows = try #require(
+                try leader.reader.roomHead(memory.roomID, loading: Self.queriedSlots)
+            )
             try #require(facets(memory) == facets(rows))
         }
         try take(try leader.run(.createRoom(RandomRoom.creation(version))))
         let room = try #require(head).roomID
         for _ in 0..<3_000 where seen.values.reduce(0, +) < 300 {
-            try take(try leader.run(wishes.next(in: room, version: version)))
+            try take(try leader.run(commands.next(in: room, version: version)))
         }
         #expect(seen.values.reduce(0, +) == 300)
-        // Not a quiet room: every kind of event came to pass, and not every wish did.
+        // The run must be varied: every kind of event occurred, and some commands were rejected.
         let kinds: [ByteString] = [
             "m.room.message", "m.room.member", "m.room.power_levels", "m.room.join_rules",
             "m.room.name", "m.room.redaction",
         ]
         for kind in kinds { #expect(seen[kind, default: 0] > 0, "\(kind)") }
         #expect(seen["m.room.third_party_invite"] == nil)
-        #expect(refused > 30)
+        #expect(rejected > 30)
     }
 
-    @Test("An event under way is not found by another spelling of its ID")
+    @Test("An in-flight event is not found by a canonically equivalent Unicode form of its ID")
     func spelling() throws {
         var leader = try Leader(seed: 9)
         let owner = RandomRoom.users[0]
@@ -127,12 +129,14 @@ struct RoomHeadTests {
             if id.raw.contains("K") { found = id }
         }
         let id = try #require(found)
-        let twin = EventID(trusted: id.raw.map { $0 == "K" ? "\u{212A}" : String($0) }.joined())
-        let decisions = try [twin, id].map { try send("m.room.redaction", redacts: $0) }
+        let lookalike = EventID(
+            trusted: id.raw.map { $0 == "K" ? "\u{212A}" : String($0) }.joined()
+        )
+        let decisions = try [lookalike, id].map { try send("m.room.redaction", redacts: $0) }
         #expect(decisions.map { if case .append = $0 { true } else { false } } == [false, true])
     }
 
-    @Test("A redacted name is not shown to whoever is invited next")
+    @Test("A redacted room name is not included in a later invitation")
     func redactedName() throws {
         var leader = try Leader(seed: 9)
         let owner = RandomRoom.users[0]
@@ -177,7 +181,7 @@ struct RoomHeadTests {
             return queued.message
         }.first
         var reader = ByteReader(try #require(message))
-        guard case .membershipNoted(let note) = try Fact(from: &reader) else {
+        guard case .membershipChanged(let note) = try Fact(from: &reader) else {
             Issue.record("no note")
             return
         }
@@ -186,7 +190,8 @@ struct RoomHeadTests {
         #expect(name?.senderSealed == [])
     }
 
-    /// A room of `count` people whom its owner banned, each for a long reason.
+    /// Returns a leader with a room whose creator has banned `count` users, each with a long
+    /// reason.
     private func crowd(_ count: Int) throws -> Leader {
         var leader = try Leader(seed: 4)
         _ = try leader.run(.createRoom(RandomRoom.creation(.v11)))
@@ -214,32 +219,32 @@ struct RoomHeadTests {
         )
     }
 
-    @Test("Of 3,000 members the leader holds those that it was asked for")
+    @Test("The leader caches only the requested members of a room with 3,000 members")
     func crowd() throws {
         var leader = try crowd(3_000)
         let head = try #require(try leader.reader.roomHead(RandomRoom.roomID))
-        #expect(head.counts.people == 3_001)
+        #expect(head.counts.members == 3_001)
         #expect(head.bytesHeld < 8 << 10)
         _ = try leader.run(set("m.room.message", nil, #"{"body":"x"}"#))
-        let held = try #require(leader.decider.heldRoom(RandomRoom.roomID))
+        let held = try #require(leader.decider.cachedRoom(RandomRoom.roomID))
         #expect(held.bytesHeld < 300 << 10)
     }
 
-    @Test("Nobody fills a room with strangers, and it goes on for those who are in")
-    func strangers() throws {
+    @Test("A room at its limit of non-members rejects new ones but still accepts other events")
+    func nonMemberLimit() throws {
         var leader = try crowd(1)
-        let counts = RoomCounts(joined: 3, people: 10_033, introduced: 10_030)
+        let counts = RoomCounts(joined: 3, members: 10_033, addedByOthers: 10_030)
         try leader.count(RandomRoom.roomID, as: counts)
         let ban = #"{"membership":"ban"}"#
-        let refused = try leader.run(set("m.room.member", "@new:elsewhere.example", ban))
-        #expect(refused.rejection?.code == .userLimitExceeded)
-        // Who is known already may be let in again; and people talk.
+        let rejected = try leader.run(set("m.room.member", "@new:elsewhere.example", ban))
+        #expect(rejected.rejection?.code == .userLimitExceeded)
+        // A user whom the room already knows can be unbanned, and members can still send messages.
         let known = set("m.room.member", "@s0:elsewhere.example", #"{"membership":"leave"}"#)
         #expect(try leader.run(known).facts != nil)
         #expect(try leader.run(set("m.room.message", nil, #"{"body":"x"}"#)).facts != nil)
     }
 
-    @Test("State that somebody sets again to the same is the event that is there")
+    @Test("Setting state to its current content returns the existing event")
     func repeatedState() throws {
         var leader = try crowd(0)
         let name = set("m.room.name", "", #"{"name":"tea"}"#)
@@ -252,7 +257,7 @@ struct RoomHeadTests {
         #expect(try leader.run(name).facts != nil)
     }
 
-    @Test("A state key that was emptied makes room for another")
+    @Test("Emptying a state entry frees capacity for another at the state limit")
     func emptied() throws {
         var leader = try crowd(0)
         _ = try leader.run(set("x", "call", #"{"on":true}"#))

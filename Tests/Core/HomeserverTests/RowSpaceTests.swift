@@ -7,10 +7,12 @@ import Projections
 import TestLiterals
 import Testing
 
-/// Where rows lie, as `Specs/Reference/Formats/Keyspace.md` draws it.
-@Suite("Where rows lie")
+/// Tests of the key layout specified in `Specs/Reference/Formats/Keyspace.md`.
+@Suite("Row key layout")
 struct RowSpaceTests {
-    @Test("A key is its partition, its generation, its table, and the rest")
+    @Test(
+        "A row key consists of the partition, the generation, the table and a table-specific suffix"
+    )
     func keys() {
         let keys = StateKeys(RowSpace(PartitionID(0x0102), Generation(3)))
         #expect(hexadecimal(keys.applied.bytes) == "01020301")
@@ -30,7 +32,9 @@ struct RowSpaceTests {
         )
     }
 
-    @Test("Which generations there are stands beside them")
+    @Test(
+        "The list of a partition's generations is stored under its own key and matches its golden bytes"
+    )
     func generationsRow() throws {
         var generations = RowGenerations()
         #expect(generations.begin(RowLayout(1)) == .first)
@@ -40,7 +44,7 @@ struct RowSpaceTests {
         #expect(try RowGenerations(generations.encoded) == generations)
     }
 
-    @Test("A generation takes no number that is in use, and after the last comes the first")
+    @Test("Generation numbers wrap around and skip numbers that are in use")
     func numbers() {
         var generations = RowGenerations()
         for layout in 1...254 { _ = generations.begin(RowLayout(UInt32(layout))) }
@@ -51,7 +55,7 @@ struct RowSpaceTests {
         #expect(generations.generation(of: RowLayout(7)) == nil)
     }
 
-    @Test("Everything of a partition, and nothing of another, is one range")
+    @Test("One key range covers all rows of a partition and no rows of another")
     func ranges() throws {
         let store = MemoryKeyValueStore(families: [.state], durability: .noWAL())
         var batch = WriteBatch()

@@ -6,9 +6,9 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
-@Suite("Authorization codes as rows")
+@Suite("OAuth authorisation codes")
 struct SpendCodeTests {
-    /// Where the clock of a `Leader` begins; each command takes it on by a second.
+    /// The initial time of a `Leader`'s clock, which advances by one second with each command.
     private let start: WallTime = 1_700_000_000_000
 
     private func spend(
@@ -31,7 +31,7 @@ struct SpendCodeTests {
         )
     }
 
-    @Test("A code logs one device in, and no other after that")
+    @Test("An authorisation code logs in only one device")
     func once() throws {
         var leader = try Leader(withAccount: alice)
         #expect(try leader.run(spend(1)).rejection == nil)
@@ -41,8 +41,10 @@ struct SpendCodeTests {
         #expect(try leader.run(spend(2, device: "E")).rejection == nil)
     }
 
-    @Test("Of two who bring the same code at once, the second waits for what becomes of the first")
-    func atOnce() throws {
+    @Test(
+        "Of two concurrent uses of one authorisation code, the second waits for the outcome of the first"
+    )
+    func concurrentUse() throws {
         var leader = try Leader(withAccount: alice)
         guard case .append = try leader.decide(spend(1)), case .wait = try leader.decide(spend(1))
         else {
@@ -51,7 +53,7 @@ struct SpendCodeTests {
         }
     }
 
-    @Test("What would be over by itself is remembered no longer")
+    @Test("A used authorisation code is deleted after it expires")
     func expired() throws {
         var leader = try Leader(withAccount: alice)
         #expect(try leader.run(spend(1, until: start)).rejection?.code == .forbidden)
@@ -63,14 +65,16 @@ struct SpendCodeTests {
         #expect(try leader.reader.spentCodes(of: alice).map(\.name) == [[5]])
     }
 
-    @Test("There is an end to how many are remembered, and that is no refusal for good")
+    @Test("Exceeding the limit on stored authorisation codes returns the retryable status 429")
     func limit() throws {
         var leader = try Leader(withAccount: alice)
         for code in 0..<UInt8(SpendCode.perUserMax) { _ = try leader.run(spend(code)) }
         #expect(try leader.run(spend(200)).rejection?.status == 429)
     }
 
-    @Test("A new password voids what was under way, and so does logging out everywhere")
+    @Test(
+        "A password change or a logout of all devices invalidates outstanding authorisation codes"
+    )
     func generation() throws {
         var leader = try Leader(withAccount: alice)
         _ = try leader.run(spend(1))
@@ -85,8 +89,8 @@ struct SpendCodeTests {
         #expect(try leader.run(spend(4, version: 2)).rejection == nil)
     }
 
-    @Test("Who has closed their account logs in by no code, and leaves no trace of any")
-    func closed() throws {
+    @Test("A deactivated account accepts no authorisation code and stores no used codes")
+    func deactivated() throws {
         var leader = try Leader(withAccount: alice)
         _ = try leader.run(spend(1))
         _ = try leader.run(.deactivateAccount(DeactivateAccount(userID: alice, erase: false)))

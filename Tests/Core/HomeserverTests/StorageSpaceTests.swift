@@ -6,7 +6,7 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
-@Suite("A disk that fills up")
+@Suite("Low disk space")
 struct StorageSpaceTests {
     private func leader(with space: StorageSpace) throws -> Leader {
         var leader = try Leader(seed: 1)
@@ -21,13 +21,13 @@ struct StorageSpaceTests {
         return leader
     }
 
-    private let news = Command.Action.setProfile(
+    private let ordinaryWrite = Command.Action.setProfile(
         SetProfile(userID: alice, displayName: "Anna", avatarURL: nil)
     )
     private let logout = Command.Action.removeDevices(
         RemoveDevices(userID: alice, deviceIDs: ["D"])
     )
-    private let closing = Command.Action.deactivateAccount(
+    private let deactivation = Command.Action.deactivateAccount(
         DeactivateAccount(userID: alice, erase: true)
     )
     private let keys = Command.Action.createKeys(
@@ -35,22 +35,23 @@ struct StorageSpaceTests {
     )
 
     @Test(
-        "Its partitions take less and less on, but for what they owe each other",
+        "Partitions reject more commands as the disk fills, but always accept deactivation and key creation",
         arguments: [
             (StorageSpace.enough, false, false), (.low, true, false), (.critical, true, true),
         ]
     )
-    func levels(space: StorageSpace, refusesNews: Bool, refusesRelief: Bool) throws {
-        // Each for itself: what one of them changes would be under way for the next.
-        func refuses(_ action: Command.Action) throws -> Bool {
+    func levels(space: StorageSpace, rejectsWrites: Bool, rejectsLogout: Bool) throws {
+        // Each command gets a new leader, because its changes would be in flight for the next
+        // command.
+        func rejects(_ action: Command.Action) throws -> Bool {
             var leader = try leader(with: space)
             guard case .rejected(.storageFull) = try leader.decide(action) else { return false }
             return true
         }
-        #expect(try refuses(news) == refusesNews)
-        #expect(try refuses(logout) == refusesRelief)
-        #expect(try refuses(closing) == false)
-        #expect(try refuses(keys) == false)
-        #expect((space.refusalOfReceipts != nil) == refusesNews)
+        #expect(try rejects(ordinaryWrite) == rejectsWrites)
+        #expect(try rejects(logout) == rejectsLogout)
+        #expect(try rejects(deactivation) == false)
+        #expect(try rejects(keys) == false)
+        #expect((space.receiptRejection != nil) == rejectsWrites)
     }
 }

@@ -1,7 +1,7 @@
 import Primitives
 import Testing
 
-/// A layout whose first version lacked a field.
+/// A versioned layout whose first version lacked a field.
 private struct Greeting: Versioned {
     static var version: UInt8 { 2 }
     var text: String
@@ -27,7 +27,7 @@ private struct Greeting: Versioned {
     }
 }
 
-@Suite("Versions of a layout")
+@Suite("Versioned layouts")
 struct VersionTests {
     private func read(_ version: UInt8, _ bytes: [UInt8]) throws(DecodeError) -> Greeting {
         var reader = ByteReader(bytes)
@@ -36,7 +36,7 @@ struct VersionTests {
         return greeting
     }
 
-    @Test("A second version is written, and the first is read for ever")
+    @Test("A layout is written in its latest version and remains readable in its first")
     func second() throws {
         #expect(try read(1, [2, 0x68, 0x69]) == Greeting(text: "hi", isLoud: false))
         let now = Greeting(text: "hi", isLoud: true)
@@ -46,7 +46,7 @@ struct VersionTests {
         #expect(try read(2, writer.bytes) == now)
     }
 
-    @Test("A version that this release is too old for is refused by its number", arguments: [0, 3])
+    @Test("Decoding an unknown layout version fails and reports the version", arguments: [0, 3])
     func unknown(version: UInt8) {
         #expect(throws: DecodeError.unknownVersion(UInt64(version))) {
             try read(version, [2, 0x68, 0x69, 1])

@@ -5,7 +5,7 @@ import Testing
 @Suite("Byte strings and times")
 struct ByteStringAndTimeTests {
     @Test(
-        "Canonically equivalent texts are different keys",
+        "Canonically equivalent strings are different byte strings",
         arguments: [("K", "\u{212A}"), ("\u{E9}", "e\u{301}")]
     )
     func canonicalEquivalence(first: String, second: String) {

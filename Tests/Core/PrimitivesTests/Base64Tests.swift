@@ -4,7 +4,7 @@ import Testing
 @Suite("Base64")
 struct Base64Tests {
     @Test(
-        "The specification's examples, with and without padding",
+        "Base64 matches the specification's examples, with and without padding",
         arguments: [
             ("", ""), ("f", "Zg"), ("fo", "Zm8"), ("foo", "Zm9v"), ("foob", "Zm9vYg"),
             ("fooba", "Zm9vYmE"), ("foobar", "Zm9vYmFy"),
@@ -18,7 +18,7 @@ struct Base64Tests {
         #expect(Base64.encodedCount(plain.utf8.count) == encoded.utf8.count)
     }
 
-    @Test("The alphabets differ in two characters, and neither reads the other's")
+    @Test("The standard and URL-safe alphabets reject each other's two special characters")
     func alphabets() {
         let bytes: [UInt8] = [0xFB, 0xFF, 0xBF]
         #expect(Base64.encode(bytes) == "+/+/")
@@ -29,7 +29,7 @@ struct Base64Tests {
     }
 
     @Test(
-        "Texts that are no base64",
+        "Invalid Base64 is rejected",
         arguments: [
             "A", "AAAAA", "AA=A", "=", "A===", "AA===", "AAA==", "AAAA=", "A A", "AA\n", "é",
         ]
@@ -45,7 +45,7 @@ struct Base64Tests {
         for text in ["Zg==", "Zh", "-_-_", "A"] { #expect(Base64.decodeCanonical(text) == nil) }
     }
 
-    @Test("Whatever is encoded decodes to itself")
+    @Test("Random bytes survive a Base64 round trip in both alphabets")
     func roundTrip() {
         var generator = SeededGenerator(seed: 5)
         for count in 0..<200 {

@@ -2,11 +2,14 @@ import Primitives
 import Raft
 import Testing
 
-@Suite("Stored entries are read for a follower while its leader goes on")
+/// Tests of catch-up reads, which load stored entries for a lagging follower without blocking the
+/// leader.
+@Suite("Catch-up reads for a lagging follower")
 struct CatchUpTests {
     private var group: TestGroup
 
-    /// Replica 3 has the first of ten entries, and has just said so.
+    /// Creates a group in which replica 3 has only the first of ten entries and has just rejected
+    /// an append.
     init() throws {
         group = try TestGroup(3) {
             $0.batchesAppends = true
@@ -32,7 +35,9 @@ struct CatchUpTests {
         return (catchUp, catchUp.read(from: group[1].reader))
     }
 
-    @Test("One read at a time, however much is proposed, until it has all")
+    @Test(
+        "A follower catches up with one read in flight at a time, even while new entries are proposed"
+    )
     mutating func oneAtATime() throws {
         var reads = 0
         while !group.catchUps.isEmpty, reads < 20 {
@@ -48,20 +53,20 @@ struct CatchUpTests {
         #expect(group[3].reader.stored == group[1].reader.stored)
     }
 
-    @Test("What was read in an earlier term is not sent: the log may hold something else by now")
+    @Test("Entries read in an earlier term are not sent, because the log may have changed since")
     mutating func otherTerm() throws {
         let (old, found) = try takeOne()
         group.elect(2)
         group.elect(1)
         try #require(group[1].isLeader)
         group.catchUps.removeAll { $0.range.lowerBound != old.range.lowerBound }
-        // This term's leader waits for the very same entries.
+        // The leader of the new term is waiting for a read of the same entries.
         try #require(!group.catchUps.isEmpty)
         group[1].send(found, for: old)
         #expect(group.sent(by: 1).isEmpty)
     }
 
-    @Test("A follower that got further meanwhile is read for from there")
+    @Test("If the follower advances during a read, the leader reads again from the new position")
     mutating func further() throws {
         let (catchUp, found) = try takeOne()
         try group[1].step(.from(3, .appendResponse, term: 1, index: 3))
@@ -70,8 +75,8 @@ struct CatchUpTests {
         #expect(group.catchUps.map(\.range.lowerBound) == [LogIndex(4)])
     }
 
-    @Test("A damaged entry is named, is not read over and over, and is sent once it is repaired")
-    mutating func damaged() throws {
+    @Test("A corrupt entry is reported, is not read repeatedly, and is sent once it is repaired")
+    mutating func corruptEntry() throws {
         group[1].reader.faults = [LogIndex(3)]
         let (catchUp, found) = try takeOne()
         #expect(found == nil)

@@ -2,25 +2,28 @@ import Primitives
 import Raft
 import Testing
 
-/// Three nodes whose clocks run at the same rate, store liveness between them, and lease reads:
-/// no read may miss what was committed before it was asked for.
+/// A randomised simulation of three nodes with store liveness and lease reads. All clocks run at
+/// the same rate.
+///
+/// It checks that no read misses an entry that was committed before the read was requested.
 private struct LeaseCluster {
-    static let promiseTicks: UInt64 = 6
+    static let supportTicks: UInt64 = 6
     private let ids = TestGroup.ids(3)
     private var random: SeededGenerator
     private var group: TestGroup
     private var isUp = [true, true, true]
-    /// Links that are down: two bits, one per end.
+    /// The links that are down, each as a bit mask with one bit for each end.
     private var cuts: Set<Int> = []
-    /// Messages that take their time, with the tick at which they arrive.
+    /// Delayed messages, each with the tick at which it arrives.
     private var delayed: [(due: UInt64, message: Message)] = []
     private var now: UInt64 = 0
-    /// Until when node `i` has promised to support node `j`, and in which epoch. On disk.
+    /// `given[i][j]` is the end time and epoch of the support that node `i` granted to node `j`. It
+    /// is durable.
     private var given = Array(
         repeating: Array(repeating: (end: UInt64(0), epoch: UInt64(1)), count: 3),
         count: 3
     )
-    /// Until when node `i` may count on node `j`, as far as `i` knows. Forgotten by a crash.
+    /// `received[i][j]` is the support from node `j` that node `i` knows about. A crash erases it.
     private var received = Array(
         repeating: Array(repeating: (end: UInt64(0), epoch: UInt64(1)), count: 3),
         count: 3
@@ -38,7 +41,7 @@ private struct LeaseCluster {
             $0.checkQuorum = true
             $0.usesStoreLiveness = true
             $0.readMode = .lease
-            $0.voteGraceTicks = Int(LeaseCluster.promiseTicks) + 1
+            $0.voteGraceTicks = Int(LeaseCluster.supportTicks) + 1
         }
     }
 
@@ -51,12 +54,13 @@ private struct LeaseCluster {
     mutating func run(rounds: Int) throws {
         for _ in 0..<rounds {
             now += 1
-            // Single links fail: one follower may hear the leader while the other does not.
+            // Links fail individually, so one follower may reach the leader while the other does
+            // not.
             for link in [0b011, 0b101, 0b110] where chance(4) {
                 if cuts.remove(link) == nil { cuts.insert(link) }
             }
             for node in 0..<3 where chance(isUp[node] ? 2 : 60) { try crashOrStart(node) }
-            exchangePromises()
+            exchangeSupport()
             for node in 0..<3 where isUp[node] {
                 view(node)
                 group[node + 1].tick()
@@ -71,14 +75,18 @@ private struct LeaseCluster {
         }
     }
 
-    /// Half a tick of the network is too short to matter: a promise is asked for and given at once.
-    private mutating func exchangePromises() {
-        for asker in 0..<3 where isUp[asker] && now % 2 == 0 {
-            for giver in 0..<3 where giver != asker && areConnected(asker, giver) && !chance(20) {
-                // Withdrawn support begins a new epoch.
-                if given[giver][asker].end < now { given[giver][asker].epoch += 1 }
-                given[giver][asker].end = now + Self.promiseTicks
-                received[asker][giver] = (given[giver][asker].end, given[giver][asker].epoch)
+    /// Requests and grants support in one step, because a network delay of half a tick is too short
+    /// to matter.
+    private mutating func exchangeSupport() {
+        for requester in 0..<3 where isUp[requester] && now % 2 == 0 {
+            for supporter in 0..<3
+            where supporter != requester && areConnected(requester, supporter) && !chance(20) {
+                // Support that has expired resumes in a new epoch.
+                if given[supporter][requester].end < now { given[supporter][requester].epoch += 1 }
+                given[supporter][requester].end = now + Self.supportTicks
+                received[requester][supporter] = (
+                    given[supporter][requester].end, given[supporter][requester].epoch
+                )
             }
         }
     }
@@ -110,7 +118,7 @@ private struct LeaseCluster {
         group.network = []
         let arriving = delayed.filter { $0.due <= now }
         delayed.removeAll { $0.due <= now }
-        for (_, message) in arriving where isUp[Int(message.to.raw) - 1] { group.hand(message) }
+        for (_, message) in arriving where isUp[Int(message.to.raw) - 1] { group.deliver(message) }
         for node in 0..<3 where isUp[node] { group.work(node + 1) }
     }
 
@@ -121,13 +129,13 @@ private struct LeaseCluster {
         group[node + 1].readIndex(token: nextToken)
         let before = group.reads[node].count
         group.work(node + 1)
-        // Answered within the same turn: by a lease.
+        // A read that completes without an exchange of messages was served by the lease.
         leaseReads += group.reads[node].count - before
-        for answers in group.reads {
-            for answer in answers {
-                guard let known = known.removeValue(forKey: answer.token) else { continue }
-                guard answer.index >= known else {
-                    throw Violation(description: "read at \(answer.index), known \(known)")
+        for readStates in group.reads {
+            for readState in readStates {
+                guard let known = known.removeValue(forKey: readState.token) else { continue }
+                guard readState.index >= known else {
+                    throw Violation(description: "read at \(readState.index), known \(known)")
                 }
             }
         }
@@ -138,8 +146,8 @@ private struct LeaseCluster {
         isUp[node].toggle()
         guard isUp[node] else { return }
         received[node] = [(0, 1), (0, 1), (0, 1)]
-        // A new incarnation: promises given to the old one end with it. And whom it follows, it has
-        // forgotten.
+        // A restart begins a new boot epoch, which ends the support granted to the previous one.
+        // The node has also forgotten which leader it follows.
         for other in 0..<3 where other != node {
             given[other][node].epoch += 1
             given[node][other].epoch += 1
@@ -152,9 +160,10 @@ private struct Violation: Error, CustomStringConvertible {
     var description: String
 }
 
+/// Tests that reads served from a leader lease are linearizable.
 @Suite("Lease reads")
 struct LeaseClusterTests {
-    @Test("No lease read is stale, over cuts, crashes and transfers")
+    @Test("No lease read is stale despite link failures, crashes and leadership transfers")
     func linearizable() throws {
         var reads = 0
         var terms = 0
@@ -168,15 +177,15 @@ struct LeaseClusterTests {
             reads += cluster.leaseReads
             terms += cluster.elections.count
         }
-        // It must have been worth the trouble: leases held, and leaders changed.
+        // Check that the runs were meaningful: leases served reads, and leaders changed.
         #expect(reads > 60 * 300)
         #expect(terms > 60 * 5)
     }
 
-    /// Node 3 supports the node of replica 1 and has not heard that it leads. So it may help to elect
-    /// replica 2, and its promise is worth nothing to a lease.
-    @Test("A promise of somebody who does not know the leader makes no lease")
-    func strangersPromise() throws {
+    /// Node 3 supports the node of replica 1 but does not know that replica 1 leads. It could
+    /// therefore vote for replica 2, so its support must not count towards a lease.
+    @Test("Support from a node that does not know the leader does not count towards a lease")
+    func supportWithoutKnownLeader() throws {
         var group = try TestGroup(3) {
             $0.checkQuorum = true
             $0.usesStoreLiveness = true
@@ -195,7 +204,7 @@ struct LeaseClusterTests {
         group.isolate(3)
         group.elect(1)
         #expect(group[1].isLeader)
-        // The other follower is gone, and its promise has run out.
+        // The other follower is down, and its support has expired.
         group[1].support(
             SupportView(given: [], received: [.init(by: ids[2], epoch: 1, remainingTicks: 100)])
         )
@@ -211,7 +220,7 @@ struct LeaseClusterTests {
     }
 
     @Test(
-        "Followers elect another at once when a leader whose node lives says that it leads no more"
+        "Followers elect a new leader promptly when a leader on a live node resigns"
     )
     func resigned() throws {
         var group = try TestGroup(3) {

@@ -2,9 +2,10 @@ import Primitives
 import Raft
 import Testing
 
-@Suite("Limits and settings")
+/// Tests of the validation of Raft settings and of the limits on messages, applies and reads.
+@Suite("Raft limits and settings")
 struct LimitTests {
-    @Test("Settings that cannot work are refused")
+    @Test("A replica rejects invalid settings")
     func settings() {
         let breaks: [(inout RaftSettings) -> Void] = [
             { $0.id = .none }, { $0.heartbeatTicks = 0 }, { $0.electionTicks = 1 },
@@ -30,7 +31,7 @@ struct LimitTests {
         }
     }
 
-    @Test("State that contradicts the log is refused")
+    @Test("A replica rejects a hard state or applied index that contradicts its log")
     func state() {
         var log = MemoryLog()
         log.append([Entry(term: Term(3), index: LogIndex(1))])
@@ -50,7 +51,7 @@ struct LimitTests {
         }
     }
 
-    @Test("Messages hold as many entries as fit, but at least one")
+    @Test("An append message holds as many entries as fit, but at least one")
     func messageSize() throws {
         var group = try TestGroup(2) { $0.maxMessageBytes = 3 * (Entry.overheadBytes + 10) }
         group.elect(1)
@@ -72,21 +73,21 @@ struct LimitTests {
                 if message.kind == .append, !message.entries.isEmpty {
                     sizes.append(message.entries.count)
                 }
-                group.hand(message)
+                group.deliver(message)
             }
         }
         #expect(sizes == [1, 3, 3, 1])
         #expect(group.terms(2).count == 9)
     }
 
-    @Test("Applying waits while too much is handed out, and nothing is handed out twice")
+    @Test("Applying pauses at the in-flight byte limit, and no entry is applied twice")
     func applyingSize() throws {
         let size = Entry.overheadBytes + 100
         var group = try TestGroup(1) { $0.maxApplyingBytes = 3 * size }
         group.elect(1)
         _ = try group[1].propose(Array(repeating: [UInt8](repeating: 0, count: 100), count: 8))
         var tasks: [ApplyTask] = []
-        func turn() {
+        func processReady() {
             while group[1].hasReady {
                 let ready = group[1].takeReady()
                 if let task = ready.append {
@@ -96,27 +97,27 @@ struct LimitTests {
                 if let task = ready.apply { tasks.append(task) }
             }
         }
-        turn()
+        processReady()
         #expect(tasks.map(\.entries.count) == [3])
-        // Reported in two parts.
+        // The completion of the task is reported in two parts.
         let first = tasks[0].entries
         group[1].applied(upTo: first[0].index, bytes: 100)
-        turn()
+        processReady()
         group[1].applied(upTo: first[2].index, bytes: 200)
-        turn()
+        processReady()
         for _ in 0..<10 {
             guard let last = tasks.last, last.entries.last!.index > group[1].appliedIndex else {
                 break
             }
             group[1].applied(upTo: last.entries.last!.index, bytes: last.bytes)
-            turn()
+            processReady()
         }
         let indexes = tasks.flatMap { $0.entries.map(\.index.raw) }
         #expect(indexes == Array(2...9))
         #expect(group[1].appliedIndex == LogIndex(9))
     }
 
-    @Test("More reads than may wait are dropped at once")
+    @Test("Reads beyond the limit of pending reads are dropped immediately")
     func reads() throws {
         var group = try TestGroup(3) { $0.maxPendingReads = 2 }
         group.elect(1)
@@ -124,7 +125,7 @@ struct LimitTests {
         #expect(group[1].takeReady().droppedReads == [3])
     }
 
-    @Test("A copy of a replica is a replica of its own")
+    @Test("A copy of a replica is independent of the original")
     func copies() throws {
         var group = try TestGroup(1)
         group.elect(1)

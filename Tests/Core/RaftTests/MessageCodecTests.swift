@@ -2,7 +2,8 @@ import Primitives
 import Raft
 import Testing
 
-@Suite("Messages on the wire")
+/// Property-based tests of the wire format of Raft messages.
+@Suite("Raft message encoding")
 struct MessageCodecTests {
     private func draw(_ random: inout SeededGenerator) -> Message {
         let kind = MessageKind.allCases[Int(random.next() % UInt64(MessageKind.allCases.count))]
@@ -47,7 +48,7 @@ struct MessageCodecTests {
         return message
     }
 
-    @Test("What is encoded is decoded, several in one buffer")
+    @Test("Several messages in one buffer survive an encoding round trip")
     func roundTrip() throws {
         var random = SeededGenerator(seed: 6)
         for _ in 0..<500 {
@@ -60,8 +61,8 @@ struct MessageCodecTests {
         }
     }
 
-    @Test("Cut or changed bytes throw or decode, and never trap")
-    func damage() {
+    @Test("Decoding a truncated message throws, and decoding a corrupt message never traps")
+    func corruptBytes() {
         var random = SeededGenerator(seed: 7)
         for _ in 0..<3_000 {
             var writer = ByteWriter()

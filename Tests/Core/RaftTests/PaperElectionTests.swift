@@ -2,11 +2,12 @@ import Primitives
 import Raft
 import Testing
 
-/// Claims of the dissertation ("Consensus: Bridging Theory and Practice"), by section.
+/// Tests of the claims about elections in the Raft dissertation ("Consensus: Bridging Theory and
+/// Practice"). A title begins with the section number.
 @Suite("Dissertation 3.3, 3.4: terms and elections")
 struct PaperElectionTests {
     @Test(
-        "3.3 A replica that hears a newer term adopts it and follows",
+        "3.3 A replica that receives a newer term adopts it and becomes a follower",
         arguments: [Role.follower, .candidate, .leader]
     )
     func newerTerm(role: Role) throws {
@@ -33,7 +34,7 @@ struct PaperElectionTests {
         #expect(group[1].last == before && group[1].leader == ReplicaID(2))
     }
 
-    @Test("3.4 Everyone begins as a follower")
+    @Test("3.4 Every replica starts as a follower")
     func beginsAsFollower() throws {
         let group = try TestGroup(3)
         #expect(group.nodes.allSatisfy { $0.role == .follower && $0.leader == .none })
@@ -51,7 +52,7 @@ struct PaperElectionTests {
         #expect(sent.map(\.to) == Array(TestGroup.ids(5).dropFirst()))
     }
 
-    @Test("3.4 A follower that hears nothing campaigns: next term, own vote, requests to all")
+    @Test("3.4 A follower that times out increments its term, votes for itself and requests votes")
     func timeout() throws {
         var group = try TestGroup(3)
         group.tick(1, 20)
@@ -60,7 +61,7 @@ struct PaperElectionTests {
         #expect(sent.count { $0.kind == .vote && $0.term == group[1].term } >= 2)
     }
 
-    @Test("3.4 A candidate that wins no election starts another")
+    @Test("3.4 A candidate that times out starts another election")
     func restartsElection() throws {
         var group = try TestGroup(3)
         group.isolate(1)
@@ -72,7 +73,7 @@ struct PaperElectionTests {
     }
 
     @Test(
-        "3.4 A candidate leads with a majority and not without",
+        "3.4 A candidate becomes leader only with a majority of the votes",
         arguments: [(1, 0, true), (3, 1, true), (3, 0, false), (5, 2, true), (5, 1, false)]
     )
     func majority(size: Int, votes: Int, wins: Bool) throws {
@@ -86,7 +87,7 @@ struct PaperElectionTests {
         #expect(group[1].isLeader == wins)
     }
 
-    @Test("3.8 A candidate leads only once its own vote is on disk, whatever the others say")
+    @Test("3.8 A candidate becomes leader only once its own vote is durable")
     func ownVote() throws {
         var group = try TestGroup(5)
         group[1].campaign()
@@ -99,7 +100,7 @@ struct PaperElectionTests {
     }
 
     @Test(
-        "Whoever votes no more keeps nobody from leading by what it has left over",
+        "A removed voter with a longer log grants its vote, unless that log may make it a voter again",
         arguments: [false, true]
     )
     func leftOver(mayVoteAgain: Bool) throws {
@@ -117,21 +118,21 @@ struct PaperElectionTests {
         try group[1].step(
             .from(2, .vote, term: 9, index: common.index.raw, logTerm: common.term.raw)
         )
-        let answer = try #require(group.sent(by: 1).last { $0.kind == .voteResponse })
-        #expect(answer.rejects == mayVoteAgain)
+        let response = try #require(group.sent(by: 1).last { $0.kind == .voteResponse })
+        #expect(response.rejects == mayVoteAgain)
     }
 
-    @Test("What was meant for the replica that was here before changes nothing")
+    @Test("A message addressed to a previous replica on this node changes nothing")
     func misdirected() throws {
         var group = try TestGroup(3)
-        // It had 50 entries; this one never had any.
+        // The previous replica had 50 entries; this replica has never had any.
         #expect(throws: StepError.misdirected(to: ReplicaID(9))) {
             try group[1].step(.from(2, to: 9, .heartbeat, term: 4, commit: 50))
         }
         #expect(group[1].term == .zero && group[1].leader == .none)
     }
 
-    @Test("3.4 A candidate gives up when a majority refuses")
+    @Test("3.4 A candidate becomes a follower when a majority rejects it")
     func refused() throws {
         var group = try TestGroup(3)
         group[1].campaign()
@@ -144,18 +145,18 @@ struct PaperElectionTests {
         #expect(group[1].role == .follower)
     }
 
-    @Test("3.4 A replica votes for one candidate per term, and for it again")
+    @Test("3.4 A replica votes for one candidate per term and repeats that vote on request")
     func oneVote() throws {
         var group = try TestGroup(3)
         try group[1].step(.from(2, .vote, term: 1))
         try group[1].step(.from(3, .vote, term: 1))
         try group[1].step(.from(2, .vote, term: 1))
-        let answers = group.sent(by: 1)
-        #expect(answers.map(\.to) == [ReplicaID(2), ReplicaID(3), ReplicaID(2)])
-        #expect(answers.map(\.rejects) == [false, true, false])
+        let responses = group.sent(by: 1)
+        #expect(responses.map(\.to) == [ReplicaID(2), ReplicaID(3), ReplicaID(2)])
+        #expect(responses.map(\.rejects) == [false, true, false])
     }
 
-    @Test("3.4 A vote outlives a crash")
+    @Test("3.4 A vote survives a crash")
     func voteIsDurable() throws {
         var group = try TestGroup(3)
         try group[1].step(.from(2, .vote, term: 1))
@@ -165,7 +166,7 @@ struct PaperElectionTests {
         #expect(group.sent(by: 1).last?.rejects == true)
     }
 
-    @Test("3.4 A candidate that hears a leader of its term follows it")
+    @Test("3.4 A candidate follows a leader of its own term")
     func candidateFollows() throws {
         var group = try TestGroup(3)
         group[1].campaign()
@@ -173,7 +174,7 @@ struct PaperElectionTests {
         #expect(group[1].role == .follower && group[1].leader == ReplicaID(2))
     }
 
-    @Test("3.4 Election timeouts are spread over one to two intervals, and differ")
+    @Test("3.4 Election timeouts are randomised between one and two election intervals")
     func timeouts() throws {
         var seen: Set<Int> = []
         for seed in 0..<200 as Range<UInt64> {
@@ -225,9 +226,13 @@ struct PaperElectionTests {
     }
 }
 
+/// Tests of the dissertation's protections against disruptive replicas, and of the voting
+/// restrictions after a start.
 @Suite("Dissertation 4.2.3, 6.4, 9.6: disruption and pre-vote")
 struct PaperPreVoteTests {
-    @Test("4.2.3 Who heard a leader lately ignores campaigns, unless the leader asked for them")
+    @Test(
+        "4.2.3 A follower with an active leader ignores vote requests, except during a leadership transfer"
+    )
     func recentLeader() throws {
         var group = try TestGroup(3) { $0.checkQuorum = true }
         group.elect(1)
@@ -239,7 +244,7 @@ struct PaperPreVoteTests {
         #expect(group.sent(by: 2).map(\.rejects) == [false])
     }
 
-    @Test("6.4 A leader that hears no quorum for an election timeout steps down")
+    @Test("6.4 A leader without contact to a quorum for an election timeout steps down")
     func checkQuorum() throws {
         var group = try TestGroup(3) { $0.checkQuorum = true }
         group.elect(1)
@@ -248,7 +253,7 @@ struct PaperPreVoteTests {
         #expect(group[1].role == .follower && group[1].term == Term(1))
     }
 
-    @Test("9.6 A pre-vote spends no term and no vote")
+    @Test("9.6 A pre-vote changes neither the term nor the vote")
     func preVoteSpendsNothing() throws {
         var group = try TestGroup(3) { $0.preVote = true }
         group.isolate(1)
@@ -260,7 +265,7 @@ struct PaperPreVoteTests {
         #expect(group[2].vote == .none && group[2].term == .zero)
     }
 
-    @Test("9.6 A replica that comes back does not unseat a healthy leader")
+    @Test("9.6 A replica that rejoins does not depose a healthy leader")
     func returns() throws {
         var group = try TestGroup(3) {
             $0.preVote = true
@@ -289,7 +294,7 @@ struct PaperPreVoteTests {
         #expect(group.sent(by: 1).map(\.rejects) == [false])
     }
 
-    @Test("Within the grace after a start nobody is voted for")
+    @Test("A replica neither votes nor campaigns during the grace period after a start")
     func grace() throws {
         var group = try TestGroup(3) { $0.voteGraceTicks = 5 }
         try group[1].step(.from(2, .vote, term: 1))
@@ -301,17 +306,20 @@ struct PaperPreVoteTests {
         #expect(group.sent(by: 1).last?.rejects == false)
     }
 
-    @Test("Who may have forgotten its votes gives none before others have vouched for its node")
+    @Test(
+        "A replica that may have lost its votes does not vote until another node supports its node"
+    )
     func unvouched() throws {
         var group = try TestGroup(3) {
             $0.usesStoreLiveness = true
-            $0.vouchTicks = 50
+            $0.rollbackCheckTicks = 50
         }
         var forced = Message.from(2, .vote, term: 1)
         forced.isForced = true
         try group[1].step(forced)
         group[1].campaign()
-        // Nor does it say that it has an entry: its disk may be put aside, and the entry with it.
+        // The replica does not acknowledge entries either: its data may still be discarded,
+        // including the entry.
         var append = Message.from(3, .append, term: 1)
         append.entries = [Entry(term: Term(1), index: LogIndex(1))]
         try group[1].step(append)

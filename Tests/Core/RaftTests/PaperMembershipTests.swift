@@ -2,13 +2,15 @@ import Primitives
 import Raft
 import Testing
 
+/// Tests of the Raft dissertation's claims about leadership transfer, membership changes, snapshots
+/// and reads. A title begins with the section number.
 @Suite("Dissertation 3.10, 4, 5, 6: transfer, membership, snapshots, reads")
 struct PaperMembershipTests {
     private func id(_ number: UInt64) -> ReplicaID { ReplicaID(number) }
 
-    // MARK: 3.10 Leadership transfer
+    // MARK: =
 
-    @Test("3.10 Leadership goes to a follower that is up to date, at once")
+    @Test("3.10 Leadership transfers immediately to a follower that is up to date")
     func transfer() throws {
         var group = try TestGroup(3) {
             $0.preVote = true
@@ -20,7 +22,7 @@ struct PaperMembershipTests {
         #expect(group[3].isLeader && group[1].leader == id(3))
     }
 
-    @Test("3.10 A follower that lags is brought up to date first; proposals wait")
+    @Test("3.10 A lagging transfer target catches up first, and proposals are rejected meanwhile")
     func transferToLaggard() throws {
         var group = try TestGroup(3)
         group.elect(1)
@@ -35,7 +37,7 @@ struct PaperMembershipTests {
         #expect(group[3].isLeader && group.terms(3) == [1, 1, 1, 2])
     }
 
-    @Test("3.10 A transfer that takes an election timeout is given up")
+    @Test("3.10 A leadership transfer is aborted after an election timeout")
     func transferTimesOut() throws {
         var group = try TestGroup(3)
         group.elect(1)
@@ -47,7 +49,7 @@ struct PaperMembershipTests {
         _ = try group[1].propose([[1]])
     }
 
-    @Test("3.10 Nobody hands over to a learner, to itself or to a stranger")
+    @Test("3.10 A leader does not transfer leadership to a learner, itself or a non-member")
     func transferRefused() throws {
         var group = try TestGroup(3, learners: [3])
         group.elect(1)
@@ -57,12 +59,14 @@ struct PaperMembershipTests {
         }
     }
 
-    // MARK: 4 Membership
+    // MARK: =
 
-    @Test("4.1 Who is far behind with applying does not campaign: the members may have changed")
+    @Test(
+        "4.1 A replica with a large apply backlog does not campaign, because the membership may have changed"
+    )
     func farBehind() throws {
         var group = try TestGroup(3, logs: [[1, 1, 1, 1], [1], [1]]) {
-            // Two entries of it.
+            // The limit allows two entries.
             $0.maxApplyingBytes = 2 * Entry.overheadBytes
         }
         try group[1].step(.from(2, .append, term: 1, index: 4, logTerm: 1, commit: 4))
@@ -73,7 +77,7 @@ struct PaperMembershipTests {
         #expect(group[1].role == .candidate)
     }
 
-    @Test("4.1 One server at a time: the second change waits until the first is applied")
+    @Test("4.1 A second membership change is rejected until the first is applied")
     func oneAtATime() throws {
         var group = try TestGroup(3)
         group.elect(1)
@@ -98,7 +102,7 @@ struct PaperMembershipTests {
         }
     }
 
-    @Test("4.2.1 A learner receives the log and does not count")
+    @Test("4.2.1 A learner receives the log but does not count towards the quorum")
     func learner() throws {
         var group = try TestGroup(3, learners: [3])
         group.elect(1)
@@ -127,7 +131,7 @@ struct PaperMembershipTests {
     func jointConsensus() throws {
         var group = try TestGroup(5)
         group.elect(1)
-        // From 1...5 to 1, 2, 3.
+        // The voters change from 1...5 to 1...3.
         let change = ConfigurationChange(
             [.init(.remove, id(4)), .init(.remove, id(5))],
             transition: .explicit
@@ -135,7 +139,7 @@ struct PaperMembershipTests {
         _ = try group[1].propose(change)
         group.settle()
         #expect(group[1].configuration.isJoint)
-        // 1, 4 and 5 are a majority of the old voters and not of the new.
+        // Replicas 1, 4 and 5 are a majority of the old voters but not of the new voters.
         let cut: Set<ReplicaID> = [id(2), id(3)]
         group.passes = { !cut.contains($0.to) && !cut.contains($0.from) }
         let before = group[1].commitIndex
@@ -151,7 +155,7 @@ struct PaperMembershipTests {
         #expect(group[1].configuration == VoterConfiguration(voters: [id(1), id(2), id(3)]))
     }
 
-    @Test("4.3 A joint configuration that ends by itself does, also after a change of leader")
+    @Test("4.3 A joint configuration with auto-leave ends automatically")
     func autoLeave() throws {
         var group = try TestGroup(4, learners: [4])
         group.elect(1)
@@ -164,8 +168,8 @@ struct PaperMembershipTests {
         }
     }
 
-    /// Found by the simulator: a partition may see no other record for months.
-    @Test("A joint configuration that could not end at once does so without another proposal")
+    /// The simulator found this case. A partition may receive no further proposal for months.
+    @Test("A deferred auto-leave of a joint configuration completes without another proposal")
     func lateAutoLeave() throws {
         var group = try TestGroup(4, learners: [4])
         group.elect(1)
@@ -181,7 +185,7 @@ struct PaperMembershipTests {
         #expect(group[1].configuration == VoterConfiguration(voters: [id(1), id(2), id(4)]))
     }
 
-    @Test("A change that cannot be applied is refused by every replica alike")
+    @Test("Applying a change that removes all voters fails and keeps the configuration")
     func invalidChange() throws {
         var group = try TestGroup(1)
         group.elect(1)
@@ -193,9 +197,9 @@ struct PaperMembershipTests {
         #expect(group[1].configuration.voters == [id(1)])
     }
 
-    // MARK: 5 Snapshots
+    // MARK: =
 
-    /// Node 1 leads and trims its log to entry 8 of 10, while node 3 hears nothing.
+    /// Elects replica 1 and compacts its log up to entry 8 of 10 while replica 3 is isolated.
     private func leaveBehind(_ group: inout TestGroup) throws {
         group.elect(1)
         group.isolate(3)
@@ -209,7 +213,7 @@ struct PaperMembershipTests {
         group[1].reader.compact(to: LogIndex(8))
     }
 
-    @Test("5 A follower that is behind the trimmed log gets a snapshot, then entries")
+    @Test("5 A follower that is behind the compacted log receives a snapshot, then entries")
     func snapshot() throws {
         var group = try TestGroup(3)
         try leaveBehind(&group)
@@ -223,9 +227,9 @@ struct PaperMembershipTests {
         #expect(group[1].status().members[2].state == .replicate)
     }
 
-    /// Where it is whole with its one message, nobody reports its loss: the follower got nothing for as long as
-    /// that leader led.
-    @Test("5 A snapshot that was lost on its way is offered again")
+    /// A regression test. If a snapshot consists of a single message, no transfer reports its loss,
+    /// so the follower received nothing until the leader changed.
+    @Test("5 A snapshot that was lost in transit is sent again")
     func lostSnapshot() throws {
         var group = try TestGroup(3) { $0.repeatsSnapshots = true }
         try leaveBehind(&group)
@@ -244,7 +248,7 @@ struct PaperMembershipTests {
         #expect(group[1].status().members[2].state == .replicate)
     }
 
-    @Test("5 A snapshot of the past, or for others, is ignored")
+    @Test("5 A replica ignores a snapshot that is stale or does not list it as a member")
     func uselessSnapshot() throws {
         var group = try TestGroup(3, logs: [[1, 1, 1]])
         try group[1].step(.from(2, .append, term: 1, index: 3, logTerm: 1, commit: 3))
@@ -262,7 +266,7 @@ struct PaperMembershipTests {
         }
     }
 
-    @Test("5 A snapshot of what the log already has commits it instead")
+    @Test("5 A snapshot of entries that are already in the log only advances the commit index")
     func fastForward() throws {
         var group = try TestGroup(3, logs: [[1, 1, 1]])
         var message = Message.from(2, .snapshot, term: 1)
@@ -275,7 +279,7 @@ struct PaperMembershipTests {
         #expect(group[1].takeReady().snapshot == nil && group[1].commitIndex == LogIndex(2))
     }
 
-    @Test("5 A failed snapshot is tried again after a heartbeat")
+    @Test("5 A failed snapshot is retried after a heartbeat")
     func failedSnapshot() throws {
         var group = try TestGroup(3)
         group.elect(1)
@@ -306,9 +310,9 @@ struct PaperMembershipTests {
         #expect(group[3].appliedIndex == group[1].appliedIndex)
     }
 
-    // MARK: 6 Reads
+    // MARK: =
 
-    @Test("6.4 A read is served with what was committed when it came, confirmed by a quorum")
+    @Test("6.4 A read uses the commit index at its arrival, once a quorum confirms the leader")
     func readIndex() throws {
         var group = try TestGroup(3)
         group.elect(1)
@@ -321,7 +325,7 @@ struct PaperMembershipTests {
         #expect(group.reads[2] == [ReadState(token: 8, index: LogIndex(2))])
     }
 
-    @Test("6.4 A leader that is cut off serves no read")
+    @Test("6.4 An isolated leader serves no reads")
     func readCutOff() throws {
         var group = try TestGroup(3) { $0.checkQuorum = true }
         group.elect(1)
@@ -334,22 +338,22 @@ struct PaperMembershipTests {
         #expect(group.reads[0].isEmpty && group.droppedReads[0] == [7])
     }
 
-    @Test("6.4 A repeated answer confirms nothing new")
-    func repeatedAnswer() throws {
+    @Test("6.4 A duplicated heartbeat response does not confirm a later read")
+    func repeatedResponse() throws {
         var group = try TestGroup(3)
         group.elect(1)
         group[1].readIndex(token: 1)
         let heartbeat = group.sent(by: 1)[0]
-        var answer = Message.from(2, .heartbeatResponse, term: 1)
-        answer.context = heartbeat.context
-        try group[1].step(answer)
+        var response = Message.from(2, .heartbeatResponse, term: 1)
+        response.context = heartbeat.context
+        try group[1].step(response)
         group.work(1)
         #expect(group.reads[0].map(\.token) == [1])
         group[1].readIndex(token: 1)
         group.work(1)
-        try group[1].step(answer)
+        try group[1].step(response)
         group.work(1)
-        // The same token, a later read: the old answer says nothing about it.
+        // The later read has the same token, but the old response must not confirm it.
         #expect(group.reads[0].map(\.token) == [1])
     }
 }

@@ -2,6 +2,8 @@ import Primitives
 import Raft
 import Testing
 
+/// Tests of the Raft dissertation's claims about log replication and safety. A title begins with
+/// the section number.
 @Suite("Dissertation 3.5, 3.6: replication and safety")
 struct PaperReplicationTests {
     @Test("3.5 A leader appends a proposal and sends it to all others")
@@ -19,7 +21,7 @@ struct PaperReplicationTests {
     }
 
     @Test(
-        "10.2 What is proposed together goes to each follower in one message, and is answered in one"
+        "10.2 Batched proposals reach each follower in one message and receive one response"
     )
     func batches() throws {
         var group = try TestGroup(3) { $0.batchesAppends = true }
@@ -28,26 +30,26 @@ struct PaperReplicationTests {
         let sent = group.sent(by: 1)
         #expect(sent.map(\.to) == [ReplicaID(2), ReplicaID(3)])
         #expect(sent.allSatisfy { $0.entries.map(\.payload) == [[1], [2], [3]] })
-        // Two that reached the follower between two of its own turns.
+        // Two appends reach the follower before it processes its next `Ready`.
         _ = try group[1].propose([[4]])
         for message in sent + group.sent(by: 1) where message.to == ReplicaID(2) {
             try group[2].step(message)
         }
-        let answers = group.sent(by: 2)
-        #expect(answers.map(\.index) == [LogIndex(5)])
-        // The commit that it brings about goes along with what was proposed meanwhile.
-        try group[1].step(answers[0])
+        let responses = group.sent(by: 2)
+        #expect(responses.map(\.index) == [LogIndex(5)])
+        // The resulting commit index is sent with the entries that were proposed meanwhile.
+        try group[1].step(responses[0])
         _ = try group[1].propose([[5]])
         let next = group.sent(by: 1)
         #expect(next.map(\.commit) == [LogIndex(5), LogIndex(5)])
         #expect(next.map(\.entries.count) == [1, 1])
-        // And it leaves without anything else to say.
+        // The commit index is also sent when there are no new entries.
         try group[1].step(.from(2, .appendResponse, term: 1, index: 6))
         #expect(group.sent(by: 1).map(\.commit) == [LogIndex(6), LogIndex(6)])
         #expect(group.sent(by: 1).isEmpty)
     }
 
-    @Test("Who lags behind gets no more of the stored log at once than it may cost the others")
+    @Test("A lagging follower receives stored entries only within the catch-up budget")
     func catchUp() throws {
         var group = try TestGroup(3) { $0.batchesAppends = true }
         group.elect(1)
@@ -61,8 +63,8 @@ struct PaperReplicationTests {
         (missed.rejects, missed.rejectHint, missed.logTerm) = (true, LogIndex(1), Term(1))
         try group[1].step(missed)
         #expect(group.sent(by: 1).isEmpty)
-        #expect(group[1].owesCatchUp && !group[1].hasReady)
-        // What is new goes on to the others meanwhile.
+        #expect(group[1].hasPendingCatchUp && !group[1].hasReady)
+        // The other follower continues to receive new entries meanwhile.
         _ = try group[1].propose([[10]])
         #expect(group.sent(by: 1).map(\.to) == [ReplicaID(2)])
 
@@ -105,23 +107,25 @@ struct PaperReplicationTests {
         }
     }
 
-    @Test("3.5 A follower learns what is committed, as far as its log is known to match")
+    @Test("3.5 A follower advances its commit index only as far as its log is known to match")
     func followerCommits() throws {
         var group = try TestGroup(3, logs: [[1, 1, 1]])
         try group[1].step(.from(2, .append, term: 2, index: 2, logTerm: 1, commit: 3))
-        // It matches up to 2; its own third entry may be another.
+        // The logs match up to index 2; the follower's third entry may differ from the leader's.
         #expect(group[1].commitIndex == LogIndex(2))
     }
 
-    @Test("3.5 A follower refuses entries after one it does not have, and says where to look")
+    @Test(
+        "3.5 A follower rejects an append whose previous entry does not match, and returns a hint"
+    )
     func consistencyCheck() throws {
         var group = try TestGroup(3, logs: [[1, 1, 2]])
         try group[1].step(.from(2, .append, term: 3, index: 5, logTerm: 3))
         try group[1].step(.from(2, .append, term: 3, index: 3, logTerm: 1))
-        let answers = group.sent(by: 1).filter { $0.kind == .appendResponse }
-        #expect(answers.map(\.rejects) == [true, true])
-        #expect(answers.map(\.rejectHint) == [LogIndex(3), LogIndex(2)])
-        #expect(answers.map(\.logTerm) == [Term(2), Term(1)])
+        let responses = group.sent(by: 1).filter { $0.kind == .appendResponse }
+        #expect(responses.map(\.rejects) == [true, true])
+        #expect(responses.map(\.rejectHint) == [LogIndex(3), LogIndex(2)])
+        #expect(responses.map(\.logTerm) == [Term(2), Term(1)])
     }
 
     @Test(
@@ -137,7 +141,7 @@ struct PaperReplicationTests {
     )
     func figure6(follower: [UInt64]) throws {
         let leader: [UInt64] = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6]
-        // The third replica lets 1 win whatever the second one's log is.
+        // The third replica's vote elects replica 1 regardless of the second replica's log.
         var group = try TestGroup(3, logs: [leader, follower, []])
         for _ in 0..<3 where !group[1].isLeader { group.elect(1) }
         #expect(group[1].isLeader)
@@ -146,7 +150,7 @@ struct PaperReplicationTests {
         #expect(group.terms(1) == leader + [group[1].term.raw])
     }
 
-    @Test("3.5 Entries after a conflict are dropped, entries that match are kept")
+    @Test("3.5 A follower truncates conflicting entries and keeps matching entries")
     func conflict() throws {
         var group = try TestGroup(3, logs: [[1, 2, 2, 2]])
         try group[1].step(.from(2, .append, term: 3, index: 1, logTerm: 1, entries: [2]))
@@ -157,7 +161,9 @@ struct PaperReplicationTests {
         #expect(group.terms(1) == [1, 2, 3])
     }
 
-    @Test("3.5 A committed entry is never replaced: old news is answered with the commit index")
+    @Test(
+        "3.5 An append below the commit index replaces nothing, and the response has the commit index"
+    )
     func committedStays() throws {
         var group = try TestGroup(3, logs: [[1, 1]])
         try group[1].step(.from(2, .append, term: 1, index: 2, logTerm: 1, commit: 2))
@@ -168,7 +174,7 @@ struct PaperReplicationTests {
         #expect(group.terms(1) == [1, 1])
     }
 
-    @Test("Entries with a hole, or with terms that go down, are refused whole")
+    @Test("An append with an index gap or decreasing terms is rejected entirely")
     func malformed() throws {
         var group = try TestGroup(3)
         var message = Message.from(2, .append, term: 3, entries: [1, 2, 3])
@@ -179,7 +185,7 @@ struct PaperReplicationTests {
         #expect(group[1].last == .zero)
     }
 
-    @Test("3.6.1 A log that is behind does not get votes")
+    @Test("3.6.1 A candidate whose log is behind receives no votes")
     func upToDate() throws {
         let cases: [(own: [UInt64], term: UInt64, index: UInt64, granted: Bool)] = [
             ([1], 1, 1, true), ([1], 1, 2, true), ([1, 1], 1, 1, false),
@@ -193,7 +199,7 @@ struct PaperReplicationTests {
         }
     }
 
-    @Test("3.6.2 Only entries of the leader's own term commit by counting copies")
+    @Test("3.6.2 Only entries of the leader's own term commit by counting replicas")
     func ownTermOnly() throws {
         var group = try TestGroup(3, logs: [[1, 2]])
         group[1].campaign()
@@ -208,7 +214,7 @@ struct PaperReplicationTests {
         #expect(group[1].commitIndex == LogIndex(3))
     }
 
-    @Test("3.8 Nothing is acknowledged before it is durable, and the leader counts itself so, too")
+    @Test("3.8 Neither a follower nor the leader acknowledges an entry before it is durable")
     func durability() throws {
         var group = try TestGroup(1)
         group.elect(1)
@@ -222,13 +228,13 @@ struct PaperReplicationTests {
 
         var follower = try TestGroup(3)
         try follower[1].step(.from(2, .append, term: 1, entries: [1]))
-        let owed = follower[1].takeReady()
-        #expect(owed.messages.isEmpty)
-        #expect(owed.append?.responses.map(\.kind) == [.appendResponse])
-        #expect(owed.append?.mustSync == true)
+        let followerReady = follower[1].takeReady()
+        #expect(followerReady.messages.isEmpty)
+        #expect(followerReady.append?.responses.map(\.kind) == [.appendResponse])
+        #expect(followerReady.append?.mustSync == true)
     }
 
-    @Test("3.8 A committed entry is not applied before it is durable here")
+    @Test("3.8 A committed entry is not applied before it is durable locally")
     func appliesDurableOnly() throws {
         var group = try TestGroup(3)
         try group[1].step(.from(2, .append, term: 1, commit: 1, entries: [1]))
@@ -240,7 +246,7 @@ struct PaperReplicationTests {
         #expect(group[1].takeReady().apply?.entries.count == 1)
     }
 
-    @Test("A message that says more is committed than this log holds shows that entries are lost")
+    @Test("A heartbeat with a commit index beyond the end of the log reports lost entries")
     func lostLog() throws {
         var group = try TestGroup(3)
         #expect(throws: StepError.logLost(commit: LogIndex(7), lastIndex: .zero)) {
@@ -248,7 +254,7 @@ struct PaperReplicationTests {
         }
     }
 
-    @Test("A response from a replica outside of the group is refused")
+    @Test("A response from a replica outside the group is rejected")
     func unknownPeer() throws {
         var group = try TestGroup(3)
         group.elect(1)

@@ -3,10 +3,12 @@ import Primitives
 import Raft
 import Testing
 
-/// Three voters in one thread, no disk, no network: what the core alone costs, in CPU time.
+/// A benchmark of the CPU time that the Raft core alone needs. It runs three voters on one thread,
+/// without disk or network.
 package struct ReplicationBenchmark {
+    /// The amount of work done in one run and the CPU time that it took.
     package struct Result {
-        /// `MsgApp` and `MsgAppResp` steps.
+        /// The number of `MsgApp` and `MsgAppResp` messages processed.
         package var steps = 0
         package var entries = 0
         package var seconds = 0.0
@@ -32,19 +34,19 @@ package struct ReplicationBenchmark {
         settle()
     }
 
-    /// Every disk and state machine is done at once.
+    /// Processes all pending work. Disk writes and applies complete immediately.
     private mutating func settle() {
         var isBusy = true
         while isBusy {
             isBusy = false
             for node in nodes.indices where nodes[node].hasReady {
                 isBusy = true
-                turn(node)
+                processReady(node)
             }
         }
     }
 
-    private mutating func turn(_ node: Int) {
+    private mutating func processReady(_ node: Int) {
         let ready = nodes[node].takeReady()
         for message in ready.messages { deliver(message) }
         if let task = ready.append {
@@ -81,7 +83,8 @@ package struct ReplicationBenchmark {
         )
     }
 
-    /// Time this thread spent working, so that a busy machine does not blur the result.
+    /// Returns the CPU time of this thread in seconds, so that other load on the machine does not
+    /// distort the result.
     private func cpuSeconds() -> Double {
         var time = timespec()
         clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
@@ -98,13 +101,17 @@ package struct ReplicationBenchmark {
 
 @Suite("Replication in bulk")
 struct ReplicationBenchmarkTests {
-    @Test("A batch costs few steps, however large it is", arguments: [1, 16, 64])
+    @Test(
+        "Replicating a batch takes a bounded number of messages, regardless of its size",
+        arguments: [1, 16, 64]
+    )
     func stepsPerBatch(batch: Int) throws {
         var benchmark = try ReplicationBenchmark()
         let result = benchmark.run(entries: 4_096, batch: batch)
         let batches = result.entries / batch
         #expect(result.entries == 4_096)
-        // To each of two followers: the entries, their commit, and an answer to both.
+        // Each of the two followers receives the entries and the new commit index, and responds to
+        // both.
         #expect(result.steps >= 4 * batches)
         #expect(result.steps <= 8 * batches)
         #expect(result.seconds > 0)

@@ -2,9 +2,10 @@ import Primitives
 import Raft
 import Testing
 
-@Suite("A group of one")
+/// Tests of a Raft group with a single voter.
+@Suite("A single-voter Raft group")
 struct SingleVoterTests {
-    @Test("elects itself, and commits by its own append alone")
+    @Test("A single voter elects itself and commits entries after its own append")
     func commits() throws {
         var node = try RaftNode(
             settings: RaftSettings(id: ReplicaID(1), seed: 7),
@@ -15,7 +16,7 @@ struct SingleVoterTests {
         )
         node.campaign()
         var applied: [Entry] = []
-        func turn() {
+        func processReady() {
             while node.hasReady {
                 let ready = node.takeReady()
                 #expect(ready.messages.isEmpty)
@@ -29,11 +30,11 @@ struct SingleVoterTests {
                 }
             }
         }
-        turn()
+        processReady()
         #expect(node.isLeader)
         let assigned = try node.propose([[1, 2, 3], [4]])
         #expect(assigned == Assigned(term: Term(1), first: LogIndex(2)))
-        turn()
+        processReady()
         #expect(applied.map(\.payload) == [[], [1, 2, 3], [4]])
         node.readIndex(token: 9)
         #expect(node.takeReady().readStates == [ReadState(token: 9, index: LogIndex(3))])

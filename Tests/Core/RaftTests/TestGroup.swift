@@ -1,19 +1,20 @@
 import Primitives
 import Raft
 
-/// Replicas 1...n with disks and state machines that are done at once, and a network that the test
-/// can cut.
+/// A Raft group of replicas 1...n for tests. Disk writes and applies complete immediately, and the
+/// test controls the network.
 struct TestGroup {
     var nodes: [RaftNode<MemoryLog>]
     var applied: [[Entry]]
     var reads: [[ReadState]]
     var droppedReads: [[UInt64]]
-    /// Sent and not yet delivered.
+    /// The messages that were sent but not yet delivered.
     var network: [Message] = []
-    /// Asked for and not yet read, unless `readsAtOnce`.
+    /// The catch-up reads that were requested but not yet performed. Used only if `readsAtOnce` is
+    /// false.
     var catchUps: [CatchUp] = []
     var readsAtOnce = true
-    /// Whatever this says about a message: false loses it.
+    /// The message filter. A message for which it returns false is dropped.
     var passes: @Sendable (Message) -> Bool = { _ in true }
 
     static func ids(_ count: Int) -> [ReplicaID] { (1...count).map { ReplicaID(UInt64($0)) } }
@@ -31,19 +32,19 @@ struct TestGroup {
             learners: learnerIDs
         )
         nodes = []
-        for (place, id) in ids.enumerated() {
+        for (slot, id) in ids.enumerated() {
             var settings = RaftSettings(id: id, seed: id.raw)
             settings.preVote = false
             settings.checkQuorum = false
             configure(&settings)
             var log = MemoryLog()
-            let terms = place < logs.count ? logs[place] : []
+            let terms = slot < logs.count ? logs[slot] : []
             log.append(
                 terms.enumerated().map { Entry(term: Term($1), index: LogIndex(UInt64($0) + 1)) }
             )
             nodes.append(
                 try RaftNode(
-                    // All have heard of the newest term: it had a leader.
+                    // The newest term had a leader, so every replica knows that term.
                     settings: settings,
                     hardState: HardState(term: Term(logs.joined().max() ?? 0)),
                     configuration: members,
@@ -62,56 +63,57 @@ struct TestGroup {
         _modify { yield &nodes[id - 1] }
     }
 
-    /// The terms in one replica's stored log.
+    /// Returns the terms of the entries in one replica's stored log.
     func terms(_ id: Int) -> [UInt64] { nodes[id - 1].reader.stored.map(\.term.raw) }
 
-    /// Carries out all that one replica owes. What it sends goes to the network.
+    /// Processes all pending output of one replica and adds its messages to `network`.
     mutating func work(_ id: Int) {
-        let place = id - 1
-        while nodes[place].hasReady {
-            let ready = nodes[place].takeReady()
+        let slot = id - 1
+        while nodes[slot].hasReady {
+            let ready = nodes[slot].takeReady()
             network += ready.messages
-            reads[place] += ready.readStates
-            droppedReads[place] += ready.droppedReads
+            reads[slot] += ready.readStates
+            droppedReads[slot] += ready.droppedReads
             if !readsAtOnce { catchUps += ready.catchUps }
             for catchUp in ready.catchUps where readsAtOnce {
-                let found = catchUp.read(from: nodes[place].reader)
-                nodes[place].send(found, for: catchUp)
+                let found = catchUp.read(from: nodes[slot].reader)
+                nodes[slot].send(found, for: catchUp)
             }
             if let task = ready.append {
-                nodes[place].reader.write(task)
+                nodes[slot].reader.write(task)
                 network += task.responses
-                nodes[place].appended(task.acknowledgement)
+                nodes[slot].appended(task.acknowledgement)
             }
             if let task = ready.apply {
                 for entry in task.entries where entry.kind != .normal {
                     guard let change = try? ConfigurationChange(entry) else { continue }
-                    _ = try? nodes[place].applyConfigurationChange(change)
+                    _ = try? nodes[slot].applyConfigurationChange(change)
                 }
-                applied[place] += task.entries
-                nodes[place].applied(upTo: task.entries.last!.index, bytes: task.bytes)
+                applied[slot] += task.entries
+                nodes[slot].applied(upTo: task.entries.last!.index, bytes: task.bytes)
             }
         }
     }
 
-    /// Until nobody has anything to do or to say.
+    /// Processes work and delivers messages until the group is idle.
     mutating func settle() {
         for _ in 0..<1_000 {
             for id in 1...nodes.count { work(id) }
             if network.isEmpty { return }
             let sent = network
             network = []
-            for message in sent where passes(message) { hand(message) }
+            for message in sent where passes(message) { deliver(message) }
         }
     }
 
-    mutating func hand(_ message: Message) {
-        let place = Int(message.to.raw) - 1
-        guard nodes.indices.contains(place) else { return }
-        try? nodes[place].step(message)
+    mutating func deliver(_ message: Message) {
+        let slot = Int(message.to.raw) - 1
+        guard nodes.indices.contains(slot) else { return }
+        try? nodes[slot].step(message)
     }
 
-    /// What one replica sends next, without delivering it.
+    /// Returns the next messages that one replica sends, without delivering them. Discards all
+    /// other messages in `network`.
     mutating func sent(by id: Int) -> [Message] {
         network = []
         work(id)
@@ -135,7 +137,7 @@ struct TestGroup {
         for _ in 0..<count { self[id].tick() }
     }
 
-    /// A crash and a start from what is stored; the state machine begins anew.
+    /// Crashes a replica and restarts it from its stored state, with an empty state machine.
     mutating func restart(_ id: Int) throws {
         let old = self[id]
         self[id] = try RaftNode(
@@ -150,7 +152,8 @@ struct TestGroup {
 }
 
 extension Message {
-    /// A message as another replica might send it.
+    /// Creates a message from another replica. `entries` lists the terms of the entries that follow
+    /// `index`.
     static func from(
         _ from: Int,
         to: Int = 1,

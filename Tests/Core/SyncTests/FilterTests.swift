@@ -7,7 +7,7 @@ import Testing
 @Suite("Filters")
 struct FilterTests {
     @Test(
-        "Type patterns",
+        "Event type patterns treat * as the only wildcard and are case-sensitive",
         arguments: [
             ("m.room.message", "m.room.message", true),
             ("m.room.message", "m.room.messages", false),
@@ -26,7 +26,7 @@ struct FilterTests {
         try SyncFilter(parsing: JSONDocument(parsing: text).root)
     }
 
-    @Test("A whole filter is read")
+    @Test("A complete sync filter is parsed")
     func whole() throws {
         let filter = try parse(
             #"""
@@ -39,7 +39,7 @@ struct FilterTests {
         )
         #expect(filter.includeLeave && filter.lazyLoadMembers && filter.unreadThreadNotifications)
         #expect(filter.timeline.limit == EventFilter.limitMax)
-        #expect(filter.presence.isClosed)
+        #expect(filter.presence.matchesNothing)
         #expect(!filter.accountData.permits(type: "m.direct"))
         #expect(!filter.permits(room: "!b") && filter.permits(room: "!a"))
         #expect(!filter.timeline.permits(type: "x", sender: "@b:t"))
@@ -47,7 +47,7 @@ struct FilterTests {
     }
 
     @Test(
-        "What makes no sense is refused",
+        "Malformed filters are rejected",
         arguments: [
             "[]", #"{"room":[]}"#, #"{"room":{"timeline":{"limit":-1}}}"#,
             #"{"room":{"timeline":{"limit":"9"}}}"#, #"{"room":{"timeline":{"types":"m"}}}"#,
@@ -59,7 +59,7 @@ struct FilterTests {
         #expect(throws: MatrixError.self) { try parse(text) }
     }
 
-    @Test("Leaving a type out wins over asking for it")
+    @Test("not_types takes precedence over types")
     func exclusion() throws {
         let filter = try EventFilter(
             parsing: JSONDocument(parsing: #"{"types":["m.*"],"not_types":["m.room.*"]}"#).root
@@ -69,7 +69,7 @@ struct FilterTests {
         #expect(!filter.permits(type: "x"))
     }
 
-    @Test("A limit that is null is no limit, as with every other field")
+    @Test("A null limit is treated as absent, like any other null field")
     func nullLimit() throws {
         let filter = try SyncFilter(
             parsing: JSONDocument(parsing: #"{"room":{"timeline":{"limit":null}}}"#).root
@@ -77,7 +77,9 @@ struct FilterTests {
         #expect(filter.timeline.limit == nil)
     }
 
-    @Test("Lists of types hold so many patterns and no more, and names as before")
+    @Test(
+        "The number of wildcard patterns in a type list is limited, and literal types do not count"
+    )
     func patternCount() throws {
         let most = EventFilter.patternsMax
         for (name, count) in [("types", most), ("not_types", most), ("types", most + 1)] {
@@ -96,19 +98,19 @@ struct FilterTests {
         }
     }
 
-    @Test("Matching takes time linear in the type")
+    @Test("Pattern matching takes time linear in the length of the type")
     func linear() {
         let clock = ContinuousClock()
         let text = String(repeating: "a", count: 400_000)
         let pattern = TypePattern("*" + String(repeating: "a", count: 20_000) + "b*")
         var matches = true
-        // Trying every place anew would read eight thousand million bytes.
+        // Restarting the match at every position would read 8 × 10⁹ bytes.
         let time = clock.measure { matches = pattern.matches(text) }
         #expect(!matches)
         #expect(time < .seconds(1))
     }
 
-    @Test("Many patterns make a page look at fewer events")
+    @Test("A filter with more patterns has a higher cost per scanned event")
     func rowCost() throws {
         func cost(_ count: Int) throws -> Int {
             let list = (0..<count).map { #""a\#($0)*""# }.joined(separator: ",")

@@ -6,7 +6,9 @@ import Testing
 
 @Suite("Receipt events")
 struct ReceiptEventsTests {
-    @Test("Each further receipt of a user on the same event goes into a further m.receipt event")
+    @Test(
+        "Each additional receipt of a user on the same event goes into a separate m.receipt event"
+    )
     func repeats() throws {
         let entries: [(EventID, UserID, ByteString)] = [
             ("$1", "@a", "z"), ("$2", "@a", "x"), ("$1", "@b", "y"), ("$1", "@a", "x"),

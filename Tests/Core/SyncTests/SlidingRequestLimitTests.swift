@@ -24,7 +24,7 @@ struct SlidingRequestLimitTests {
             let body = template.split(separator: "%").joined(
                 separator: String(repeating: "a", count: bytes)
             )
-            _ = try SlidingWishes(parsing: JSONDocument(parsing: body).root)
+            _ = try SlidingSyncParameters(parsing: JSONDocument(parsing: body).root)
         }
         try parse(bytes: 255)
         #expect(throws: MatrixError.self) { try parse(bytes: 256) }

@@ -3,9 +3,9 @@ import Primitives
 import Sync
 import Testing
 
-@Suite("Tokens")
+@Suite("Sync tokens")
 struct StreamTokenTests {
-    @Test("A stream token comes back as it was", arguments: [0, 1, 64, 4_000])
+    @Test("A sync token survives a round trip through its text form", arguments: [0, 1, 64, 4_000])
     func roundTrip(partitions: Int) {
         let positions = (0..<partitions).map {
             StreamToken.Position(PartitionID(UInt16($0)), LogIndex(UInt64($0) * 77_777))
@@ -14,14 +14,14 @@ struct StreamTokenTests {
             incarnation: 3,
             account: LogIndex(12),
             positions: positions.reversed(),
-            typing: TypingMark([1, .max])
+            typing: TypingCursor([1, .max])
         )
         #expect(StreamToken(token.text) == token)
         #expect(PageToken(token.text) == .stream(token))
         #expect(token.positions == positions)
     }
 
-    @Test("A stream token knows the partitions in it and no others")
+    @Test("A sync token returns positions only for the partitions that it contains")
     func lookUp() {
         let token = StreamToken(
             incarnation: 1,
@@ -36,7 +36,7 @@ struct StreamTokenTests {
     }
 
     @Test(
-        "What no server handed out is refused",
+        "Malformed pagination tokens are rejected",
         arguments: [
             "", "s", "p", "s!", "sAA", "sAQ", "p1", "p1.", "p.1", "p1.2.3", "p70000.1", "p-1.1",
             "s72594_4483_1934", "t1-2", "p1.99999999999999999999",
@@ -61,11 +61,11 @@ struct StreamTokenTests {
             positions: [
                 .init(PartitionID(1), LogIndex(5)), .init(PartitionID(0x0102), LogIndex(128)),
             ],
-            typing: TypingMark(typists)
+            typing: TypingCursor(typists)
         )
     }
 
-    @Test("A stream token is written and read as it always was")
+    @Test("A sync token encodes to and decodes from its golden bytes")
     func golden() {
         let token = token(typists: [0x2_0000_0104])
         let bytes: [UInt8] = [
@@ -76,7 +76,7 @@ struct StreamTokenTests {
     }
 
     @Test(
-        "One says up to where the rooms of a partition were told, where that is not as far as all others"
+        "A sync token stores a separate account position for a partition whose rooms lag behind the others"
     )
     func lateRooms() {
         let token = StreamToken(
@@ -94,21 +94,21 @@ struct StreamTokenTests {
         #expect(StreamToken.read(text(bytes)) == .token(token))
         #expect(token.roomsUntil(PartitionID(1)) == LogIndex(299))
         #expect(token.roomsUntil(PartitionID(2)) == LogIndex(300))
-        #expect(StreamToken.read(text(Array(bytes.dropLast(4)) + [3, 0, 0])) == .garbage)
+        #expect(StreamToken.read(text(Array(bytes.dropLast(4)) + [3, 0, 0])) == .invalid)
     }
 
-    @Test("One says which of a device's messages it was given")
+    @Test("A sync token stores the position of the last to-device message")
     func toDevice() {
         var token = token(typists: [])
         token.toDevice = StreamPosition(300)
         #expect(StreamToken.read(token.text) == .token(token))
     }
 
-    @Test("One says up to where others' presence was told, and is of an older version without it")
+    @Test("A sync token stores the presence cursor, and uses the older version without one")
     func presence() {
         var token = token(typists: [])
         #expect(Base64.decode(token.text.utf8.dropFirst(), urlSafe: true)?.first == 5)
-        token.presence = PresenceMark(book: 0x0102_0304, stamp: 300)
+        token.presence = PresenceCursor(tableID: 0x0102_0304, timestamp: 300)
         let bytes: [UInt8] = [
             6, 2, 0xAC, 0x02, 2, 0, 1, 5, 1, 2, 0x80, 0x01, 0, 0, 0, 1, 2, 3, 4, 0xAC, 0x02,
         ]
@@ -121,16 +121,16 @@ struct StreamTokenTests {
         #expect(StreamToken.read(text([version, 1, 2, 3])) == .otherVersion(version))
     }
 
-    @Test("A token of another version is told from what no server handed out")
+    @Test("A token of an unknown version is distinguished from a malformed token")
     func versions() {
         #expect(StreamToken.read(text([7, 1, 2, 3])) == .otherVersion(7))
         #expect(StreamToken.read(text([7])) == .otherVersion(7))
-        #expect(StreamToken.read(text([5, 1, 2, 3])) == .garbage)
-        #expect(StreamToken.read(text([])) == .garbage)
-        #expect(StreamToken.read("s" + Base64.encode([2, 1, 2, 3, 0, 0, 0, 0])) == .garbage)
+        #expect(StreamToken.read(text([5, 1, 2, 3])) == .invalid)
+        #expect(StreamToken.read(text([])) == .invalid)
+        #expect(StreamToken.read("s" + Base64.encode([2, 1, 2, 3, 0, 0, 0, 0])) == .invalid)
     }
 
-    @Test("A token with bytes after its end or an impossible index is refused")
+    @Test("A token with trailing bytes or an impossible index is rejected")
     func trailing() {
         let text = StreamToken(
             incarnation: 1,

@@ -67,7 +67,7 @@ enum ReferenceData {
     private static func permission(_ action: AccessAction) -> AdminValue {
         let grant: AdminValue =
             switch action.grant {
-            case .anybody: .string("any client")
+            case .everyone: .string("any client")
             case .accounts: .string("any signed-in user")
             case .roles(let roles): strings(roles.map(\.name))
             }
@@ -88,7 +88,8 @@ enum ReferenceData {
     private static func role(_ role: Role) -> AdminValue {
         [
             "name": .string(role.name), "text": .string(role.summary),
-            "privileged": .bool(role.isPrivileged), "manages": strings(role.reach.map(\.name)),
+            "privileged": .bool(role.isPrivileged),
+            "manages": strings(role.manageableRoles.map(\.name)),
         ]
     }
 

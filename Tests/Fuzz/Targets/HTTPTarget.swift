@@ -24,7 +24,7 @@ enum HTTPTarget {
         var request: Request?
     }
 
-    /// What Warbler did with the bytes of one connection.
+    /// The responses to the bytes of one connection, and whether the connection remained open.
     private struct Outcome: Equatable {
         var responses: [Response]
         var isOpen: Bool

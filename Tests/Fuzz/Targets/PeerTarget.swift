@@ -44,16 +44,19 @@ enum PeerTarget {
     }
 
     private static func checkCompression(_ body: [UInt8]) throws {
-        if let unpacked = try? Frame.unpacked(body) {
-            try require(unpacked.readableBytes <= Frame.unpackedBytesMax, "Decompression limit")
+        if let decompressed = try? Frame.decompressed(body) {
+            try require(
+                decompressed.readableBytes <= Frame.decompressedBytesMax,
+                "Decompression limit"
+            )
         }
         // Only data of 1 KiB or more is compressed.
         let original = ByteBuffer(bytes: body + [UInt8](repeating: 0, count: 1_024))
-        let packed = Frame.packed(original)
-        guard packed != original else { return }
-        var reader = FrameReader(bodyBytesMax: Frame.unpackedBytesMax)
-        reader.add(packed)
-        let restored = try reader.next().map { try Frame.unpacked($0.body) }
+        let compressed = Frame.compressed(original)
+        guard compressed != original else { return }
+        var reader = FrameReader(bodyBytesMax: Frame.decompressedBytesMax)
+        reader.add(compressed)
+        let restored = try reader.next().map { try Frame.decompressed($0.body) }
         try requireEqual(restored, original, "LZ4 round trip")
     }
 

@@ -13,8 +13,8 @@ import Sync
 /// the binary payload inside a valid envelope.
 enum TokenTarget {
     private static let key = SecretKey([UInt8](repeating: 7, count: SecretKey.count))
-    private static let renewableTokens = RenewableTokens(key: key)
-    private static let notes = SealedNotes(key: key, for: .authorizationCode)
+    private static let refreshTokens = RefreshTokens(key: key)
+    private static let tokenCodec = EncryptedTokenCodec(key: key, for: .authorizationCode)
     private static let user = UserID(trusted: "@alice:example.org")
     private static let device = DeviceID(trusted: "DEVICE")
 
@@ -29,8 +29,13 @@ enum TokenTarget {
         try requireEqual(Base64.decode(payload, urlSafe: true), input, "Base64 round trip")
         try checkSyncTokens("s" + withChecksum(input))
         try checkSyncTokens(slidingPosition(rooms: input))
-        _ = try? SignedToken("\(payload).e30.").claims(signedBy: [])
-        _ = try? passkeys.added("\(clientData).\(payload)", by: holder, at: site, now: .zero)
+        _ = try? JWS("\(payload).e30.").claims(signedBy: [])
+        _ = try? passkeys.verifyRegistration(
+            "\(clientData).\(payload)",
+            by: holder,
+            at: relyingParty,
+            now: .zero
+        )
     }
 
     // MARK: Sync
@@ -83,30 +88,37 @@ enum TokenTarget {
             _ = AccessToken.partition(of: text, kind)
         }
         // No input in the corpus was created with `key`.
-        for kind in [AccessToken.Kind.ending, .refresh] {
-            try require(renewableTokens.read(text, kind) == nil, "A forged token is rejected")
+        for kind in [AccessToken.Kind.expiring, .refresh] {
+            try require(refreshTokens.read(text, kind) == nil, "A forged token is rejected")
         }
-        try require(notes.open(text.utf8, now: .zero) == nil, "A forged sealed note is rejected")
         try require(
-            (try? SignedToken(text).claims(signedBy: [])) == nil,
+            tokenCodec.open(text.utf8, now: .zero) == nil,
+            "A forged sealed note is rejected"
+        )
+        try require(
+            (try? JWS(text).claims(signedBy: [])) == nil,
             "A JWT without a known key is rejected"
         )
-        if let line = JoinLine(text) {
-            try requireEqual(JoinLine(line.description), line, "Join token round trip")
+        if let joinToken = EncodedJoinToken(text) {
+            try requireEqual(
+                EncodedJoinToken(joinToken.description),
+                joinToken,
+                "Join token round trip"
+            )
         }
     }
 
     private static let passkeys = Passkeys(key: key)
-    private static let site = PasskeySite(base: "https://example.org")!
+    private static let relyingParty = RelyingParty(base: "https://example.org")!
     private static let holder = PasskeyHolder(user, generation: 0, in: Digest(Cipher.sha256([])))
 
     /// Valid WebAuthn client data, which the server checks before it parses authenticator data.
     private static let clientData: String = {
         let nonce = [UInt8](repeating: 0, count: Cipher.nonceCount)
-        let options = passkeys.wishToAdd(
+        let options = passkeys.creationOptions(
             for: holder,
-            at: site,
-            besides: [],
+            at: relyingParty,
+            excluding: [],
             now: .zero,
             nonce: nonce
         )
@@ -145,7 +157,7 @@ enum TokenTarget {
         if let address = PeerAddress(text) {
             try requireEqual(PeerAddress(address.description), address, "Peer address round trip")
         }
-        _ = RedirectAddress(text)?.source
-        _ = RedirectAddress(olderClient: text)?.source
+        _ = RedirectAddress(text)?.formActionSource
+        _ = RedirectAddress(legacyClient: text)?.formActionSource
     }
 }

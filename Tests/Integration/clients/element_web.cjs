@@ -1,8 +1,8 @@
-// An encrypted conversation with the engine of Element Web (matrix-js-sdk), each device at another node.
+// An encrypted conversation with the engine of Element Web (matrix-js-sdk), with each device on a different node.
 //
 //     node element_web.cjs ENGINE PASSWORD ANNA ANNA'S-URL BEN BEN'S-URL LAPTOP'S-URL
 //
-// Prints a line for each step that held, and ends with 0 when all did.
+// Prints a line for each successful step, and exits with status 0 if all steps succeed.
 
 const fs = require("fs");
 const Module = require("module");
@@ -12,7 +12,7 @@ const [FOLDER, PASSWORD, ANNA, ANNAS_URL, BEN, BENS_URL, LAPTOPS_URL] = process.
 const ENGINE = fs.realpathSync(FOLDER);
 const SECONDS = 60;
 
-// Thunderbird's build names files otherwise than the packages that ask for them, and leaves out what holds types.
+// Thunderbird's build renames the files that the packages import, and omits type-only modules.
 const NOTHING = path.join(ENGINE, "empty.js");
 const PACKAGES = { "another-json": "another-json.js", events: "events.js", "oidc-client-ts": "oidc-client-ts.js",
     "safe-buffer": "safe-buffer.js", uuid: "uuid.js" };
@@ -66,7 +66,7 @@ async function until(what, holds) {
 }
 
 class Device {
-    /** @param secrets what opens the secret storage: all devices of one person share it. */
+    /** @param secrets The secret storage key, which all devices of one user share. */
     constructor(url, user, secrets) {
         this.url = url;
         this.user = user;
@@ -96,7 +96,7 @@ class Device {
         return this;
     }
 
-    /** As Element sets up an account: keys that vouch for devices, a storage for secrets, and a backup. */
+    /** Sets up the account as Element does: cross-signing keys, secret storage and a key backup. */
     async setUp() {
         const crypto = this.client.getCrypto();
         const identifier = { type: "m.id.user", user: this.user };
@@ -124,7 +124,7 @@ class Device {
                 .some((event) => event.isEncrypted() && event.getContent().body === text));
     }
 
-    say(text) {
+    sendText(text) {
         return this.client.sendTextMessage(this.room, text);
     }
 }
@@ -151,20 +151,20 @@ async function main() {
     await anna.open(room);
     await until("both are in the room", () => anna.client.getRoom(room).getJoinedMemberCount() === 2);
     for (let number = 0; number < 3; number++) {
-        await anna.say(`anna ${number}`);
+        await anna.sendText(`anna ${number}`);
         await ben.reads(`anna ${number}`);
-        await ben.say(`ben ${number}`);
+        await ben.sendText(`ben ${number}`);
         await anna.reads(`ben ${number}`);
     }
 
-    // A new device gets by the recovery key what was said before it was there.
+    // A new device uses the recovery key to decrypt earlier messages.
     await until("all keys are backed up", async () => (await ben.client.countSessionsNeedingBackup()) === 0);
     const laptop = await new Device(LAPTOPS_URL, BEN, secrets).login();
     const backup = await laptop.client.getKeyBackupVersion();
     await laptop.client.restoreKeyBackupWithSecretStorage(backup);
     await laptop.open(room);
     await laptop.reads("anna 0");
-    await anna.say("all of you");
+    await anna.sendText("all of you");
     await ben.reads("all of you");
     await laptop.reads("all of you");
 }

@@ -1,9 +1,9 @@
-"""An encrypted conversation with the engine of Element X, each device at another node.
+"""An encrypted conversation with the engine of Element X, with each device on a different node.
 
     element_x.py FOLDER PASSWORD ANNA ANNA'S-URL BEN BEN'S-URL PHONE'S-URL
 
-Prints a line for each step that held, and ends with 0 when all did. The bindings do not end cleanly: the process
-leaves as soon as it knows.
+Prints a line for each successful step, and exits with status 0 if all steps succeed. The bindings do not shut down
+cleanly, so the process exits as soon as the result is known.
 """
 
 import asyncio
@@ -24,7 +24,7 @@ class Progress(sdk.EnableRecoveryProgressListener):
 
 
 class Device:
-    """As the apps set themselves up: keys go only to devices that their owner has signed."""
+    """A device configured like the apps: room keys are shared only with cross-signed devices."""
 
     def __init__(self, name):
         self.folder = str(Path(FOLDER) / name)
@@ -59,7 +59,7 @@ class Device:
         self.timeline, self.screen = await found.timeline(), Screen()
         self.listening = await self.timeline.add_listener(self.screen)
 
-    async def say(self, text):
+    async def send_text(self, text):
         await self.timeline.send(sdk.message_event_content_from_markdown(text))
 
 
@@ -69,7 +69,7 @@ async def main():
     await ben.login(BENS_URL, BEN)
     await anna.is_signed()
     await ben.is_signed()
-    # The engine begins a backup of message keys by itself, and refuses a recovery key until that is done.
+    # The engine starts a key backup automatically and cannot create a recovery key until that is done.
     state = ben.client.encryption().backup_state
     await until("ben's keys are backed up", lambda: state() == sdk.BackupState.ENABLED)
     recovery = await ben.client.encryption().enable_recovery(True, None, Progress())
@@ -86,23 +86,23 @@ async def main():
     await ben.open(room)
     await anna.open(room)
     for number in range(3):
-        await anna.say(f"anna {number}")
+        await anna.send_text(f"anna {number}")
         await until(f"ben reads anna {number}", lambda: ben.screen.shows(f"anna {number}"))
-        await ben.say(f"ben {number}")
+        await ben.send_text(f"ben {number}")
         await until(f"anna reads ben {number}", lambda: anna.screen.shows(f"ben {number}"))
     event = await ben.timeline.latest_event_id()
     await ben.timeline.send_read_receipt(sdk.ReceiptType.READ, event)
     await anna.timeline.toggle_reaction(sdk.EventOrTransactionId.EVENT_ID(event), "👍")
 
-    # As when a phone is woken: a connection of its own, beside those that wait.
-    await anna.say("are you there?")
+    # A push notification makes a phone open a separate connection alongside its long polls.
+    await anna.send_text("are you there?")
     await until("ben reads what rings", lambda: ben.screen.shows("are you there?"))
     event = await ben.timeline.latest_event_id()
     setup = sdk.NotificationProcessSetup.MULTIPLE_PROCESSES()
     status = await (await ben.client.notification_client(setup)).get_notification(room, event)
     await until("a notification is read", lambda: str(status).startswith("NotificationStatus.EVENT("))
 
-    # A new device learns by the recovery key what was said before it was there.
+    # A new device uses the recovery key to decrypt earlier messages.
     await ben.client.encryption().wait_for_backup_upload_steady_state(None)
     await phone.login(PHONES_URL, BEN)
     await phone.client.encryption().recover(recovery)
@@ -110,7 +110,7 @@ async def main():
     await phone.open(room)
     await phone.timeline.paginate_backwards(50)
     await until("the phone reads what was said before", lambda: phone.screen.shows("anna 0"))
-    await anna.say("all of you")
+    await anna.send_text("all of you")
     for device in (ben, phone):
         await until("a later word is read", lambda: device.screen.shows("all of you"))
     os._exit(0)

@@ -1,11 +1,10 @@
-"""The engine of Element X logs in on the server's login page, and stays in.
+"""An OAuth login with the engine of Element X, which then keeps its session alive.
 
     element_x_oauth.py FOLDER URL
 
-Prints the address for a browser, and reads the one that the browser was sent to. From then on it syncs, and prints a
-line whenever its tokens were renewed. It says every line that it is given in an encrypted room of its own, and tells
-when all that was said there is read, until the line is `end`. The bindings do not end cleanly: the process leaves as
-soon as it knows.
+Prints the URL for a browser and reads the redirect URL. It then syncs, and prints a line after each token refresh.
+Until it reads `end`, it sends each input line to its own encrypted room and reports when it has decrypted all messages
+there. The bindings do not shut down cleanly, so the process exits as soon as the result is known.
 """
 
 import asyncio
@@ -18,7 +17,7 @@ from element_x_screen import Screen, until
 FOLDER, URL = sys.argv[1:3]
 
 
-def tell(*words):
+def report(*words):
     print(*words, flush=True)
 
 
@@ -30,13 +29,13 @@ class Keychain(sdk.ClientSessionDelegate):
 
     def save_session_in_keychain(self, session):
         self.sessions[session.user_id] = session
-        tell("renewed")
+        report("renewed")
 
 
-class Alarm(sdk.ClientDelegate):
+class AuthErrorDelegate(sdk.ClientDelegate):
     def did_receive_auth_error(self, is_soft_logout):
         # Here the app deletes its keys.
-        tell("logged out")
+        report("logged out")
         os._exit(1)
 
     def on_background_task_error_report(self, task_name, error):
@@ -52,7 +51,7 @@ async def main():
         .set_session_delegate(Keychain())
     )
     client = await builder.build()
-    alarm = client.set_delegate(Alarm())
+    delegate = client.set_delegate(AuthErrorDelegate())
     assert (await client.homeserver_login_details()).supports_oauth_login(), "no OAuth here"
     app = sdk.OAuthConfiguration(
         client_name="Element X",
@@ -63,30 +62,30 @@ async def main():
         policy_uri=None,
         static_registrations={},
     )
-    tell((await client.url_for_oauth(app, None, None, None, None)).login_url())
+    report((await client.url_for_oauth(app, None, None, None, None)).login_url())
     await client.login_with_oauth_callback((await asyncio.to_thread(sys.stdin.readline)).strip())
-    tell("in as", client.user_id())
+    report("in as", client.user_id())
     syncs = await client.sync_service().with_offline_mode().finish()
     await syncs.start()
-    room, said = None, []
+    room, sent = None, []
     while (line := (await asyncio.to_thread(sys.stdin.readline)).strip()) not in ("", "end"):
         if not room:
-            wishes = sdk.CreateRoomParameters(
+            parameters = sdk.CreateRoomParameters(
                 name="Diary",
                 is_encrypted=True,
                 visibility=sdk.RoomVisibility.PRIVATE(),
                 preset=sdk.RoomPreset.PRIVATE_CHAT,
             )
-            room = await client.create_room(wishes)
-        said.append(line)
-        # Opened anew each time, as by somebody who comes back to it.
+            room = await client.create_room(parameters)
+        sent.append(line)
+        # Reopen the timeline each time, like a user who returns to the room.
         timeline, screen = await (await until("the room is there", lambda: client.get_room(room))).timeline(), Screen()
         listening = await timeline.add_listener(screen)
         await timeline.send(sdk.message_event_content_from_markdown(line))
         await timeline.paginate_backwards(50)
-        await until("all is read", lambda: all(screen.shows(each) for each in said))
+        await until("all is read", lambda: all(screen.shows(each) for each in sent))
         del listening
-    del alarm, syncs
+    del delegate, syncs
     os._exit(0)
 
 

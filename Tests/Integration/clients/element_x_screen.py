@@ -1,4 +1,4 @@
-"""What somebody sees in Element X, and how long a test waits for that."""
+"""The timeline that an Element X user sees, and a helper that waits for it to change."""
 
 import asyncio
 import os
@@ -9,7 +9,7 @@ SECONDS = 60
 
 
 async def until(what, holds, seconds=SECONDS):
-    """The engine tells by callbacks on threads of its own: what they noted is looked at."""
+    """Polls `holds`, because the engine reports changes through callbacks on its own threads."""
     for _ in range(seconds * 20):
         if value := holds():
             print("held:", what, flush=True)
@@ -20,7 +20,7 @@ async def until(what, holds, seconds=SECONDS):
 
 
 class Screen(sdk.TimelineListener):
-    """What somebody sees of a room."""
+    """The visible timeline of a room."""
 
     def __init__(self):
         self.items = []

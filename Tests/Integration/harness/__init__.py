@@ -1,1 +1,1 @@
-"""What the integration tests share: real nodes, a small HTTP client, histories of sends."""
+"""Shared code for the integration tests: real nodes, a small HTTP client and histories of sent messages."""

@@ -1,4 +1,4 @@
-"""A browser as far as the server's pages need one: cookies, and forms without a script."""
+"""A minimal browser for the server's pages. It supports cookies and forms, but not JavaScript."""
 
 from html.parser import HTMLParser
 from urllib.parse import parse_qs, urlencode, urljoin, urlsplit
@@ -7,7 +7,7 @@ from .wire import Connection
 
 
 class _Form(HTMLParser):
-    """What a page's form holds before anybody has filled it in, and where it goes."""
+    """A parser for a page's links and for the action, default values and buttons of its form."""
 
     def __init__(self, text):
         super().__init__()
@@ -27,7 +27,7 @@ class _Form(HTMLParser):
 
 
 class Browser:
-    """Opens pages at whichever of these ports comes next, whatever their address says."""
+    """A browser that sends requests to `ports` in rotation, regardless of the host in the URL."""
 
     def __init__(self, ports):
         self.ports = list(ports)
@@ -37,30 +37,31 @@ class Browser:
 
     def open(self, address):
         """Follows a link."""
-        return self._ask("GET", address)
+        return self._request("GET", address)
 
     def follow(self, part):
-        """Follows the page's link whose address has this in it, or goes where the server sends the browser."""
+        """Follows the current redirect, or otherwise the only link whose URL contains `part`."""
         if self.page.status in (302, 303):
             return self.open(urljoin(self.address, self.page.headers["location"]))
         links = [link for link in _Form(self.page.body.decode()).links if part in link]
         assert len(links) == 1, (part, self.page.body)
         return self.open(urljoin(self.address, links[0]))
 
-    def fill(self, button=0, **answers):
-        """Fills in the form, and presses a button: the first one is the one that goes on."""
+    def fill(self, button=0, **values):
+        """Fills in the form and presses a button. The first button is the one that continues."""
         form = _Form(self.page.body.decode())
-        fields = {**form.fields, **answers, **form.buttons[button]}
-        return self._ask("POST", urljoin(self.address, form.action), urlencode(fields).encode())
+        fields = {**form.fields, **values, **form.buttons[button]}
+        return self._request("POST", urljoin(self.address, form.action), urlencode(fields).encode())
 
     def post(self, page, **fields):
         """Presses a button of a page that has several forms."""
-        return self._ask("POST", urljoin(self.address, page), urlencode(fields).encode())
-    def send(self, **fields):
-        """What one form of several on this page says, back to the page itself."""
-        return self._ask("POST", self.address, urlencode(fields).encode())
+        return self._request("POST", urljoin(self.address, page), urlencode(fields).encode())
 
-    def _ask(self, method, address, body=None):
+    def send(self, **fields):
+        """Posts the fields of one of the page's forms to the page's own URL."""
+        return self._request("POST", self.address, urlencode(fields).encode())
+
+    def _request(self, method, address, body=None):
         parts = urlsplit(address)
         self.ports.append(self.ports.pop(0))
         cookies = "; ".join(f"{name}={value}" for name, value in self.cookies.items())
@@ -77,7 +78,7 @@ class Browser:
         return self.page
 
     def log_in(self, address, user, password):
-        """Lets an app in, and returns the address that the browser is sent to."""
+        """Logs in, authorizes an app and returns the redirect URL."""
         assert self.open(address).status == 200, self.page.body
         assert self.fill(user=user, password=password).status == 200, self.page.body
         assert self.fill().status == 303, self.page.body
@@ -85,5 +86,5 @@ class Browser:
 
 
 def answer(address):
-    """What an address says that a browser was sent to."""
+    """Returns the query parameters of a redirect URL."""
     return {name: values[0] for name, values in parse_qs(urlsplit(address).query).items()}

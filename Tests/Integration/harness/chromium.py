@@ -1,6 +1,6 @@
-"""Debian's Chromium without a screen, driven by a test through its DevTools protocol.
+"""Debian's Chromium in headless mode, controlled through the DevTools protocol.
 
-Cookies across sites, frames, policies and what a page looks like are the browser's business: here is a real one.
+Only a real browser can test cross-site cookies, frames, security policies and page layout.
 """
 
 import fcntl
@@ -13,12 +13,12 @@ import time
 
 from .prerequisites import program
 
-#: What a busy machine may take for a page.
+#: The timeout for loading a page, which allows for a busy machine.
 SECONDS = 60
 
 
 class Refused(AssertionError):
-    """The browser did not do what it was asked to."""
+    """An error response to a DevTools command."""
 
     def __init__(self, method, message):
         super().__init__(f"{method}: {message}")
@@ -26,17 +26,18 @@ class Refused(AssertionError):
 
 
 class Chromium:
-    """One process for a test. `places` says at which ports of this machine names are found; nobody else is called.
-    `key` is the digest of the one key that it takes certificates of without knowing who signed them."""
+    """One browser process for a test. `places` maps host names to local ports; no other names resolve. `key` is the
+    digest of the only public key whose certificates are accepted without a trusted signature.
+    """
 
     def __init__(self, folder, places, key):
         executable = program("chromium")
         rules = [f"MAP {name} 127.0.0.1:{port}" for name, port in places.items()]
         rules += ["EXCLUDE 127.0.0.1", "MAP * ~NOTFOUND"]
-        # It reads descriptor 3 and writes to 4, and ends when the test does.
-        theirs, self.commands = os.pipe()
-        self.answers, writing = os.pipe()
-        ends = [fcntl.fcntl(end, fcntl.F_DUPFD, 10) for end in (theirs, writing)]
+        # Chromium reads from descriptor 3 and writes to descriptor 4. It exits when the test closes the pipe.
+        reading, self.commands = os.pipe()
+        self.responses, writing = os.pipe()
+        ends = [fcntl.fcntl(end, fcntl.F_DUPFD, 10) for end in (reading, writing)]
         command = [
             executable, "--headless", "--remote-debugging-pipe", f"--user-data-dir={folder}", "--no-sandbox",
             "--no-first-run", "--disable-dev-shm-usage", "--disable-background-networking", "--disable-sync",
@@ -50,10 +51,10 @@ class Chromium:
                 env={**os.environ, "END": str(ends[1]), "HOME": str(folder)}, pass_fds=ends,
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
             )  # fmt: skip
-        for end in (theirs, writing, *ends):
+        for end in (reading, writing, *ends):
             os.close(end)
         self.number = 0
-        self.said = b""
+        self.buffer = b""
         self.listeners = {}
 
     def __enter__(self):
@@ -64,10 +65,10 @@ class Chromium:
             os.killpg(self.process.pid, signal.SIGKILL)
         self.process.wait()
         os.close(self.commands)
-        os.close(self.answers)
+        os.close(self.responses)
 
     def ask(self, method, session=None, **parameters):
-        """Sends a command, to a tab if its session is named, and returns the answer."""
+        """Sends a command and returns its result. If `session` is given, the command goes to that tab."""
         self.number += 1
         message = {"id": self.number, "method": method, "params": parameters}
         if session:
@@ -77,21 +78,21 @@ class Chromium:
             data = data[os.write(self.commands, data) :]
         deadline = time.monotonic() + SECONDS
         while True:
-            answer = self.hear(deadline, method)
-            if answer.get("id") == self.number:
-                if "error" in answer:
-                    raise Refused(method, answer["error"]["message"])
-                return answer["result"]
+            response = self.receive(deadline, method)
+            if response.get("id") == self.number:
+                if "error" in response:
+                    raise Refused(method, response["error"]["message"])
+                return response["result"]
 
-    def hear(self, deadline, what):
-        """The next thing that it says. What happens in a tab is also told to who listens there."""
-        while b"\0" not in self.said:
-            ready = select.select([self.answers], [], [], max(0, deadline - time.monotonic()))[0]
+    def receive(self, deadline, what):
+        """Returns the next message from the browser. A tab's events are also passed to that tab's listener."""
+        while b"\0" not in self.buffer:
+            ready = select.select([self.responses], [], [], max(0, deadline - time.monotonic()))[0]
             assert ready, f"the browser took too long: {what}"
-            part = os.read(self.answers, 1 << 20)
-            assert part, "the browser has ended"
-            self.said += part
-        message, _, self.said = self.said.partition(b"\0")
+            part = os.read(self.responses, 1 << 20)
+            assert part, "the browser has exited"
+            self.buffer += part
+        message, _, self.buffer = self.buffer.partition(b"\0")
         message = json.loads(message)
         if "method" in message and (listener := self.listeners.get(message.get("sessionId"))):
             listener(message["method"], message["params"])

@@ -1,4 +1,4 @@
-"""A clock on the wall that is wrong, or ahead of ours by days, for one process."""
+"""A wall clock offset for one process, which simulates clock skew or the passing of days."""
 
 from .compiler import compile_c
 from .eventually import eventually
@@ -25,12 +25,12 @@ int clock_gettime(clockid_t clock, struct timespec *now) {
 
 
 def ahead(context, seconds):
-    """Words for `node.wrapper`: it lives so many seconds later than we do."""
+    """Returns a command prefix for `node.wrapper` that sets the node's clock `seconds` ahead."""
     library = compile_c(context, "clock.so", _SOURCE, "-shared", "-fPIC", "-ldl")
     return ["env", f"LD_PRELOAD={library}", f"SECONDS_AHEAD={seconds}"]
 
 
-def restart_off(cluster, node, seconds):
+def restart_with_skew(cluster, node, seconds):
     """Restarts a node with its clock `seconds` ahead, and waits until the node logs the skew."""
     node.stop()
     before = len(node.log_text())

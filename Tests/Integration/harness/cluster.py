@@ -1,4 +1,4 @@
-"""Several real nodes on this machine, joined as people join them."""
+"""A cluster of real nodes on this machine, joined with the commands that an administrator uses."""
 
 import json
 import subprocess
@@ -9,15 +9,17 @@ from .wire import hosts
 
 
 class Cluster:
-    """The first node founds it; the others are let in by `warbler cluster add`."""
+    """A cluster that the first node creates and that the others join through `warbler cluster add`."""
 
     def __init__(self, context, count, settings=None, network=None, disk=None, founder=None):
-        """`network` gives each node a place of its own, `disk` a folder for its data; `founder` runs."""
+        """`network` gives each node its own network namespace, and `disk` returns each node's data directory. `founder`
+        is an optional first node that is already running.
+        """
         self.context = context
         self.settings = settings or {}
         self.network = network
         self.disk = disk
-        #: Whether nodes that end by themselves are started again while anybody waits for something.
+        #: Whether nodes that exit by themselves are restarted while a test waits for the cluster status.
         self.has_service_manager = False
         self.nodes = {}
         self.nodes["a"] = founder or self.make("a").start()
@@ -26,7 +28,7 @@ class Cluster:
         self.wait_until(lambda seen: seen["failure_tolerance"] == (count - 1) // 2)
 
     def make(self, name):
-        """A node that belongs to no cluster yet."""
+        """Creates a node that does not belong to a cluster yet."""
         data = self.disk(name) if self.disk else None
         node = self.context.node(name, settings=self.settings, data=data)
         if self.network:
@@ -34,7 +36,7 @@ class Cluster:
         return node
 
     def token(self, name, member=None):
-        """What lets one machine in. The first time, this makes a member listen for others."""
+        """Returns a join token for one node. The first call also makes a member listen for peers."""
         words = ["cluster", "add", name, "--json"]
         member = member or self.running()[0]
         if len(self.nodes) == 1:
@@ -44,14 +46,14 @@ class Cluster:
 
     @staticmethod
     def join_words(node, *more, host=None):
-        """`warblerd --join` on a node's folders, which reads the token."""
-        # Others on this machine may look for a free port at the same moment.
+        """Returns the `warblerd --join` command for a node. The command reads the token from standard input."""
+        # Other processes on this machine may look for a free port at the same time.
         host = f"{host or hosts.get(node.port, '127.0.0.1')}:{free_port()}"
         words = [*node.wrapper, binary("warblerd"), "--config", str(node.config)]
         return [*words, "--join", "-", "--advertise-address", host, *more]
 
     def join(self, node, token, *more, host=None):
-        """Has a machine let in; the finished process."""
+        """Joins `node` to the cluster and returns the completed process."""
         return subprocess.run(
             self.join_words(node, *more, host=host),
             input=token + "\n", capture_output=True, text=True, timeout=90,
@@ -65,17 +67,17 @@ class Cluster:
         return node
 
     def revive(self, node, seconds=60):
-        """Starts a node as a service manager does: once more where it ends to come back as another."""
+        """Starts a node as a service manager does, and retries if the node exits to restart with a new identity."""
         for _ in range(4):
             try:
                 return node.start(seconds)
             except NotReady as problem:
                 if problem.status is None:
                     raise
-        raise AssertionError(f"the node does not come back\n{node.log_tail(60)}")
+        raise AssertionError(f"the node does not restart\n{node.log_tail(60)}")
 
-    def attend(self):
-        """Does what a service manager does: a node that a test killed stays down."""
+    def restart_exited(self):
+        """Restarts nodes that exited with an error, as a service manager does. Killed nodes stay down."""
         for node in self.nodes.values() if self.has_service_manager else ():
             if not node.is_running() and node.process.returncode > 0:
                 self.revive(node)
@@ -84,27 +86,27 @@ class Cluster:
         return [node for node in self.nodes.values() if node.is_running()]
 
     def status(self, node=None):
-        """The cluster as a running node sees it; None where it has only just started."""
+        """Returns the cluster status from a running node, or None if the node has only just started."""
         node = node or self.running()[0]
-        answer = node.cli("cluster", "status", "--json", check=False)
-        return json.loads(answer.stdout) if answer.returncode == 0 else None
+        result = node.cli("cluster", "status", "--json", check=False)
+        return json.loads(result.stdout) if result.returncode == 0 else None
 
     def wait_until(self, holds, node=None, seconds=60):
         """Polls the cluster status on `node` until it satisfies `holds`, and returns that status."""
 
         def status():
-            self.attend()
+            self.restart_exited()
             return self.status(node)
 
         return eventually(status, "the cluster status changes", seconds, until=lambda seen: seen and holds(seen))
 
     def busiest(self):
-        """The node that leads where most was recorded: the partition of the room that people talk in."""
+        """Returns the leader of the partition with the longest log, which holds the room that users chat in."""
         leaders = {}
         for node in self.running():
             seen = json.loads(node.cli("status", "--json").stdout)
             for one in seen["partitions"]:
-                # Who has lost the lead may not know yet.
+                # A deposed leader may not know yet that it was replaced.
                 if one["leader"]:
                     place = (one["last_index"], one["term"])
                     leaders[place] = node

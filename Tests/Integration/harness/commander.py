@@ -1,4 +1,4 @@
-"""matrix-commander as a user runs it: its program, its arguments, its output."""
+"""A wrapper that runs matrix-commander as a user would and parses its output."""
 
 import asyncio
 import json
@@ -13,7 +13,7 @@ from .prerequisites import not_installed
 
 
 def program():
-    """The program beside this Python, else the one in PATH."""
+    """Returns the program next to this Python interpreter, or otherwise the one in PATH."""
     beside = Path(sys.executable).parent / "matrix-commander"
     found = str(beside) if beside.exists() else shutil.which("matrix-commander")
     if not found:
@@ -22,7 +22,7 @@ def program():
 
 
 class Commander:
-    """One user's commander: its folder with credentials and store, what it sent and heard."""
+    """One user's matrix-commander: its directory with credentials and store, and its sent and received messages."""
 
     def __init__(self, folder, url, user, password, room, history):
         self.folder = folder
@@ -31,7 +31,7 @@ class Commander:
         self.password = password
         self.room = room
         self.history = history
-        self.heard = {}
+        self.received = {}
         folder.mkdir()
 
     def _command(self, *words):
@@ -41,7 +41,7 @@ class Commander:
         ]  # fmt: skip
 
     async def _spawn(self, *words, stdin=asyncio.subprocess.DEVNULL):
-        # It keeps a file in its user's home, which shall not be the home of who runs the tests.
+        # The program writes a file to HOME, which must not be the developer's home directory.
         environment = {**os.environ, "HOME": str(self.folder), "PYTHONUNBUFFERED": "1"}
         return await asyncio.create_subprocess_exec(
             *self._command(*words), stdin=stdin, stdout=asyncio.subprocess.PIPE,
@@ -63,24 +63,24 @@ class Commander:
         return _json_lines(output)
 
     async def login(self, *more):
-        """Logs in, and does in the same run what else it is told: each run takes seconds to begin."""
+        """Logs in and executes the additional arguments in the same run, because each run takes seconds to start."""
         await self.run(
             "--login", "password", "--homeserver", self.url, "--user-login", self.user,
             "--password", self.password, "--device", "commander", "--room-default", self.room, *more,
         )  # fmt: skip
 
-    async def say(self, *bodies):
-        """Sends these texts one after another; all must be answered."""
+    async def send_text(self, *bodies):
+        """Sends the messages in order and checks that all are acknowledged."""
         begun = time.monotonic()
         sends = [Send(self.user, self.room, None, body, begun) for body in bodies]
         for send in sends:
             self.history.begin(send)
         printed = await self.run("--message", *bodies, "--print-event-id")
-        self._note_answers(sends, printed)
-        assert all(send.event for send in sends), f"not all were answered: {printed}"
+        self._record_acknowledgements(sends, printed)
+        assert all(send.event for send in sends), f"not all messages were acknowledged: {printed}"
         return sends
 
-    def _note_answers(self, sends, printed):
+    def _record_acknowledgements(self, sends, printed):
         waiting = {send.body: send for send in sends}
         for line in printed:
             if "event_id" in line and "message" in line:
@@ -88,21 +88,21 @@ class Commander:
                 self.history.acknowledge(send, line["event_id"], time.monotonic())
 
     async def stream(self, bodies):
-        """Begins to send lines from its standard input, the next when one was answered."""
+        """Starts sending lines from standard input, each after the previous one is acknowledged."""
         process = await self._spawn(
             "--message", "_", "--print-event-id", stdin=asyncio.subprocess.PIPE
         )
         return Stream(self, process, bodies)
 
     async def listen(self):
-        """Hears what is new since it last listened."""
+        """Receives the events that arrived since the last call."""
         for line in await self.run("--listen", "once", "--listen-self"):
             event = line["source"]
-            assert event["event_id"] not in self.heard, f"heard twice: {event['event_id']}"
-            self.heard[event["event_id"]] = event
+            assert event["event_id"] not in self.received, f"received twice: {event['event_id']}"
+            self.received[event["event_id"]] = event
 
     async def check_listing(self, events):
-        """Its own listing of the whole room shows the same messages in the same order."""
+        """Checks that the program lists the same messages as `events`, in the same order."""
         listed = [
             line["source"]["event_id"]
             for line in await self.run("--listen", "all", "--listen-self")
@@ -135,22 +135,22 @@ class Stream:
             line = await self.process.stdout.readline()
             if not line:
                 return
-            self.commander._note_answers([send], _json_lines(line))
+            self.commander._record_acknowledgements([send], _json_lines(line))
             if len(self.sends) >= 3:
                 self.flows.set()
 
     async def end(self):
-        """Closes its input and waits for its end; what was not answered stays open."""
+        """Closes standard input and waits for the exit. Sends without a response stay unacknowledged."""
         await asyncio.sleep(0)
         self.feeding.cancel()
         await asyncio.gather(self.feeding, return_exceptions=True)
         self.process.stdin.close()
         rest = await asyncio.wait_for(self.process.stdout.read(), 60)
-        self.commander._note_answers(self.sends, _json_lines(rest))
+        self.commander._record_acknowledgements(self.sends, _json_lines(rest))
         await asyncio.wait_for(self.process.wait(), 60)
         assert any(
             send.event for send in self.sends
-        ), f"the commander was told of none of its sends\n{(await self.errors).decode()}"
+        ), f"none of matrix-commander's messages was acknowledged\n{(await self.errors).decode()}"
 
 
 def _json_lines(output):

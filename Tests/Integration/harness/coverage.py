@@ -18,11 +18,11 @@ TEST_TARGETS = ("AccountsTests", "ClientAPITests", "GatewayCoreTests", "WebUITes
 #: These tests call every endpoint, so the page does not name them for any one operation.
 WALKERS = (
     "ClientAPITests/BadInput",
-    "ClientAPITests/Refusals/ReadyRequests.swift",
+    "ClientAPITests/Errors/ReadyRequests.swift",
     "ClientAPITests/Endpoints/CoverageTests.swift",
 )
 #: The page names these tests of limits and abuse only if no other test calls the operation.
-HARM = ("ClientAPITests/Abuse/", "ClientAPITests/Endpoints/LimitTests", "AccountsTests/GuessingTests")
+HARM = ("ClientAPITests/Abuse/", "ClientAPITests/Endpoints/LimitTests", "AccountsTests/BruteForceTests")
 RELEASES = ("/_matrix/client/r0", "/_matrix/client/v3")
 
 #: The status and reason of an unsupported operation. The first matching pattern applies.

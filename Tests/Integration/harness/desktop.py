@@ -1,4 +1,4 @@
-"""A screen that nobody sits at, and nheko on it: as Debian ships it, moved by mouse and keys alone."""
+"""A virtual X display that runs Debian's unmodified nheko, controlled only by mouse and keyboard."""
 
 import math
 import os
@@ -23,7 +23,7 @@ class Desktop:
         folder.mkdir()
         self.programs = []
         reading, writing = os.pipe()
-        # It chooses a number that nobody has, and tells it when it is ready.
+        # Xvfb picks an unused display number and writes it to the pipe when it is ready.
         self._start(
             "Xvfb", "-displayfd", str(writing), "-screen", "0", f"{WIDTH}x{HEIGHT}x24", "-nolisten", "tcp",
             "-fbdir", str(folder), pass_fds=[writing],
@@ -31,7 +31,7 @@ class Desktop:
         os.close(writing)
         with os.fdopen(reading) as file:
             display = file.readline().strip()
-        # What programs keep belongs to the test, and they call nobody on the desktop of who runs it.
+        # Programs store their files in the test's directory and cannot reach the developer's desktop session.
         self.environment = {
             **os.environ, "DISPLAY": f":{display}", "DBUS_SESSION_BUS_ADDRESS": f"unix:path={folder}/nobody",
             "HOME": str(folder), "XDG_CONFIG_HOME": str(folder / "config"), "XDG_CACHE_HOME": str(folder / "cache"),
@@ -62,8 +62,8 @@ class Desktop:
         self.run("xdotool", "key", "Return")
 
     def rows(self):
-        """What is on the screen: for each row, its pixels as blue, green, red and nothing."""
-        # The X server keeps its screen in a file: a header of numbers, the colours, the pixels.
+        """Returns the screen's rows. Each pixel is four bytes: blue, green, red and padding."""
+        # Xvfb keeps its frame buffer in a file that has a header, a colour map and the pixels.
         data = (self.folder / "Xvfb_screen0").read_bytes()
         header = struct.unpack_from(">25I", data)
         size, width, height, step, colours = header[0], header[4], header[5], header[12], header[19]
@@ -71,16 +71,16 @@ class Desktop:
         return [data[start + step * row :][: width * 4] for row in range(height)]
 
     def shows(self, colour, *places):
-        """Whether these pixels all have this colour, red, green and blue."""
+        """Returns whether all the given pixels have this RGB colour."""
         rows = self.rows()
         return all(rows[y][4 * x : 4 * x + 3] == bytes(reversed(colour)) for x, y in places)
 
     def count(self, colour):
-        """How many pixels have this colour, red, green and blue."""
+        """Returns the number of pixels that have this RGB colour."""
         return sum(row.count(bytes(reversed(colour))) for row in self.rows())
 
     def save(self, path):
-        """The same as a picture that people can look at."""
+        """Saves a screenshot as a PNG file."""
         rows = bytearray()
         for row in self.rows():
             line = bytearray(len(row) // 4 * 3)
@@ -97,7 +97,7 @@ class Desktop:
 
 
 class NewNheko:
-    """nheko before anybody has logged in. What it would open in a browser stands in a file."""
+    """An nheko instance that is not logged in. URLs that it would open in a browser are written to a file."""
 
     BUTTON = (70, 77, 93)
 
@@ -119,14 +119,14 @@ class NewNheko:
         self.process = desktop.start("nheko", "--profile", f"new{os.getpid()}")
 
     def log_in_by_browser(self, url, user):
-        """Returns the address that it wants a browser to open."""
+        """Starts a browser login and returns the URL that nheko opens."""
         self.while_running(lambda: self._has_buttons((485, 570), (645, 570)))
         self.desktop.click((681, 582))
         self.while_running(lambda: not self._has_buttons((485, 570)) and self._has_buttons((563, 620)))
         self.desktop.click((600, 424))
         self.desktop.run("xdotool", "type", user)
         self.desktop.run("xdotool", "key", "Tab")
-        # It does not find the server by its name, says so, and asks for the address.
+        # nheko fails to discover the server by name, shows an error and asks for the URL.
         self.while_running(lambda: self._has_buttons((563, 670)) and not self._has_buttons((563, 620)))
         self.desktop.click((700, 547))
         self.desktop.run("xdotool", "key", "ctrl+a")
@@ -150,20 +150,20 @@ class NewNheko:
 
 
 class Nheko:
-    """Somebody's nheko, which finds itself logged in. Its window fills the screen."""
+    """An nheko instance that starts logged in. Its window fills the screen."""
 
-    #: Of the dialogue that offers to set up encryption, of the one that shows the recovery key, and the first room.
+    #: Click positions for the encryption setup dialog, the recovery key dialog and the first room.
     SET_UP, HAVE_SEEN_KEY, FIRST_ROOM = (1047, 861), (1146, 483), (130, 75)
 
     def __init__(self, desktop, url, client):
         folder = desktop.folder / "config" / "nheko"
         folder.mkdir(parents=True)
-        # Of one profile, nheko runs once on a machine.
+        # nheko allows only one instance per profile on a machine.
         profile = f"test{os.getpid()}"
         settings = {"access_token": client.token, "home_server": url, "user_id": f"@{client.user}", "device_id": client.device}
         lines = [f"{profile}\\auth\\{key}={value}" for key, value in settings.items()]
         (folder / "nheko.conf").write_text(
-            # No keyring runs here: it keeps its secrets in this file.
+            # No keyring service is running, so nheko stores its secrets in this file.
             "[General]\nrun_without_secure_secrets_service=true\n"
             "[user]\ndesktop_notifications=false\n"
             f"[window]\nwidth={WIDTH}\nheight={HEIGHT}\n"

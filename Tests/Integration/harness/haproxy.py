@@ -4,8 +4,8 @@ import subprocess
 
 from .prerequisites import unpacked_command
 
-# With several threads, it drops lines of its log.
-_USUAL = """global
+# HAProxy drops log lines when it runs with several threads.
+_BASE_CONFIG = """global
     nbthread 1
 defaults
     mode http
@@ -18,12 +18,12 @@ defaults
 
 
 class HAProxy:
-    """`sections` say where it listens, and who is behind it."""
+    """An HAProxy process. `sections` is the configuration of its listeners and backends."""
 
     def __init__(self, folder, sections):
         self.command = unpacked_command("usr/sbin/haproxy", "haproxy")
         self.settings, self.log = folder / "haproxy.cfg", folder / "haproxy.log"
-        self.settings.write_text(f"{_USUAL}{sections}\n")
+        self.settings.write_text(f"{_BASE_CONFIG}{sections}\n")
 
     def __enter__(self):
         with self.log.open("ab") as log:
@@ -36,5 +36,5 @@ class HAProxy:
         self.process.wait()
 
     def served(self, path):
-        """The ports behind it that have answered 200 there, in their order."""
+        """Returns the ports of the backends that responded with 200 to `path`, in request order."""
         return [int(line.split()[0]) for line in self.log.read_text().splitlines() if line.endswith(f" 200 {path}")]

@@ -1,4 +1,4 @@
-"""What clients were told about their sends, and whether a room's history keeps every word."""
+"""A history of sent messages and their acknowledgements, and a check of a room's timeline against it."""
 
 import threading
 from urllib.parse import quote
@@ -39,18 +39,18 @@ class History:
             assert send.event in (
                 None,
                 event,
-            ), f"{send.transaction} was answered {send.event}, and later {event}"
+            ), f"{send.transaction} was acknowledged as {send.event}, and later as {event}"
             send.event = event
             send.ended = send.ended or ended
             self.grew.notify_all()
 
     def wait_for(self, count, seconds):
-        """Until so many sends are acknowledged in all; whether that came about."""
+        """Waits until `count` sends are acknowledged in total. Returns false on timeout."""
         with self.grew:
             return self.grew.wait_for(lambda: self.acknowledged >= count, seconds)
 
     def snapshot(self):
-        """The sends acknowledged by now."""
+        """Returns the sends that have been acknowledged so far."""
         with self.lock:
             return [send for send in self.sends if send.event is not None]
 
@@ -60,49 +60,49 @@ class History:
 
 
 def check_room(events, sends, complete=True):
-    """Holds a room's whole history (oldest first) against what its senders were told.
+    """Checks a room's complete timeline (oldest first) against the responses that its senders received.
 
-    Every acknowledged send is there once, under the ID of its answer and with its content; a send
-    that began after another was answered comes after it; no transaction appears twice. With
-    `complete`, nothing is there that nobody sent.
+    Every acknowledged send must appear once, with the returned event ID and its content. A send that began after
+    another was acknowledged must come after it. No transaction may appear twice. With `complete`, the timeline must not
+    contain any other message.
     """
     ids = [event["event_id"] for event in events]
     assert len(ids) == len(set(ids)), "an event ID appears twice in the history"
-    place = {event_id: index for index, event_id in enumerate(ids)}
+    position = {event_id: index for index, event_id in enumerate(ids)}
     bodies = {}
     for event in events:
         if event["type"] == "m.room.message":
             bodies.setdefault((event["sender"], event["content"].get("body")), []).append(event)
     twice = [key for key, found in bodies.items() if len(found) > 1]
-    assert not twice, f"sent once, there more than once: {twice[:3]}"
-    told = [send for send in sends if send.event is not None]
-    for send in told:
+    assert not twice, f"sent once but stored more than once: {twice[:3]}"
+    acknowledged_sends = [send for send in sends if send.event is not None]
+    for send in acknowledged_sends:
         assert (
-            send.event in place
+            send.event in position
         ), f"lost: {send.event}, acknowledged for {send.transaction} of {send.sender}"
-        event = events[place[send.event]]
+        event = events[position[send.event]]
         assert (
             event["sender"] == send.sender and event["content"].get("body") == send.body
-        ), f"{send.event} holds other content than was sent: {event}"
-    # In order of places, no send may have begun after the end of a later-placed one.
+        ), f"{send.event} differs from the content that was sent: {event}"
+    # In timeline order, no send may have begun after a later send was acknowledged.
     latest_begin = None
     for send in sorted(
-        (send for send in told if send.ended is not None), key=lambda send: place[send.event]
+        (send for send in acknowledged_sends if send.ended is not None), key=lambda send: position[send.event]
     ):
         if latest_begin is not None and send.ended < latest_begin.begun:
             raise AssertionError(
-                f"order: {latest_begin.event} began after {send.event} was answered, but is before"
+                f"order: {latest_begin.event} began after {send.event} was acknowledged, but precedes it"
             )
         if latest_begin is None or send.begun > latest_begin.begun:
             latest_begin = send
     if complete:
         known = {(send.sender, send.body) for send in sends}
-        strangers = [key for key in bodies if key not in known]
-        assert not strangers, f"nobody sent these: {strangers[:3]}"
+        unexpected = [key for key in bodies if key not in known]
+        assert not unexpected, f"unexpected messages: {unexpected[:3]}"
 
 
 def page_to_start(client, room, limit=200, start=None):
-    """The room's whole history by /messages, oldest first."""
+    """Returns the room's complete timeline from /messages, oldest first."""
     events, token, pages = [], start, 0
     while True:
         path = f"/_matrix/client/v3/rooms/{quote(room)}/messages?dir=b&limit={limit}"

@@ -12,7 +12,7 @@ from urllib.parse import quote, urlencode
 
 from . import coverage, routes
 from .browser import Browser
-from .desk import PASSWORD, PREFIX
+from .remote_cli import PASSWORD, PREFIX
 from .matrix import Client
 from .media import png, upload
 from .node import SERVER_NAME

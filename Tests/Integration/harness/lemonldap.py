@@ -1,4 +1,4 @@
-"""Debian's lemonldap-ng as the place where people have accounts already: an OpenID Connect provider on loopback."""
+"""Debian's LemonLDAP::NG as an external OpenID Connect provider on the loopback interface."""
 
 import json
 import os
@@ -27,8 +27,9 @@ def encoded(content):
 
 
 class Lemonldap:
-    """Its people are `dwho` and `rtyler`, and a password is the name. It sends answers to `callback` only.
-    `issuer` is its address where a proxy stands before it."""
+    """A provider with the users `dwho` and `rtyler`, whose passwords equal their names. It redirects only to
+    `callback`. `issuer` is its public URL if it runs behind a proxy.
+    """
 
     def __init__(self, folder, port, callback, issuer=None):
         self.command = unpacked_command("usr/bin/plackup", "libplack-perl")
@@ -88,15 +89,15 @@ class Lemonldap:
                 words, env={**os.environ, "LLNG_DEFAULTCONFFILE": str(self.ini)}, stdout=log, stderr=log
             )
 
-        def answers():
+        def responds():
             assert self.process.poll() is None, (self.folder / "log").read_text()[-2000:]
-            return self._answers()
+            return self._responds()
 
-        eventually(answers, "LemonLDAP::NG responds")
+        eventually(responds, "LemonLDAP::NG responds")
 
-    def _answers(self):
+    def _responds(self):
         try:
-            return self._ask("GET", "/.well-known/openid-configuration", {})[0] == 200
+            return self._request("GET", "/.well-known/openid-configuration", {})[0] == 200
         except OSError:
             return False
 
@@ -110,7 +111,7 @@ class Lemonldap:
     def __exit__(self, *_):
         self.stop()
 
-    def _ask(self, method, path, cookies, form=None):
+    def _request(self, method, path, cookies, form=None):
         connection = HTTPConnection("127.0.0.1", self.port, timeout=30)
         headers = {"Host": urlsplit(self.issuer).netloc}
         if cookies:
@@ -118,28 +119,28 @@ class Lemonldap:
         if form is not None:
             headers["Content-Type"] = "application/x-www-form-urlencoded"
         connection.request(method, path, form and urlencode(form), headers)
-        answer = connection.getresponse()
-        body = answer.read().decode()
-        for line in answer.headers.get_all("Set-Cookie") or []:
+        response = connection.getresponse()
+        body = response.read().decode()
+        for line in response.headers.get_all("Set-Cookie") or []:
             name, _, value = line.partition(";")[0].partition("=")
             cookies[name] = value
         connection.close()
-        return answer.status, answer.headers.get("Location"), body
+        return response.status, response.headers.get("Location"), body
 
     def log_in(self, address, name):
-        """In a new browser that was sent to this address; returns where it is sent back to."""
+        """Logs in at `address` with a new browser session and returns the redirect URL."""
         assert address.startswith(self.issuer), address
         parts = urlsplit(address)
         cookies = {}
-        status, _, page = self._ask("GET", f"{parts.path}?{parts.query}", cookies)
+        status, _, page = self._request("GET", f"{parts.path}?{parts.query}", cookies)
         assert status == 200, (status, page)
         form = {**_Form(page).fields, "user": name, "password": name}
-        status, location, page = self._ask("POST", parts.path, cookies, form)
+        status, location, page = self._request("POST", parts.path, cookies, form)
         assert status == 302, (status, page)
         return location
 
     def logout_token(self, name, id):
-        """It sends none itself (2.16): this is one, signed with its key."""
+        """Returns a logout token signed with the provider's key. Version 2.16 does not send one itself."""
         now = int(time.time())
         claims = {
             "iss": self.issuer, "aud": "warbler", "sub": name, "iat": now, "exp": now + 120, "jti": id,

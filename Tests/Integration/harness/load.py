@@ -1,4 +1,4 @@
-"""Senders that keep a node busy and write down every answer, to be held against it later."""
+"""A load generator that records every response, so that a node's data can be verified later."""
 
 import itertools
 import random
@@ -9,7 +9,7 @@ from .matrix import Client, Refused, now
 
 
 class Latest:
-    """A value one client sets again and again: what was answered, and what was tried since."""
+    """A value that one client overwrites repeatedly: the last acknowledged write and the attempts after it."""
 
     def __init__(self):
         self.answered = None
@@ -17,8 +17,8 @@ class Latest:
 
     def check(self, found, what):
         allowed = [self.answered, *self.open]
-        assert found in allowed, f"{what} is {found!r}; answered or tried: {allowed}"
-        # Whatever stands now will stand until the next write.
+        assert found in allowed, f"{what} is {found!r}; acknowledged or attempted: {allowed}"
+        # The value that was read must persist until the next write.
         self.answered, self.open = found, []
 
 
@@ -34,7 +34,7 @@ class Sender(threading.Thread):
 
     def run(self):
         try:
-            with self.client.twin() as client:
+            with self.client.clone() as client:
                 for count in itertools.count():
                     if self.load.stopping or not self._one(client, count):
                         return
@@ -42,7 +42,7 @@ class Sender(threading.Thread):
             self.failure = problem
 
     def _one(self, client, count):
-        """Whether the node still answers."""
+        """Sends one message and returns whether the node still responds."""
         load = self.load
         room = load.rooms[(self.number + count) % len(load.rooms)]
         transaction = f"{load.round}-{self.number}-{count}"
@@ -57,7 +57,7 @@ class Sender(threading.Thread):
                 client.set_account_data("org.warbler.test", value)
                 latest.answered, latest.open = value, []
             if count % 9 == 4 and self.number < len(load.rooms):
-                # Each room's topic has one writer, so that the last answer is the truth.
+                # Each room's topic has one writer, so the last acknowledged value is the expected one.
                 value = {"topic": transaction}
                 latest = load.topics[self.number]
                 latest.open.append(value)
@@ -66,14 +66,14 @@ class Sender(threading.Thread):
         except OSError:
             return False
         except Refused as refused:
-            if refused.status == 503:  # Stopping: not acknowledged, so nothing was promised.
+            if refused.status == 503:  # The node is shutting down and did not acknowledge the write.
                 return False
             raise
         return True
 
 
 class Load:
-    """Users, rooms, senders, and the checks of what they were told."""
+    """Users, rooms and senders, with checks that all acknowledged writes are stored."""
 
     def __init__(self, node, senders=6, rooms=3, seed=1):
         self.history = History()
@@ -86,7 +86,7 @@ class Load:
         first = self.clients[0]
         self.rooms = []
         for i in range(rooms):
-            # Everybody may set topics; the levels of the room's maker stand beside it.
+            # Every member may set the topic. The override leaves the creator's power level unchanged.
             room = first.create_room(
                 name=f"room {i}",
                 preset="public_chat",
@@ -106,23 +106,23 @@ class Load:
             sender.start()
 
     def end(self):
-        """Waits for the senders, which end when the node no longer answers or `stopping` is set."""
+        """Waits for the senders, which stop when the node no longer responds or `stopping` is set."""
         for sender in self.running:
             sender.join(60)
             assert (
                 not sender.is_alive()
-            ), "a sender hangs: its connection was neither answered nor ended"
+            ), "a sender hangs: it received no response and its connection is still open"
         for sender in self.running:
             if sender.failure is not None:
                 raise sender.failure
         self.running = []
 
     def repeat_unanswered(self):
-        """Sends again, under the same transaction IDs, what got no answer; and a few that did."""
+        """Resends every unacknowledged message and a few acknowledged ones, with the same transaction IDs."""
         by_user = {client.user: client for client in self.clients}
         open_sends = self.history.unanswered()
-        told = self.history.snapshot()
-        again = self.random.sample(told, min(5, len(told)))
+        acknowledged_sends = self.history.snapshot()
+        again = self.random.sample(acknowledged_sends, min(5, len(acknowledged_sends)))
         for send in open_sends + again:
             client = by_user[send.sender]
             self.history.acknowledge(
@@ -131,9 +131,9 @@ class Load:
         return len(open_sends)
 
     def check(self, port, sends=None, latest=True, complete=True):
-        """Holds every room against the sends (all, unless given)."""
+        """Checks every room against `sends` (default: all sends)."""
         sends = self.history.sends if sends is None else sends
-        with self.clients[0].twin(port) as reader:
+        with self.clients[0].clone(port) as reader:
             for number, room in enumerate(self.rooms):
                 events = page_to_start(reader, room)
                 check_room(events, [send for send in sends if send.room == room], complete)
@@ -141,7 +141,7 @@ class Load:
                     self.topics[number].check(self._topic(reader, room), f"the topic of {room}")
         if latest:
             for number, client in enumerate(self.clients):
-                with client.twin(port) as reader:
+                with client.clone(port) as reader:
                     try:
                         found = reader.account_data("org.warbler.test")
                     except Refused as refused:

@@ -1,4 +1,4 @@
-"""The Client-Server API as these tests need it, for loads and checks without a client library."""
+"""A minimal client for the Matrix Client-Server API, for load generation and checks."""
 
 import json
 import time
@@ -8,7 +8,7 @@ from .wire import Connection
 
 
 class Refused(Exception):
-    """An answer that is not 200."""
+    """A response with a status other than 200."""
 
     def __init__(self, status, errcode, text, answer=None):
         super().__init__(f"{status} {errcode} {text}")
@@ -18,7 +18,7 @@ class Refused(Exception):
 
 
 class Client:
-    """One user's device on one connection; not for several threads."""
+    """One user's device on one connection. It is not thread-safe."""
 
     def __init__(self, port, user=None, token=None, device=None, timeout=30):
         self.connection = Connection(port, token=token, timeout=timeout)
@@ -38,8 +38,8 @@ class Client:
     def close(self):
         self.connection.close()
 
-    def twin(self, port=None):
-        """The same device on a connection of its own."""
+    def clone(self, port=None):
+        """Returns a client for the same device with its own connection."""
         connection = self.connection
         return Client(
             port or connection.port, self.user, connection.token, self.device, connection.timeout
@@ -138,12 +138,12 @@ class Client:
             path += f"&filter={quote(json.dumps(filter))}"
         return self.get(path)
 
-    def slide(self, wishes, pos=None, timeout=0):
-        """A sliding sync, as Element X asks for one."""
+    def slide(self, body, pos=None, timeout=0):
+        """Sends a sliding sync request, as Element X does."""
         path = f"/_matrix/client/unstable/org.matrix.simplified_msc3575/sync?timeout={timeout}"
-        return self.post(path + (f"&pos={quote(pos)}" if pos else ""), wishes)
+        return self.post(path + (f"&pos={quote(pos)}" if pos else ""), body)
 
 
 def now():
-    """Seconds that only go forward, the same clock for all threads."""
+    """Returns monotonic time in seconds, which is comparable across threads."""
     return time.monotonic()

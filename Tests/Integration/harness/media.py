@@ -1,4 +1,4 @@
-"""Uploaded files: sent and taken as bytes, with the standard library's client."""
+"""Media uploads and downloads as raw bytes, using the standard library's HTTP client."""
 
 import hashlib
 import http.client
@@ -11,7 +11,7 @@ from .matrix import Refused
 from .wire import hosts
 
 
-def _ask(client, method, path, body=None, headers=None):
+def _request(client, method, path, body=None, headers=None):
     connection = client.connection
     http_client = http.client.HTTPConnection(
         hosts.get(connection.port, "127.0.0.1"), connection.port, timeout=60
@@ -19,38 +19,38 @@ def _ask(client, method, path, body=None, headers=None):
     try:
         fields = {"Authorization": f"Bearer {client.token}", **(headers or {})}
         http_client.request(method, path, body, fields)
-        answer = http_client.getresponse()
-        content = answer.read()
-        if answer.status not in (200, 206):
+        response = http_client.getresponse()
+        content = response.read()
+        if response.status not in (200, 206):
             problem = json.loads(content or b"{}")
-            raise Refused(answer.status, problem.get("errcode"), problem.get("error", ""))
-        return content, answer
+            raise Refused(response.status, problem.get("errcode"), problem.get("error", ""))
+        return content, response
     finally:
         http_client.close()
 
 
 def upload(client, content, kind="application/octet-stream"):
     """Returns `SERVER/ID`."""
-    answer, _ = _ask(
+    response, _ = _request(
         client, "POST", "/_matrix/media/v3/upload", content, {"Content-Type": kind}
     )
-    return json.loads(answer)["content_uri"].removeprefix("mxc://")
+    return json.loads(response)["content_uri"].removeprefix("mxc://")
 
 
 def download(client, place, headers=None):
     path = f"/_matrix/client/v1/media/download/{place}"
-    return _ask(client, "GET", path, headers=headers)[0]
+    return _request(client, "GET", path, headers=headers)[0]
 
 
 def thumbnail(client, place, width, height, method="scale", animated=False):
-    """The picture, and its type."""
+    """Returns the thumbnail and its content type."""
     path = f"/_matrix/client/v1/media/thumbnail/{place}?width={width}&height={height}&method={method}"
-    content, answer = _ask(client, "GET", path + ("&animated=true" if animated else ""))
-    return content, answer.getheader("Content-Type")
+    content, response = _request(client, "GET", path + ("&animated=true" if animated else ""))
+    return content, response.getheader("Content-Type")
 
 
 def content(count, seed=0):
-    """Bytes that nothing can make smaller."""
+    """Returns `count` incompressible bytes."""
     return random.Random(seed).randbytes(count)
 
 
@@ -59,13 +59,13 @@ def digest(data):
 
 
 def png(width, height):
-    """A picture without a library: a gradient."""
+    """Returns a PNG image of a gradient, built without an image library."""
     row = b"\0" + bytes(value for x in range(width) for value in (x * 3 & 255, x & 255, 99))
     return png_of(width, height, row * height)
 
 
 def png_of(width, height, rows):
-    """Rows of red, green and blue, each behind a zero."""
+    """Encodes a PNG image. `rows` holds RGB rows, each prefixed with a zero filter byte."""
 
     def chunk(kind, data):
         check = struct.pack(">I", zlib.crc32(kind + data))

@@ -1,4 +1,4 @@
-"""Bad values, and requests with one or two of them at a known place."""
+"""Invalid values, and requests that contain one or two of them at known positions."""
 
 import copy
 import json
@@ -10,7 +10,7 @@ _MARK = "\u0001MUTATION"
 
 
 class Raw(str):
-    """Text that goes into the JSON as it is."""
+    """Text that is inserted into the JSON verbatim."""
 
 
 def wrong_type(value):
@@ -29,7 +29,7 @@ def empty(value):
     return type(value)() if isinstance(value, (str, list, dict)) else ""
 
 
-#: name → what the value in a body becomes; `missing` is done by who places it.
+#: Mutation name → function that replaces a value in a body. `mutate` implements `missing` itself.
 IN_BODY = {
     "missing": None,
     "null": lambda _: None,
@@ -43,7 +43,7 @@ IN_BODY = {
     "-1": lambda _: -1,
     "2^53": lambda _: 1 << 53,
 }
-#: The same in a path or a query, already percent-encoded.
+#: The same mutations for a path or a query, already percent-encoded.
 IN_URL = {
     "missing": None,
     "null": "null",
@@ -57,7 +57,7 @@ IN_URL = {
     "-1": "-1",
     "2^53": str(1 << 53),
 }
-#: Whole bodies that are no JSON object, or only almost.
+#: Complete bodies that are not JSON objects or are borderline cases.
 BODIES = {
     "none": None,
     "nothing": b"",
@@ -80,7 +80,7 @@ BODIES = {
 
 
 def places(value, at=()):
-    """The paths of all members and elements of a body."""
+    """Yields the paths of the members and elements of a body."""
     if isinstance(value, dict):
         for key, inner in value.items():
             yield (*at, key)
@@ -92,7 +92,7 @@ def places(value, at=()):
 
 
 def mutate(body, place, name):
-    """The bytes of `body` with the value at `place` changed."""
+    """Returns the encoded `body` with the mutation `name` applied at `place`."""
     body = copy.deepcopy(body)
     holder = body
     for step in place[:-1]:
@@ -112,7 +112,7 @@ def mutate(body, place, name):
 
 
 class Request:
-    """What is sent: method, path with query, bytes; and what about it is bad."""
+    """A request (method, path with query, and body) with a description of its defect."""
 
     __slots__ = ("method", "path", "body", "what")
 
@@ -127,12 +127,12 @@ class Request:
 
 
 def base(route, values):
-    """The plausible request of a route."""
+    """Returns a plausible request for a route."""
     return Request(route.method, _path(route, values), _bytes(route.body), "as it should be")
 
 
 def single(route, values):
-    """Every field of a route × every bad value, one at a time; and bad bodies as a whole."""
+    """Yields one request for each combination of field and invalid value, and one for each invalid body."""
     plain = _bytes(route.body)
     for name in route.path_names:
         for kind, value in IN_URL.items():
@@ -153,7 +153,7 @@ def single(route, values):
 
 
 def pairs(route, values, chance, count):
-    """Random requests with two bad values, in any two places."""
+    """Yields random requests with invalid values in two arbitrary positions."""
     in_body = list(places(route.body or {}))
     in_path = route.path_names
     small = [kind for kind in IN_BODY if kind not in ("1 MiB", "missing")]

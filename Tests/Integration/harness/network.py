@@ -1,6 +1,6 @@
-"""A network of the test's own: a namespace for each node, and links that lose what is sent one way.
+"""A private network with one namespace per node, and links that can drop packets in one direction.
 
-The test itself stands in the middle and reaches all of them, as clients do that have another way in.
+The test process is attached to the bridge and can reach every node, like a client with a separate route.
 """
 
 import atexit
@@ -56,10 +56,10 @@ class Network:
     def attach(self, node):
         """Gives a node that was not started yet a namespace and an address."""
         node.wrapper, address = self.machine(node)
-        self._settle(node, address)
+        self._set_address(node, address)
 
     def machine(self, owner):
-        """One more namespace: the words that run a program there, and its address."""
+        """Creates a namespace. Returns the command prefix that runs a program in it, and its address."""
         number = len(self.places) + 10
         space, link, address = f"{self.tag}-{number}", f"{self.tag}v{number}", f"{self.subnet}.{number}"
         _run("ip", "netns", "add", space)
@@ -77,25 +77,25 @@ class Network:
         _run(*inside, *self.nft, "add chain inet cuts out { type filter hook output priority 0; }")
         return inside, address
 
-    def _settle(self, node, address):
+    def _set_address(self, node, address):
         node.listen = [{"address": address, "port": node.port, "behind_proxy": True}]
         hosts[node.port] = address
         node.write_config()
 
     def move(self, node):
-        """Gives the machine of a node that is off another address."""
+        """Assigns a new address to the namespace of a stopped node."""
         space, old = self.places[node]
         new = f"{self.subnet}.{int(old.rpartition('.')[2]) + 100}"
         inside = ["ip", "netns", "exec", space, "ip", "address"]
-        # In this order: the second address of a subnet goes with the first.
+        # Delete first: deleting a subnet's primary address also deletes its secondary addresses.
         _run(*inside, "delete", f"{old}/24", "dev", "eth0")
         _run(*inside, "add", f"{new}/24", "dev", "eth0")
         self.places[node] = (space, new)
-        self._settle(node, new)
+        self._set_address(node, new)
         return new
 
     def lose(self, sender, receiver):
-        """From now on, nothing that one node sends reaches the other."""
+        """Drops all further packets from `sender` to `receiver`."""
         space, _ = self.places[sender]
         _, address = self.places[receiver]
         _run("ip", "netns", "exec", space, *self.nft, f"add rule inet cuts out ip daddr {address} drop")
@@ -107,8 +107,8 @@ class Network:
                 self.lose(node, other)
                 self.lose(other, node)
 
-    def deafen(self, node):
-        """The others hear it, and it hears nobody."""
+    def drop_incoming(self, node):
+        """Drops all packets from other nodes to `node`. Its outgoing packets still arrive."""
         for other in self.places:
             if other is not node:
                 self.lose(other, node)

@@ -1,4 +1,4 @@
-"""One real `warblerd` in folders of its own, started, killed and asked by a test."""
+"""One real `warblerd` process with its own directories, which a test can start, kill and query."""
 
 import atexit
 import errno
@@ -19,7 +19,7 @@ SERVER_NAME = "warbler.test"
 READY_SECONDS = 60
 STOP_SECONDS = 30
 
-# Tests that send fast are not about rate limits; those that are set their own.
+# Rate limits are effectively disabled. Tests of rate limits set their own values.
 _UNLIMITED = {
     f"{group}_{kind}": 1_000_000
     for group in (
@@ -34,7 +34,7 @@ _started = set()
 
 @atexit.register
 def kill_all_started():
-    """Ends what a test left running; only processes this run started."""
+    """Kills the processes that tests left running. It affects only processes that this run started."""
     for process in list(_started):
         if process.poll() is None:
             process.kill()
@@ -47,7 +47,7 @@ class Missing(unittest.SkipTest):
 
 
 class NotReady(AssertionError):
-    """The daemon ended, or took too long, before it was ready. `status` is None while it runs."""
+    """The daemon exited or timed out before it was ready. `status` is None if it is still running."""
 
     def __init__(self, message, status):
         super().__init__(message)
@@ -102,7 +102,8 @@ def release_ports():
 
 
 class Node:
-    """Folders under `root`: config (with the root key), data, log. One daemon at a time."""
+    """A node with the directories config (with the root key), data and log under `root`. It runs one daemon at a time.
+    """
 
     def __init__(self, root, *, settings=None, flags=(), data=None, config=None, port=None):
         self.root = Path(root)
@@ -113,10 +114,10 @@ class Node:
             folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         self.key = self.config_folder / "root.key"
         self.port = port or free_port()
-        # A socket's path must fit into 107 bytes, so it does not lie below `root`.
+        # A socket's path is limited to 107 bytes, so the socket is not under `root`.
         self.socket = f"/tmp/warbler-{os.getpid()}-{self.port}.sock"
         self.flags = list(flags)
-        #: Words before the daemon's own; they must end by becoming it.
+        #: A command prefix for the daemon. It must exec the daemon.
         self.wrapper = []
         self.settings = settings or {}
         self.listen = [{"address": "127.0.0.1", "port": self.port}]
@@ -132,13 +133,13 @@ class Node:
         values = {
             "server": {
                 "name": SERVER_NAME, "registration": "open", "shutdown_grace_seconds": 5,
-                # Most people here log in twice, and none of them wants one more room for it.
+                # Most test users log in twice, and a notice about it would add an unwanted room.
                 "notices": False,
             },
             "listen": self.listen,
             "data": {"directory": str(self.data)},
             "keys": {"provider": "file", "path": str(self.key)},
-            # A small test disk is no reason to refuse writes.
+            # A small test disk must not cause writes to be rejected.
             "storage": {"reserve_low_bytes": 0, "reserve_critical_bytes": 0},
             "passwords": {"argon2_memory_bytes": 8 << 20, "argon2_passes": 1},
             "limits": {"rooms_per_user_per_day": 100_000, "invites_per_user_per_day": 100_000},
@@ -147,7 +148,7 @@ class Node:
             "admin": {"socket_path": self.socket},
         }
         for section, changes in self.settings.items():
-            # None: as it is for everybody who sets nothing.
+            # None selects the server's defaults for the section.
             values[section] = (
                 {} if changes is None
                 else changes if isinstance(changes, list)
@@ -174,7 +175,7 @@ class Node:
     def is_running(self):
         return self.process is not None and self.process.poll() is None
 
-    # Life
+    # Lifecycle
 
     def launch(self):
         """Starts the daemon and does not wait for it."""
@@ -193,13 +194,13 @@ class Node:
         return self
 
     def wait_ready(self, seconds=READY_SECONDS):
-        """Asks /readyz until it says yes; the daemon's end is noticed at once (pidfd)."""
+        """Polls /readyz until it returns 200. A pidfd detects the daemon's exit immediately."""
         deadline = time.monotonic() + seconds
         try:
             ended = os.pidfd_open(self.process.pid)
         except ProcessLookupError:
             ended = None
-        answer = "no answer"
+        last_response = "no answer"
         try:
             while time.monotonic() < deadline:
                 try:
@@ -207,9 +208,9 @@ class Node:
                         response = connection.request("GET", "/readyz")
                     if response.status == 200:
                         return
-                    answer = response.body.decode(errors="replace")[:300]
+                    last_response = response.body.decode(errors="replace")[:300]
                 except OSError as problem:
-                    answer = str(problem)
+                    last_response = str(problem)
                 if ended is None or select.select([ended], [], [], 0.02)[0]:
                     status = self.process.wait()
                     raise NotReady(
@@ -218,10 +219,10 @@ class Node:
         finally:
             if ended is not None:
                 os.close(ended)
-        raise NotReady(f"not ready after {seconds} s: {answer}\n{self.log_tail()}", None)
+        raise NotReady(f"not ready after {seconds} s: {last_response}\n{self.log_tail()}", None)
 
     def wait_exit(self, seconds=STOP_SECONDS):
-        """The exit status; negative is a signal, as `subprocess` has it."""
+        """Returns the exit status. As in `subprocess`, a negative value is a signal number."""
         try:
             status = self.process.wait(seconds)
         except subprocess.TimeoutExpired:
@@ -230,24 +231,24 @@ class Node:
         return status
 
     def kill(self):
-        """kill -9: the process is gone when this returns."""
+        """Sends SIGKILL and waits for the process to exit."""
         self.process.send_signal(signal.SIGKILL)
         return self.wait_exit()
 
     def stop(self, seconds=STOP_SECONDS):
-        """A clean stop, which must end with status 0."""
+        """Shuts the node down gracefully and checks that it exits with status 0."""
         if not self.is_running():
             return
         self.process.send_signal(signal.SIGTERM)
         self.wait_clean_exit(seconds)
 
     def wait_clean_exit(self, seconds=STOP_SECONDS):
-        """For a node that was told to stop, or was removed from its cluster."""
+        """Waits for exit status 0 from a node that was asked to stop or was removed from its cluster."""
         status = self.wait_exit(seconds)
         assert status == 0, f"a clean stop ended with status {status}\n{self.log_tail()}"
 
     def close(self):
-        """Ends the daemon however it can; for the end of a test."""
+        """Kills the daemon if it is running and removes its socket, at the end of a test."""
         if self.is_running():
             self.process.kill()
             self.wait_exit()
@@ -259,7 +260,7 @@ class Node:
     def __exit__(self, *_):
         self.close()
 
-    # Questions
+    # Queries
 
     def connect(self, timeout=30):
         return Connection(self.port, timeout=timeout)
@@ -281,7 +282,7 @@ class Node:
         return response.body.decode()
 
     def metric(self, *names):
-        """The sum over all labels of the first of these samples that is there; else 0."""
+        """Returns the sum over all labels of the first of these metrics that exists, or 0."""
         totals = {}
         for line in self.metrics_text().splitlines():
             sample, _, value = line.rpartition(" ")
@@ -308,8 +309,8 @@ class Node:
             input=input, capture_output=True, text=True, timeout=timeout,
         )  # fmt: skip
         if check and done.returncode != 0:
-            said = done.stdout + done.stderr
-            raise AssertionError(f"warbler {' '.join(words)} ended with {done.returncode}\n{said}")
+            output = done.stdout + done.stderr
+            raise AssertionError(f"warbler {' '.join(words)} ended with {done.returncode}\n{output}")
         return done
 
     def offline(self, command, arguments=None, timeout=120):
@@ -320,7 +321,7 @@ class Node:
         return subprocess.run(words, capture_output=True, text=True, timeout=timeout)
 
     def create_account(self, name, password, display_name=None):
-        """An account by the operator's way, and its user ID."""
+        """Creates an account with the CLI and returns its user ID."""
         words = ["user", "create", name, "--json"]
         if display_name:
             words += ["--display-name", display_name]

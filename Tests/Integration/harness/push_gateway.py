@@ -1,4 +1,4 @@
-"""A push gateway as the outside world has them: it takes what it is told, and remembers it."""
+"""A fake push gateway that accepts notifications and stores them."""
 
 import json
 import threading
@@ -8,11 +8,11 @@ PATH = "/_matrix/push/v1/notify"
 
 
 class PushGateway:
-    """`answer` is asked with each notification for the status of its answer."""
+    """A push gateway. It calls `answer` with each notification to get the HTTP status of the response."""
 
     def __init__(self, answer=lambda notification: 200):
-        self.told = []
-        self.news = threading.Condition()
+        self.notifications = []
+        self.changed = threading.Condition()
         gateway = self
 
         class Handler(BaseHTTPRequestHandler):
@@ -20,10 +20,10 @@ class PushGateway:
                 body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
                 notification = body["notification"]
                 status = answer(notification) if self.path == PATH else 404
-                with gateway.news:
+                with gateway.changed:
                     if status == 200:
-                        gateway.told.append(notification)
-                    gateway.news.notify_all()
+                        gateway.notifications.append(notification)
+                    gateway.changed.notify_all()
                 text = b'{"rejected": []}'
                 self.send_response(status)
                 self.send_header("Content-Length", str(len(text)))
@@ -45,14 +45,14 @@ class PushGateway:
         self.server.server_close()
 
     def events(self):
-        """IDs of events that were told, in that order."""
-        with self.news:
-            return [told["event_id"] for told in self.told if "event_id" in told]
+        """Returns the event IDs of the accepted notifications, in order of arrival."""
+        with self.changed:
+            return [item["event_id"] for item in self.notifications if "event_id" in item]
 
     def wait_until(self, holds, seconds=60):
-        """Waits for what it was told to be as it should."""
-        with self.news:
-            assert self.news.wait_for(lambda: holds(self.told), seconds), f"told only {self.told[-3:]}"
+        """Waits until the list of accepted notifications satisfies `holds`."""
+        with self.changed:
+            assert self.changed.wait_for(lambda: holds(self.notifications), seconds), f"last notifications: {self.notifications[-3:]}"
 
     def pusher(self, key):
         """The body of `POST /pushers/set`."""

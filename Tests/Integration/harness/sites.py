@@ -1,4 +1,4 @@
-"""Websites of others, over TLS under names of their own."""
+"""Third-party websites, served over TLS under their own host names."""
 
 import ssl
 import subprocess
@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 
 class Certificate:
-    """A key and a certificate for these names or addresses, signed by nobody else, as PEM files."""
+    """A key and a self-signed certificate for the given names or IP addresses, as PEM files."""
 
     def __init__(self, folder, names, days=30):
         self.chain, self.key = folder / f"{names[0]}.pem", folder / f"{names[0]}.key"
@@ -25,19 +25,19 @@ class Certificate:
 
     @property
     def digest(self):
-        """Of the key, as browsers want it."""
+        """The Base64 SHA-256 digest of the public key, in the form that browsers expect."""
         words = ["openssl", "pkey", "-in", str(self.key), "-pubout", "-outform", "DER"]
         return b64encode(sha256(subprocess.run(words, check=True, capture_output=True).stdout).digest()).decode()
 
 
 class Sites:
-    """`pages` has the page at each address without a query; whatever else is asked for is an empty one."""
+    """An HTTPS server. `pages` maps URLs without a query to HTML; any other URL returns an empty page."""
 
     def __init__(self, certificate):
         self.pages = {}
-        #: Addresses that lead on to others.
+        #: Redirects, from URL to URL.
         self.moved = {}
-        #: Requests in their order: method, address and body.
+        #: The received requests in order: method, URL and body.
         self.asked = []
         sites = self
 
@@ -64,7 +64,7 @@ class Sites:
         self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(certificate.chain, certificate.key)
-        # The handshake is the business of each connection's thread.
+        # Each connection's thread performs its own handshake.
         self.server.socket = context.wrap_socket(
             self.server.socket, server_side=True, do_handshake_on_connect=False
         )

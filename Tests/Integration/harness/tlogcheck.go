@@ -1,4 +1,4 @@
-// Has Go's own packages for transparent logs judge an export of the record: tlogcheck FOLDER OLDER-CHECKPOINT
+// Verifies an audit log export with Go's transparency log packages: tlogcheck DIRECTORY OLDER-CHECKPOINT
 package main
 
 import (
@@ -25,7 +25,7 @@ type export string
 func (export) Height() int                     { return 8 }
 func (export) SaveTiles([]tlog.Tile, [][]byte) {}
 
-// C2SP leaves the height out of paths, and has another word for the leaves.
+// C2SP omits the height from paths and calls the leaf tiles "entries" instead of "data".
 func (folder export) read(tile tlog.Tile) []byte {
 	path := strings.NewReplacer("tile/8/", "tile/", "data", "entries").Replace(tile.Path())
 	return must(os.ReadFile(string(folder) + "/" + path))

@@ -1,11 +1,11 @@
-"""Finds a text in bytes, however a program might have written it down."""
+"""A search for text in binary data, in any encoding that a program might have used."""
 
 import base64
 from pathlib import Path
 
 
 def forms(text):
-    """Every form looked for, by its name: plain, hex, base64 at three alignments, UTF-16."""
+    """Returns the encodings to search for, by name: plain, hex, Base64 at three alignments, UTF-16 and reversed."""
     plain = text.encode()
     found = {
         "plain": plain,
@@ -16,7 +16,7 @@ def forms(text):
         "reversed": plain[::-1],
     }
     for shift in range(3):
-        # Six bits a character: the characters that depend on neighbours are cut off both ends.
+        # Each character holds six bits. Remove the characters at both ends that depend on adjacent bytes.
         whole = base64.b64encode(b"\0" * shift + plain)
         start = -(-shift * 8 // 6)
         end = (shift + len(plain)) * 8 // 6
@@ -26,7 +26,7 @@ def forms(text):
 
 
 def find(data, marks):
-    """Which of `marks` (name → text) these bytes show, and how."""
+    """Returns which of `marks` (name → text) occur in `data`, and in which encoding."""
     return [
         f"{name} ({form})"
         for name, text in marks.items()
@@ -36,7 +36,7 @@ def find(data, marks):
 
 
 def search_files(folders, marks, leave_out=()):
-    """Finds in all files below these folders, their names included; how many bytes were read."""
+    """Searches the contents and names of all files under `folders`. Returns the findings and the bytes read."""
     findings, size = [], 0
     for folder in folders:
         for path in sorted(Path(folder).rglob("*")):

@@ -1,4 +1,4 @@
-"""A server on the web: under a name, over TLS, with sites of others around it and a real browser before it."""
+"""A test environment with a server under a host name and TLS, third-party sites and a real browser."""
 
 import os
 import subprocess
@@ -11,17 +11,18 @@ from .prerequisites import needs_root, program
 from .sites import Certificate, Sites
 from .window import Window
 
-#: On loopback every port is the same site, and attacks across sites fail by themselves.
+#: All loopback ports count as the same site, so cross-site tests need real host names.
 SERVER = "https://chat.example.org"
-#: Of the same site as the server, and belongs to somebody else.
+#: An origin that is same-site with the server but has a different owner.
 NEIGHBOUR = "https://blog.example.org"
-#: Another site.
-STRANGER = "https://evil.example"
+#: A cross-site origin.
+ATTACKER = "https://evil.example"
 
 
 class Web:
-    """`settings` are the node's. Pictures of all pages lie in the test's folder, or where WARBLER_PICTURES says.
-    `places` are the ports of more sites, by their names."""
+    """A node, third-party sites and a browser. `settings` configures the node, and `places` maps further host names to
+    ports. Screenshots are saved in WARBLER_PICTURES or the test's scratch directory.
+    """
 
     def __init__(self, context, settings=None, places=None):
         program("openssl")
@@ -45,7 +46,7 @@ class Web:
         self.node.write_config()
 
     def show_places_to_node(self):
-        """It finds them by their names and trusts their certificate, by files of the system that it alone sees."""
+        """Makes the node resolve `places` and trust their certificate, by using a private mount namespace."""
         hosts = self.folder / "hosts"
         hosts.write_text(f"127.0.0.1 localhost {' '.join(self.places)}\n")
         script = 'mount --bind "$0" /etc/hosts && mount --bind "$1" /etc/ssl/certs/ca-certificates.crt && shift && exec "$@"'
@@ -71,11 +72,11 @@ class Web:
         return Window(self.chromium, beside, **look)
 
     def look(self, window, name):
-        """Has a picture taken of a page, and axe find nothing on it."""
+        """Takes a screenshot and checks the page for accessibility violations, browser errors and broken markup."""
         window.picture(self.pictures / f"{name}.png")
-        found = window.hindrances()
+        found = window.accessibility_violations()
         assert not found, "\n".join([f"{name}:", *found])
         assert not window.complaints, f"{name}: {window.complaints}"
-        # What was meant as part of a tag, and became text in it.
-        spoilt = "[...document.querySelectorAll('*')].filter(each => [...each.attributes].some(one => /^\"/.test(one.value)))"
-        assert not window.run(f"{spoilt}.length"), f"{name}: {window.run(f'{spoilt}[0].outerHTML')}"
+        # Detects attribute values that start with a quote, which means that markup was escaped by mistake.
+        malformed = "[...document.querySelectorAll('*')].filter(each => [...each.attributes].some(one => /^\"/.test(one.value)))"
+        assert not window.run(f"{malformed}.length"), f"{name}: {window.run(f'{malformed}[0].outerHTML')}"

@@ -1,4 +1,4 @@
-"""A window of the real browser: what somebody does with their keys, and what they see and hear there."""
+"""A window of the real browser, with keyboard and mouse input and access to the page and its accessibility tree."""
 
 import base64
 import importlib.util
@@ -10,14 +10,14 @@ from pathlib import Path
 from .chromium import SECONDS, Refused
 from .prerequisites import not_installed
 
-#: Keys by what they are called: code, number and what they write.
+#: Key name → (code, virtual key code, typed text).
 KEYS = {"Tab": ("Tab", 9, ""), "Enter": ("Enter", 13, "\r"), "Escape": ("Escape", 27, ""), " ": ("Space", 32, " ")}
-#: What screen readers pass over.
-SILENT = {"none", "generic", "InlineTextBox", "StaticText", "RootWebArea", "LineBreak"}
+#: The roles that screen readers skip.
+SKIPPED_ROLES = {"none", "generic", "InlineTextBox", "StaticText", "RootWebArea", "LineBreak"}
 
 
 def axe():
-    """The program that knows what hinders people, as it lies in a package from PyPI."""
+    """Returns the source of the accessibility checker axe, from a PyPI package."""
     found = importlib.util.find_spec("axe_playwright_python")
     if not found:
         raise not_installed("The Python package axe-playwright-python")
@@ -25,19 +25,19 @@ def axe():
 
 
 class Window:
-    """`beside` is another window of the same browser: they share cookies, which others do not."""
+    """A browser window. It shares cookies with the window `beside`, if given, and with no other window."""
 
     def __init__(self, chromium, beside=None, language="en", width=1000, height=800, dark=False):
         self.chromium = chromium
         self.browser = beside.browser if beside else chromium.ask("Target.createBrowserContext")["browserContextId"]
         target = chromium.ask("Target.createTarget", url="about:blank", browserContextId=self.browser)["targetId"]
         self.session = chromium.ask("Target.attachToTarget", targetId=target, flatten=True)["sessionId"]
-        #: What happened since somebody began to wait: names and parameters of events.
-        self.news = []
-        #: What the browser complained about, as where a page broke its own policy.
+        #: The names and parameters of the events since the last navigation began.
+        self.events = []
+        #: Messages that the browser logged, such as Content Security Policy violations.
         self.complaints = []
         self.has_scripts = True
-        chromium.listeners[self.session] = self._hear
+        chromium.listeners[self.session] = self._on_event
         for domain in ("Page", "Network", "Log", "Runtime"):
             self.ask(f"{domain}.enable")
         agent = chromium.ask("Browser.getVersion")["userAgent"].replace("Headless", "")
@@ -47,44 +47,44 @@ class Window:
     def ask(self, method, **parameters):
         return self.chromium.ask(method, self.session, **parameters)
 
-    def _hear(self, name, event):
-        self.news.append((name, event))
+    def _on_event(self, name, event):
+        self.events.append((name, event))
         if name == "Log.entryAdded" and event["entry"]["source"] != "network":
             self.complaints.append(event["entry"]["text"])
 
-    # How it is set up
+    # Configuration
 
     def look(self, width, height=800, dark=False):
-        """What the window is like."""
+        """Sets the window's size and colour scheme."""
         self.ask("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=width < 600)
         scheme = {"name": "prefers-color-scheme", "value": "dark" if dark else "light"}
         self.ask("Emulation.setEmulatedMedia", features=[scheme])
 
-    def run_scripts(self, they_run):
-        """Of pages: those of the test always do, but none that waits for something."""
-        self.has_scripts = they_run
-        self.ask("Emulation.setScriptExecutionDisabled", value=not they_run)
+    def run_scripts(self, enabled):
+        """Enables or disables the page's scripts. The test's scripts always run, unless they wait for something."""
+        self.has_scripts = enabled
+        self.ask("Emulation.setScriptExecutionDisabled", value=not enabled)
 
     def plug_in_security_key(self):
-        """One without a case, whose owner says yes to everything."""
+        """Adds a virtual WebAuthn authenticator that approves every request."""
         self.ask("WebAuthn.enable")
         kind = {"protocol": "ctap2", "transport": "usb", "hasResidentKey": True, "hasUserVerification": True}
         self.ask("WebAuthn.addVirtualAuthenticator", options={**kind, "isUserVerified": True})
 
-    # What somebody does
+    # User actions
 
     @contextmanager
     def arriving(self):
-        """Goes on once what is done here has led to a page, and that is on the screen: before, keys are lost."""
-        self.news.clear()
+        """Waits until the enclosed action has loaded and rendered a page. Earlier key presses would be lost."""
+        self.events.clear()
         yield
-        # Of a page before, the end of loading may be told late.
+        # The load event of the previous page may arrive late.
         self.wait("Page.frameNavigated", lambda event: "parentId" not in event["frame"])
         self.wait("Page.loadEventFired", after="Page.frameNavigated")
         self._screenshot(clip={"x": 0, "y": 0, "width": 1, "height": 1, "scale": 1})
 
     def _screenshot(self, **parameters):
-        """A page may tell that it has loaded before the browser knows that it took the last one's place."""
+        """Retries, because a page can report that it has loaded before the browser has made it the active page."""
         deadline = time.monotonic() + SECONDS
         while True:
             try:
@@ -94,17 +94,17 @@ class Window:
                     raise
 
     def wait(self, name, holds=lambda event: True, after=None):
-        """The first such event since somebody began to wait, or since the first one of another name."""
+        """Returns the first matching event since the last navigation began, or since the first event named `after`."""
         deadline = time.monotonic() + SECONDS
         while True:
-            names = [each for each, _ in self.news]
-            for each, event in self.news[names.index(after) if after else 0 :]:
+            names = [each for each, _ in self.events]
+            for each, event in self.events[names.index(after) if after else 0 :]:
                 if each == name and holds(event):
                     return event
-            self.chromium.hear(deadline, name)
+            self.chromium.receive(deadline, name)
 
     def sent_to(self, place):
-        """The whole address that begins so, once the browser was sent there, whether anybody is there or not."""
+        """Waits for a navigation to a URL with the prefix `place` and returns the URL, even if it is unreachable."""
         event = self.wait("Network.requestWillBeSent", lambda event: event["documentURL"].startswith(place))
         return event["documentURL"]
 
@@ -123,7 +123,7 @@ class Window:
             self.ask("Input.dispatchKeyEvent", type="keyUp", **more)
 
     def click(self, selector):
-        """In the middle of it, where a mouse would."""
+        """Clicks the centre of the element with the mouse."""
         place = self.run(
             f"(() => {{ const at = document.querySelector({json.dumps(selector)}); at.scrollIntoView();"
             "const box = at.getBoundingClientRect(); return [box.x + box.width / 2, box.y + box.height / 2] })()"
@@ -132,19 +132,19 @@ class Window:
             self.ask("Input.dispatchMouseEvent", type=kind, x=place[0], y=place[1], button="left", clickCount=1)
 
     def choose(self, words):
-        """Clicks on what says so: a button, a link, or what unfolds a part of the page."""
+        """Clicks the only button, link or <summary> element that has this text."""
         found = self.run(
             "(() => { const all = [...document.querySelectorAll('button, a, summary')]"
             f".filter(each => each.innerText.trim() === {json.dumps(words)});"
             "all.forEach(each => each.dataset.chosen = ''); return all.length })()"
         )
-        assert found == 1, f"{found} things say {words!r} on {self.address}:\n{self.text}"
+        assert found == 1, f"{found} elements have the text {words!r} on {self.address}:\n{self.text}"
         self.click("[data-chosen]")
 
-    # What there is
+    # Page contents
 
     def run(self, script):
-        """The value of a script in the page."""
+        """Evaluates a script in the page and returns its value."""
         done = self.ask("Runtime.evaluate", expression=script, returnByValue=True, awaitPromise=True)
         assert "exceptionDetails" not in done, done["exceptionDetails"]
         return done["result"].get("value")
@@ -158,12 +158,12 @@ class Window:
     def text(self):
         return self.run("document.body.innerText")
 
-    def heard(self):
-        """What a screen reader tells of the page: roles, names and what belongs to them, in their order."""
+    def accessibility_tree(self):
+        """Returns what a screen reader announces, in order: roles, names, descriptions and states."""
         lines = []
         for node in self.ask("Accessibility.getFullAXTree")["nodes"]:
             role = node.get("role", {}).get("value")
-            if node.get("ignored") or role in SILENT:
+            if node.get("ignored") or role in SKIPPED_ROLES:
                 continue
             words = [role, node.get("name", {}).get("value", "")]
             words += [node["description"]["value"]] if node.get("description", {}).get("value") else []
@@ -172,8 +172,8 @@ class Window:
             lines.append(" ".join(word for word in words if word))
         return lines
 
-    def hindrances(self):
-        """What axe finds."""
+    def accessibility_violations(self):
+        """Returns the findings of axe."""
         had_scripts = self.has_scripts
         self.run_scripts(True)
         self.run(axe())
@@ -185,6 +185,6 @@ class Window:
         ]  # fmt: skip
 
     def picture(self, path):
-        """Of the whole page."""
+        """Saves a screenshot of the whole page."""
         shot = self._screenshot(captureBeyondViewport=True)
         path.write_bytes(base64.b64decode(shot["data"]))

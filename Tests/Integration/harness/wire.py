@@ -1,7 +1,7 @@
-"""A small HTTP/1.1 client on a plain socket: keep-alive, and honest about broken answers.
+"""A small HTTP/1.1 client on a plain socket. It supports keep-alive and reports incomplete responses.
 
-The standard library's client hides what these tests look for: an answer that came although the
-request could not be sent to its end, and a connection that ended without one.
+The standard library's client hides two cases that these tests check: a response that arrives although the request could
+not be sent completely, and a connection that closes without a response.
 """
 
 import json
@@ -9,12 +9,12 @@ import select
 import socket
 
 
-#: Where nodes are that do not listen on this machine's loopback, by their ports.
+#: Port → host, for nodes that do not listen on this machine's loopback interface.
 hosts = {}
 
 
 class BrokenAnswer(ConnectionError):
-    """The connection ended before a whole answer was there. `begun` says if any of it came."""
+    """The connection closed before the response was complete. `begun` is true if part of it arrived."""
 
     def __init__(self, message, begun):
         super().__init__(message)
@@ -37,7 +37,7 @@ class Response:
 class Connection:
     """One connection to a node, opened when first needed and again after the server closed."""
 
-    #: The address that this process calls from, where it matters which.
+    #: The source IP address, for tests that depend on it.
     source = None
 
     def __init__(self, port, *, token=None, timeout=30):
@@ -79,10 +79,10 @@ class Connection:
             return True
 
     def request(self, method, path, body=None, *, token=None, headers=()):
-        """Sends one request and reads its whole answer.
+        """Sends one request and reads the complete response.
 
-        `body` is None for none at all, bytes as they are, anything else as JSON. Raises OSError
-        (BrokenAnswer among them) when there is no whole answer; the connection is closed then.
+        `body` is omitted if None, sent verbatim if bytes, and otherwise encoded as JSON. If the response is incomplete,
+        closes the connection and raises OSError (which includes BrokenAnswer).
         """
         head = [f"{method} {path} HTTP/1.1", f"Host: {self.host}:{self.port}"]
         token = token or self.token
@@ -97,13 +97,13 @@ class Connection:
         return self.exchange(message)
 
     def exchange(self, message):
-        """Sends these bytes as they are, and reads one answer."""
+        """Sends the bytes verbatim and reads one response."""
         self.open()
         try:
             try:
                 self.socket.sendall(message)
             except (BrokenPipeError, ConnectionResetError):
-                pass  # A server may answer before it has read everything: look for the answer.
+                pass  # A server may respond before it has read the whole request.
             response = self.read_response()
         except OSError:
             self.close()
@@ -121,7 +121,7 @@ class Connection:
             for line in lines[1:]:
                 name, _, value = line.partition(":")
                 name, value = name.strip().lower(), value.strip()
-                # The one header that comes as often as there is something to say.
+                # Set-Cookie is the only header that can occur more than once.
                 known = headers.get(name) if name == "set-cookie" else None
                 headers[name] = f"{known}\n{value}" if known else value
             if status >= 200:

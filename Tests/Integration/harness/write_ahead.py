@@ -1,10 +1,10 @@
-"""What a write-ahead file of the log says, and which records a damaged byte of it may cost.
+"""A parser for the WAL files of the Raft log, which finds the log entries that a corrupt byte can destroy.
 
-Written from `Specs/Reference/Formats` and RocksDB's `log_format.h`: blocks of 32 KiB hold pieces of writes, a
-write holds rows, and a row of family 1 is a record under its partition and index.
+It is based on `Specs/Reference/Formats` and RocksDB's `log_format.h`. Blocks of 32 KiB contain fragments of write
+batches, and a batch contains rows. A row in column family 1 is a log entry, keyed by partition and index.
 """
 
-from .layer_one import HEADER_BYTES, data_keys, open_file, written
+from .file_encryption import HEADER_BYTES, data_keys, open_file, written
 
 BLOCK_BYTES = 32_768
 PIECE_HEAD_BYTES = 7
@@ -12,14 +12,14 @@ FULL, FIRST, LAST = 1, 2, 4
 RECORDS_FAMILY = 1
 NAMED_PARTITIONS = {0xFFFF: "keys", 0xFFFE: "audit"}
 
-# Tags of a batch's rows: with a family, and with a value or an end behind the key.
+# Row tags in a batch: those with a column family, and those with a value or a range end after the key.
 PUT = 0x5
 WITH_FAMILY = {0x4, PUT, 0xE}
 WITH_SECOND = {0x1, PUT, 0xE, 0xF}
 
 
 class Write:
-    """One synced batch: the blocks it lies in, the records it holds, and the byte of the file behind it."""
+    """One synced batch: the blocks that it spans, its log entries and its end offset in the file."""
 
     def __init__(self, blocks, records, end):
         self.blocks = blocks
@@ -28,13 +28,13 @@ class Write:
 
 
 def largest(node):
-    """The file that holds most of a stopped or killed node's log, and how many bytes were written to it."""
+    """Returns the largest WAL file of a stopped or killed node, and the number of bytes written to it."""
     sizes = {path: len(written(path)) for path in (node.data / "log").glob("*.log")}
     return max(sizes.items(), key=lambda each: each[1])
 
 
 def writes(node, path):
-    """The writes of a file of a stopped node, in order."""
+    """Returns the write batches in a stopped node's WAL file, in order."""
     root = bytes.fromhex(node.key.read_text().strip())
     plain = open_file(path, data_keys(node.data / "keys" / "KEYRING", root)) or b""
     found, body, first = [], b"", 0
@@ -54,14 +54,14 @@ def writes(node, path):
     return found
 
 
-def at_stake(found, byte):
-    """The records of the writes that reach into the block of this byte of the file."""
+def records_at_risk(found, byte):
+    """Returns the log entries of all batches that overlap the block containing the offset `byte`."""
     block = max(0, byte - HEADER_BYTES) // BLOCK_BYTES
     return set().union(*(write.records for write in found if block in write.blocks))
 
 
 def _records(batch):
-    """(partition, index) of every record that a batch puts, named as `warbler log` names them."""
+    """Yields (partition, index) for every log entry in a batch, with the partition names of `warbler log`."""
     at = 12
 
     def varint():
@@ -95,7 +95,7 @@ def _records(batch):
 
 
 def lost(damaged):
-    """(partition, index) of every record in the list that `log verify` prints."""
+    """Returns (partition, index) for every log entry in the list that `log verify` prints."""
     return {
         (row["partition"], index)
         for row in damaged

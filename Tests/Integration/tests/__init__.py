@@ -1,1 +1,1 @@
-"""The tests, one file for each promise."""
+"""The integration tests, with one file per feature or guarantee."""

@@ -1,4 +1,7 @@
-"""What clients make up: deep JSON, tokens, member events, endless data. Nobody else is harmed."""
+"""Tests of abusive client input: deep JSON, forged tokens and member events, and unbounded data.
+
+None of this input may affect other users.
+"""
 
 import base64
 import json
@@ -8,14 +11,14 @@ import pytest
 
 from harness.matrix import Client, Refused
 
-#: Around the default limit of 64, that of the configuration, and the deepest it can be set to.
+#: Depths around the default limit of 64, the configuration's limit and its maximum value.
 DEPTHS = (60, 63, 64, 65, 66, 90, 99, 100, 101, 126, 127, 128, 129, 130)
 JSON_DEPTH_DEFAULT = 100
 JSON_DEPTH_MAX = 128
 
 
 def _deep(depth, **members):
-    """An object nested this deep, itself included."""
+    """Returns an object with the given nesting depth, counting the object itself."""
     value = 1
     for _ in range(depth - 1):
         value = [value]
@@ -40,7 +43,7 @@ def test_deeply_nested_json_is_rejected_or_stays_readable(context):
             since = ben.sync(since)["next_batch"]
             for client in (anna, ben):
                 _read_everything(client)
-        # Whoever comes later, and a leader that begins anew, read the same.
+        # A user who joins later and a restarted leader can read the same data.
         Client.register(node.port, "cleo").join(room)
         node.stop()
         node.start()
@@ -111,8 +114,8 @@ def _write_everywhere(client, room, depth, accepted):
     ]
     for method, path, body in requests:
         response = client.connection.request(method, path, body)
-        wanted = 200 if accepted else 400
-        assert response.status == wanted, f"{method} {path} at {depth}: {response.status}"
+        expected = 200 if accepted else 400
+        assert response.status == expected, f"{method} {path} at {depth}: {response.status}"
 
 
 def _read_everything(client):
@@ -132,7 +135,7 @@ def test_forged_sync_tokens_and_member_events_grant_no_access(context):
     anna = Client.register(node.port, "anna")
     ben = Client.register(node.port, "ben")
 
-    # A token that begins at zero shows nothing from before one came in.
+    # A token that starts at zero reveals nothing from before the user joined.
     room = anna.create_room(
         preset="public_chat",
         initial_state=[
@@ -149,7 +152,7 @@ def test_forged_sync_tokens_and_member_events_grant_no_access(context):
         assert "a secret" not in json.dumps(ben.sync(_forged(token, index)))
     assert "a secret" in json.dumps(anna.sync(_forged(anna.sync()["next_batch"], 0)))
 
-    # Nobody says themselves who let them in.
+    # A user cannot claim that another user authorised their join.
     hall = anna.create_room()
     closed = anna.create_room()
     anna.set_state(
@@ -161,37 +164,37 @@ def test_forged_sync_tokens_and_member_events_grant_no_access(context):
         },
     )
     forged = {"membership": "join", "join_authorised_via_users_server": anna.user}
-    _refused(403, ben.set_state, closed, "m.room.member", forged, ben.user)
+    _assert_refused(403, ben.set_state, closed, "m.room.member", forged, ben.user)
     for entry in (
         {"type": "m.room.member", "state_key": ben.user, "content": {"membership": "invite"}},
         {"type": "m.room.canonical_alias", "content": {"alias": "#none:warbler.test"}},
     ):
-        _refused(400, anna.create_room, initial_state=[entry])
+        _assert_refused(400, anna.create_room, initial_state=[entry])
     assert ben.sync()["rooms"].keys() == {"join"}
     node.stop()
 
 
 def _forged(token, index):
-    """The token with this index for every partition (Specs/Reference/Formats/StreamToken.md)."""
+    """Returns `token` with `index` for every partition (Specs/Reference/Formats/StreamToken.md)."""
     raw = base64.urlsafe_b64decode(token[1:] + "=" * (-len(token[1:]) % 4))
-    place = 1
+    offset = 1
 
     def varint():
-        nonlocal place
-        start = place
-        while raw[place] & 0x80:
-            place += 1
-        place += 1
-        return raw[start:place]
+        nonlocal offset
+        start = offset
+        while raw[offset] & 0x80:
+            offset += 1
+        offset += 1
+        return raw[start:offset]
 
     out = raw[:1] + varint() + varint()
     count = varint()
     out += count
     for _ in range(int.from_bytes(count, "little") if len(count) == 1 else 0):
-        out += raw[place : place + 2] + bytes([index])
-        place += 2
+        out += raw[offset : offset + 2] + bytes([index])
+        offset += 2
         varint()
-    out += raw[place:-4]
+    out += raw[offset:-4]
     out += _crc32c(out).to_bytes(4, "big")
     return "s" + base64.urlsafe_b64encode(out).decode().rstrip("=")
 
@@ -205,7 +208,7 @@ def _crc32c(data):
     return value ^ 0xFFFFFFFF
 
 
-def _refused(status, body, *arguments, **options):
+def _assert_refused(status, body, *arguments, **options):
     try:
         body(*arguments, **options)
     except Refused as refused:
@@ -221,10 +224,10 @@ def test_data_stored_per_user_is_capped(context):
     ).start()
     anna = Client.register(node.port, "anna")
     for _ in range(3):
-        _refused(403, anna.create_room)
+        _assert_refused(403, anna.create_room)
     assert 100 < _fill(anna, "first") < 200
     anna.set_account_data("org.warbler.first0", {})
-    # What is counted is what is there: also after the rows were read anew.
+    # The quota counts the data that is currently stored, also after a restart.
     node.stop()
     node.start()
     anna = Client.login(node.port, "anna")
@@ -234,11 +237,11 @@ def test_data_stored_per_user_is_capped(context):
 
 
 def _fill(client, name):
-    """Sets items of account data until no more is taken; how many there were."""
+    """Stores account data items until the server rejects one, and returns the number stored."""
     for count in range(300):
         try:
             client.set_account_data(f"org.warbler.{name}{count}", {"x": "a" * 65_000})
         except Refused as refused:
             assert refused.errcode == "M_USER_LIMIT_EXCEEDED", refused
             return count
-    raise AssertionError("account data has no end")
+    raise AssertionError("account data is not limited")

@@ -10,16 +10,16 @@ from pathlib import Path
 import pytest
 
 from harness.cluster import Cluster
-from harness.desk import PUBLIC, Desk, ask
+from harness.remote_cli import PUBLIC, RemoteUser, ask
 from harness.eventually import eventually
 from harness.matrix import Client
 from harness.wire import Connection
 
 
 ROOT = Path(__file__).resolve().parents[3]
-NOT_FROM_HERE = b"Access is not allowed from this network"
-#: Of requests that are refused late.
-AT_ONCE = 400
+NETWORK_DENIED = b"Access is not allowed from this network"
+#: The number of concurrent requests in checks where the server delays its refusal.
+CONCURRENCY = 400
 
 ROLES = "owner administrator operator moderator auditor support".split()
 #: Permission: (access for each of ROLES, commands). "✓" is allowed, "2" needs approval and "-" is denied. The local admin
@@ -49,16 +49,16 @@ PERMISSIONS = {
     "audit.read":       ("✓ - - - ✓ -", "audit list, audit show, audit export, audit status"),
 }  # fmt: skip
 
-PLACES = {"office": "127.0.0.1", "home": "127.0.0.9", "abroad": "127.0.0.66"}
-LISTS = [
+ADDRESSES = {"office": "127.0.0.1", "home": "127.0.0.9", "abroad": "127.0.0.66"}
+IP_RULES = [
     "deny 127.0.0.64/26",
     "allow 127.0.0.1 --role owner",
     "allow 127.0.0.1 --role administrator --listener admin",
     "deny 127.0.0.9 --role operator --listener client",
     "allow 127.0.0.1 --role bot",
 ]
-#: What comes of them. `open`: routes for anybody; `commands`: those of the role.
-FROM = {
+#: The access that results from IP_RULES. `open`: public routes; `commands`: the role's commands.
+ACCESS_BY_ADDRESS = {
     #                 office                home                  abroad
     "owner":         ("open chat commands", "open",               ""),
     "administrator": ("open chat commands", "open chat",          ""),
@@ -70,33 +70,33 @@ FROM = {
     "bot":           ("open chat",          "open",               ""),
     "stranger":      ("open",               "open",               ""),
 }  # fmt: skip
-#: Routes that no list keeps anybody from.
+#: Routes that IP rules never block.
 EVERYWHERE = re.compile(
     r"GET /(livez|readyz|health|_matrix/client/versions|\.well-known/matrix/client|auth_metadata)"
     r"|GET /warbler/(keys|\.well-known/.*)|POST /refresh|POST /warbler/(token|revoke|logout/.*)"
 )
-#: Routes for anybody. All others are `chat`.
+#: Public routes. All other routes count as `chat`.
 OPEN = re.compile(
     r"\w+ /(warbler/.*|login|login/sso/.*|register.*|auth/.*/fallback/web)"
     r"|GET /(metrics|directory/room/.*|directory/list/.*|_matrix/federation/v1/openid/userinfo)"
 )
-#: Whose accounts they may not change, and which roles they may not give.
-ABOVE = {
+#: For each role, the roles whose accounts it may not change and that it may not assign.
+PROTECTED_ROLES = {
     "administrator": "owner administrator auditor",
     "support": "owner administrator operator moderator auditor support",
 }
 
 
 def _table():
-    """command → role → "✓", "2" or nothing."""
+    """Returns a mapping of command → role → "✓", "2" or the empty string."""
     table = {
         command: {role: mark.strip("-") for role, mark in zip(ROLES, marks.split(), strict=True)}
         for marks, commands in PERMISSIONS.values()
         for command in commands.split(", ")
     }
     rules = (ROOT / "Sources/System/AdminDefinitions/CommandCatalogue.swift").read_text()
-    odd = {_request(command, {})[0] for command in table} ^ set(re.findall(r'>\(\s*"(\S+)"', rules))
-    assert not odd, f"PERMISSIONS and the server list different commands: {odd}"
+    mismatched = {_request(command, {})[0] for command in table} ^ set(re.findall(r'>\(\s*"(\S+)"', rules))
+    assert not mismatched, f"PERMISSIONS and the server list different commands: {mismatched}"
     return table
 
 
@@ -106,7 +106,10 @@ def _request(command, arguments):
 
 
 def _routes():
-    """(name, method, its paths in turn), of the page that a unit test holds against the router."""
+    """Yields (name, method, cycle of paths) for each route in MatrixCoverage.md.
+
+    A unit test compares that page with the router.
+    """
     served = (ROOT / "Specs/Reference/MatrixCoverage.md").read_text().split("## Not served")[0]
     found = re.findall(r"(?m)^\| `(\w+) (\S+)` \| (.*?) \|", served)
     assert len(found) > 150
@@ -116,49 +119,52 @@ def _routes():
 
 
 def _as_root(node, command, arguments=None):
-    with socket.socket(socket.AF_UNIX) as line:
-        line.connect(node.socket)
-        line.sendall(json.dumps({"command": command, "arguments": arguments or {}}).encode() + b"\n")
-        return next(answer for answer in map(json.loads, line.makefile()) if "ok" in answer)
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.connect(node.socket)
+        connection.sendall(json.dumps({"command": command, "arguments": arguments or {}}).encode() + b"\n")
+        return next(response for response in map(json.loads, connection.makefile()) if "ok" in response)
 
 
 def _digest(node):
     return _as_root(node, "log.digest")["result"]["digest"]
 
 
-def _visit(node, token, source, method, path):
+def _request_outcome(node, token, source, method, path):
     with Connection(node.port, token=token, timeout=120) as connection:
         connection.source = source
-        answer = connection.request(method, path, None if method == "GET" else {})
-    if answer.status == 403 and NOT_FROM_HERE in answer.body:
+        response = connection.request(method, path, None if method == "GET" else {})
+    if response.status == 403 and NETWORK_DENIED in response.body:
         return "kept out"
-    assert answer.status < 500 and answer.status != 429, (method, path, answer.status, answer.body)
-    return "unknown" if b"M_MISSING_TOKEN" in answer.body and "/federation/" not in path else "served"
+    assert response.status < 500 and response.status != 429, (method, path, response.status, response.body)
+    return "unknown" if b"M_MISSING_TOKEN" in response.body and "/federation/" not in path else "served"
 
 
-class Company:
-    """One of each role, with a chat and a desk; each request goes to the next node."""
+class AccessFixture:
+    """A cluster with one user per role, who has a Matrix session and, if permitted, a remote CLI login.
+
+    Requests go to the nodes in round-robin order.
+    """
 
     def __init__(self, context):
-        limits = {"long_poll_timeout_seconds": 1, "connections_per_address": 2 * AT_ONCE}
-        three = Cluster(context, 3, {"partitions": {"count": 4}, "server": PUBLIC, "limits": limits})
-        self.nodes = list(three.nodes.values())
-        self.turn = itertools.cycle(self.nodes)
-        self.table, self.chats, self.spares, self.desks = _table(), {"stranger": None}, {}, {}
-        for role in list(FROM)[:-1]:
-            node = next(self.turn)
-            self.chats[role] = Client.register(node.port, role).token
-            self.spares[role] = [Client.login(node.port, role).token for _ in PLACES]
+        limits = {"long_poll_timeout_seconds": 1, "connections_per_address": 2 * CONCURRENCY}
+        cluster = Cluster(context, 3, {"partitions": {"count": 4}, "server": PUBLIC, "limits": limits})
+        self.nodes = list(cluster.nodes.values())
+        self.node_cycle = itertools.cycle(self.nodes)
+        self.table, self.chat_tokens, self.spare_tokens, self.remote_users = _table(), {"stranger": None}, {}, {}
+        for role in list(ACCESS_BY_ADDRESS)[:-1]:
+            node = next(self.node_cycle)
+            self.chat_tokens[role] = Client.register(node.port, role).token
+            self.spare_tokens[role] = [Client.login(node.port, role).token for _ in ADDRESSES]
             node.cli("role", "assign", role, role)
-            if "commands" in FROM[role][0]:
-                self.desks[role] = Desk(context, node, role).log_in()
+            if "commands" in ACCESS_BY_ADDRESS[role][0]:
+                self.remote_users[role] = RemoteUser(context, node, role).log_in()
         anna = Client.register(node.port, "anna")
         self.room = anna.create_room()
         anna.post(anna.room_path(self.room, "report"), {"reason": "spam"})
         (report,) = _as_root(node, "report.list")["result"]["reports"]
-        for words in LISTS:
-            node.cli("access", *words.split())
-        #: With these, a command that got through would change rows.
+        for rule in IP_RULES:
+            node.cli("access", *rule.split())
+        #: With these arguments, a command that is wrongly allowed would change the state store.
         self.harmful = {
             "name": "anna", "generate_password": True, "role": "bot", "room_id": self.room, "id": report["id"],
             "edit": "deny", "networks": ["10.0.0.0/8"],
@@ -167,116 +173,117 @@ class Company:
         self.digest = _digest(node)
 
     def cells(self):
-        for role, row in FROM.items():
-            for source, granted in zip(PLACES.values(), row):
+        for role, row in ACCESS_BY_ADDRESS.items():
+            for source, granted in zip(ADDRESSES.values(), row):
                 yield role, source, granted
 
-    def is_unchanged(self, after):
-        assert _digest(next(self.turn)) == self.digest, f"rows changed by {after}"
+    def assert_unchanged(self, after):
+        assert _digest(next(self.node_cycle)) == self.digest, f"the state store was changed by {after}"
 
-    def denies(self, role, command, source=None, /, **arguments):
+    def assert_denied(self, role, command, source=None, /, **arguments):
         if command.startswith("cluster"):
             arguments["name"] = "c"
-        status, answer = self.desks[role].ask(*_request(command, self.harmful | arguments), next(self.turn), source=source)
-        assert (status, answer.get("code")) == (200, "E-ACCESS-DENIED"), (role, command, arguments, answer)
-        self.is_unchanged((role, command))
+        status, response = self.remote_users[role].ask(*_request(command, self.harmful | arguments), next(self.node_cycle), source=source)
+        assert (status, response.get("code")) == (200, "E-ACCESS-DENIED"), (role, command, arguments, response)
+        self.assert_unchanged((role, command))
 
-    def visits(self):
-        """(what should come of it, who, route, arguments of `_visit`)"""
+    def route_requests(self):
+        """Yields (expected outcome, role, route, arguments for `_request_outcome`)."""
         routes = list(_routes())
         for role, source, granted in self.cells():
             for name, method, paths in routes:
                 if EVERYWHERE.fullmatch(name) or ("open" if OPEN.fullmatch(name) else "chat") in granted:
-                    wanted = "served"
+                    expected = "served"
                 else:
-                    wanted = "unknown" if role == "stranger" and granted else "kept out"
+                    expected = "unknown" if role == "stranger" and granted else "kept out"
                 leaves = name == "POST /logout" and role != "stranger"
-                token = self.spares[role].pop() if leaves else self.chats[role]
-                yield wanted, role, name, (next(self.turn), token, source, method, next(paths))
+                token = self.spare_tokens[role].pop() if leaves else self.chat_tokens[role]
+                yield expected, role, name, (next(self.node_cycle), token, source, method, next(paths))
 
 
-def _hold(visits, at_once):
-    with ThreadPoolExecutor(at_once) as pool:
-        outcomes = pool.map(lambda one: _visit(*one[-1]), visits)
-        wrong = [(*one[:3], one[3][2], got) for one, got in zip(visits, outcomes) if got != one[0]]
-    assert not wrong, f"{len(wrong)} of (wanted, who, route, from, got): {wrong[:20]}"
+def _check_requests(requests, concurrency):
+    with ThreadPoolExecutor(concurrency) as pool:
+        outcomes = pool.map(lambda one: _request_outcome(*one[-1]), requests)
+        wrong = [(*one[:3], one[3][2], got) for one, got in zip(requests, outcomes) if got != one[0]]
+    assert not wrong, f"{len(wrong)} of (expected, role, route, source, actual): {wrong[:20]}"
 
 
-def _refused_commands(company):
-    late = []
-    for role, source, granted in company.cells():
-        for command, marks in company.table.items():
-            request = _request(command, company.harmful)
+def _check_refused_commands(fixture):
+    delayed = []
+    for role, source, granted in fixture.cells():
+        for command, marks in fixture.table.items():
+            request = _request(command, fixture.harmful)
             if "commands" in granted:
                 if not marks[role]:
-                    company.denies(role, command, source)
-            elif role in company.desks:
-                late.append((403, (next(company.turn), company.desks[role].token, *request, source)))
-            # No chat session carries a role.
-            if source == PLACES["office"] or role not in company.desks:
-                late.append((401 if granted else 403, (next(company.turn), company.chats[role], *request, source)))
-    # Lists answer after a second. What a command had changed would stay, with its answer, until all are through.
-    with ThreadPoolExecutor(AT_ONCE) as pool:
-        for (wanted, request), (status, answer) in zip(late, pool.map(lambda one: ask(*one[1]), late)):
-            assert status == wanted, (request[2:], status, answer)
-    company.is_unchanged("commands that lists refused")
+                    fixture.assert_denied(role, command, source)
+            elif role in fixture.remote_users:
+                delayed.append((403, (next(fixture.node_cycle), fixture.remote_users[role].token, *request, source)))
+            # A Matrix access token never grants a role's permissions.
+            if source == ADDRESSES["office"] or role not in fixture.remote_users:
+                delayed.append((401 if granted else 403, (next(fixture.node_cycle), fixture.chat_tokens[role], *request, source)))
+    # IP rules delay a refusal by one second. Any change that a command made would persist, with its
+    # result, until all requests have finished.
+    with ThreadPoolExecutor(CONCURRENCY) as pool:
+        for (expected, request), (status, response) in zip(delayed, pool.map(lambda one: ask(*one[1]), delayed)):
+            assert status == expected, (request[2:], status, response)
+    fixture.assert_unchanged("commands that IP rules refused")
 
 
-def _nobody_rises(company):
-    changing = [one for one in company.table if re.match("user (?!list|show)|role assign", one)]
-    for role, above in ABOVE.items():
+def _check_no_privilege_escalation(fixture):
+    changing = [one for one in fixture.table if re.match("user (?!list|show)|role assign", one)]
+    for role, above in PROTECTED_ROLES.items():
         for other in above.split():
             for command in changing:
-                if company.table[command][role] and (command, other) != ("role assign", role):
-                    company.denies(role, command, name=other)
+                if fixture.table[command][role] and (command, other) != ("role assign", role):
+                    fixture.assert_denied(role, command, name=other)
             for name in (role, "anna"):
-                company.denies(role, "role assign", name=name, role=other)
+                fixture.assert_denied(role, "role assign", name=name, role=other)
         for command in ("user create --admin", "user invite --admin"):
-            company.denies(role, command, name="new")
-        company.denies(role, "role assign", role="groups")
-    company.denies("operator", "access explain", user="owner", permission="status")
-    company.denies("operator", "access explain", user="operator", permission="status", target="anna")
+            fixture.assert_denied(role, command, name="new")
+        fixture.assert_denied(role, "role assign", role="groups")
+    fixture.assert_denied("operator", "access explain", user="owner", permission="status")
+    fixture.assert_denied("operator", "access explain", user="operator", permission="status", target="anna")
 
 
-def _explanations(company):
+def _check_explanations(fixture):
     for permission, (_, commands) in PERMISSIONS.items():
         for command in commands.split(", "):
             name = permission if "--" in command else command.replace(" ", ".")
-            said = _as_root(next(company.turn), "access.explain", {"user": "owner", "permission": name})
-            assert said["result"]["permission"] == permission, (command, said)
-    for role, source, granted in company.cells():
+            response = _as_root(next(fixture.node_cycle), "access.explain", {"user": "owner", "permission": name})
+            assert response["result"]["permission"] == permission, (command, response)
+    for role, source, granted in fixture.cells():
         for action, word in [("chat", "chat"), ("access.own", "commands")]:
-            said = _as_root(next(company.turn), "access.explain", {"user": role, "permission": action, "from": source})
-            assert (said["result"]["allowed"] == "yes") == (word in granted), (source, said)
+            response = _as_root(next(fixture.node_cycle), "access.explain", {"user": role, "permission": action, "from": source})
+            assert (response["result"]["allowed"] == "yes") == (word in granted), (source, response)
 
 
-def _allowed_commands(company):
-    """Without arguments most get as far as to ask for them, and the cluster stays."""
-    for command, marks in company.table.items():
-        answers = [_as_root(next(company.turn), *_request(command, {}))]
-        for role, source, granted in company.cells():
+def _check_allowed_commands(fixture):
+    """Runs the allowed commands. Most only report missing arguments, so the cluster stays intact."""
+    for command, marks in fixture.table.items():
+        responses = [_as_root(next(fixture.node_cycle), *_request(command, {}))]
+        for role, source, granted in fixture.cells():
             if "commands" in granted and marks[role]:
-                arguments = company.harmful if marks[role] == "2" else {}
-                status, answer = company.desks[role].ask(*_request(command, arguments), next(company.turn), source=source)
-                assert status == 200 and (marks[role] == "✓" or answer["result"]["state"] == "pending"), (role, command, answer)
-                answers.append(answer)
-        assert not {"E-ACCESS-DENIED", "E-ADMIN-COMMAND"} & {one.get("code") for one in answers}, (command, answers)
+                arguments = fixture.harmful if marks[role] == "2" else {}
+                status, response = fixture.remote_users[role].ask(*_request(command, arguments), next(fixture.node_cycle), source=source)
+                assert status == 200 and (marks[role] == "✓" or response["result"]["state"] == "pending"), (role, command, response)
+                responses.append(response)
+        assert not {"E-ACCESS-DENIED", "E-ADMIN-COMMAND"} & {one.get("code") for one in responses}, (command, responses)
 
 
 @pytest.mark.timeout(400)
 def test_access_table_holds_for_every_role_route_and_command(context):
-    company = Company(context)
-    visits = list(company.visits())
-    _refused_commands(company)
-    _nobody_rises(company)
-    _explanations(company)
-    _hold([one for one in visits if one[0] != "served"], AT_ONCE)
-    for _ in company.nodes:
-        company.is_unchanged("routes that were refused")
-    company.desks["administrator"].cli("user", "lock", "anna")
-    assert _digest(next(company.turn)) != company.digest, "the digest tells nothing"
-    _allowed_commands(company)
-    served = [one for one in visits if one[0] == "served"]
-    _hold([one for one in served if one[2] != "POST /logout/all"], 4)
-    _hold(list({one[1]: one for one in served if one[2] == "POST /logout/all"}.values()), 4)
-    context.note(f"{len(company.table)} commands, {len(visits) // len(FROM) // len(PLACES)} routes")
+    fixture = AccessFixture(context)
+    requests = list(fixture.route_requests())
+    _check_refused_commands(fixture)
+    _check_no_privilege_escalation(fixture)
+    _check_explanations(fixture)
+    _check_requests([one for one in requests if one[0] != "served"], CONCURRENCY)
+    for _ in fixture.nodes:
+        fixture.assert_unchanged("routes that were refused")
+    fixture.remote_users["administrator"].cli("user", "lock", "anna")
+    assert _digest(next(fixture.node_cycle)) != fixture.digest, "the digest does not reflect a state change"
+    _check_allowed_commands(fixture)
+    served = [one for one in requests if one[0] == "served"]
+    _check_requests([one for one in served if one[2] != "POST /logout/all"], 4)
+    _check_requests(list({one[1]: one for one in served if one[2] == "POST /logout/all"}.values()), 4)
+    context.note(f"{len(fixture.table)} commands, {len(requests) // len(ACCESS_BY_ADDRESS) // len(ADDRESSES)} routes")

@@ -1,4 +1,4 @@
-"""How somebody gets in, and gets back in: in a real browser, from an invitation to logging out everywhere."""
+"""A browser test of login and account recovery, from an invitation to signing out of all devices."""
 
 import hmac
 import json
@@ -18,23 +18,23 @@ ACCOUNT = f"{SERVER}/_matrix/client/unstable/warbler/account"
 
 
 class AuthenticatorApp:
-    """What a phone shows for a key that was typed in (RFC 6238)."""
+    """A TOTP generator (RFC 6238) that simulates an authenticator app with a manually entered key."""
 
     def __init__(self, key):
         self.key = b32decode(key.replace(" ", ""))
         self.last = 0
 
     def code(self):
-        """One that was not shown before; after the present one comes the next, for which the phone's clock is ahead."""
+        """Returns an unused code. If the current one is used, returns the next, as a fast clock would."""
         self.last = max(int(time.time()) // 30, self.last + 1)
         digest = hmac.digest(self.key, self.last.to_bytes(8, "big"), "sha1")
         start = digest[-1] & 15
         return f"{(int.from_bytes(digest[start:start + 4], 'big') & 0x7FFF_FFFF) % 1_000_000:06}"
 
 
-def press(window, words):
+def press(window, label):
     with window.arriving():
-        window.choose(words)
+        window.choose(label)
 
 
 @pytest.mark.ci
@@ -60,7 +60,7 @@ def test_invited_user_enrols_totp_and_a_passkey_and_recovers_from_a_lost_phone(c
         web.look(anna, "5-wrong-code")
         log_in(anna, phone.code())
         web.look(anna, "6-recovery-codes")
-        written = anna.run("[...document.querySelectorAll('li code')].map(each => each.innerText)")
+        recovery_codes = anna.run("[...document.querySelectorAll('li code')].map(each => each.innerText)")
         press(anna, "I have saved my codes")
         press(anna, "Add a passkey or security key")
         web.look(anna, "7-passkey")
@@ -78,7 +78,7 @@ def test_invited_user_enrols_totp_and_a_passkey_and_recovers_from_a_lost_phone(c
             second_step()
             token = app.exchange(answer(allow(anna, app))["code"])["access_token"]
             assert device_of(port, token) == device
-            # Else the app's page, if it is late, is taken for the next one.
+            # Otherwise, the app's page could load late and be mistaken for the next page.
             anna.wait("Page.frameNavigated", lambda event: event["frame"]["url"].startswith(app.redirect))
             anna.open(ACCOUNT)
             press(anna, "Sign out of this page")
@@ -89,13 +89,13 @@ def test_invited_user_enrols_totp_and_a_passkey_and_recovers_from_a_lost_phone(c
             log_in_app("LAPTOP", lambda: press(anna, "Use a passkey or security key")),
         ]
 
-        # The phone is gone, and the key was in the same bag.
+        # The user has lost both the phone and the security key.
         borrowed = web.window(width=340, dark=True)
         borrowed.open(ACCOUNT)
         log_in(borrowed, "anna", PASSWORD)
         borrowed.choose("Use a recovery code")
         borrowed.click("#recovery")
-        log_in(borrowed, written[3])
+        log_in(borrowed, recovery_codes[3])
         web.look(borrowed, "11-account")
         press(borrowed, "Sign out of all devices")
         web.look(borrowed, "12-logged-out")
@@ -112,5 +112,5 @@ def test_invited_user_enrols_totp_and_a_passkey_and_recovers_from_a_lost_phone(c
         log_in(borrowed, "anna", PASSWORD)
         borrowed.choose("Use a recovery code")
         borrowed.click("#recovery")
-        log_in(borrowed, written[3])
+        log_in(borrowed, recovery_codes[3])
         assert "incorrect or has already been used" in borrowed.text, borrowed.text

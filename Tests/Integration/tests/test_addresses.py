@@ -1,4 +1,4 @@
-"""Machines get other addresses, and a node that can do nothing for its clients says so."""
+"""Tests of node address changes, and of the readiness of a node that cannot serve clients."""
 
 import json
 
@@ -17,15 +17,15 @@ def _readiness(node):
         with Connection(node.port, timeout=5) as connection:
             response = connection.request("GET", "/readyz")
     except ConnectionRefusedError:
-        return None, "nobody listens yet"
+        return None, "not listening yet"
     return response.status, response.json()["reasons"]
 
 
 def _wait_without_quorum(node):
-    eventually(lambda: _readiness(node), "/readyz reports no_quorum", 20, until=lambda seen: seen == (503, ["no_quorum"]))
-    for words in (["user", "list"], ["cluster", "token", "list"], ["cluster", "can-stop"]):
-        done = node.cli(*words, check=False)
-        assert done.returncode == 1 and "E-CLUSTER-QUORUM" in done.stderr, done
+    eventually(lambda: _readiness(node), "/readyz reports no_quorum", 20, until=lambda status: status == (503, ["no_quorum"]))
+    for arguments in (["user", "list"], ["cluster", "token", "list"], ["cluster", "can-stop"]):
+        result = node.cli(*arguments, check=False)
+        assert result.returncode == 1 and "E-CLUSTER-QUORUM" in result.stderr, result
 
 
 @pytest.mark.timeout(120)
@@ -34,43 +34,44 @@ def test_ipv4_only_nodes_reconnect_after_their_addresses_change(context):
         cluster = Cluster(context, 3, FEW, network)
         a, b, c = cluster.nodes.values()
 
-        # It can call the others, and they cannot call it: nobody may count on it.
+        # Node c can connect to its peers, but they cannot connect to it, so it must not count as
+        # up.
         c.stop()
-        place = network.move(c)
+        address = network.move(c)
         c.launch()
         _wait_without_quorum(c)
-        seen = cluster.status(a)
-        assert seen["nodes_up"] == "2 of 3" and seen["failure_tolerance"] == 0, seen
+        status = cluster.status(a)
+        assert status["nodes_up"] == "2 of 3" and status["failure_tolerance"] == 0, status
         assert a.cli("cluster", "can-stop", "b", check=False).returncode == 1
-        c.cli("cluster", "address", place)
+        c.cli("cluster", "address", address)
         c.wait_ready()
-        seen = cluster.wait_until(
-            lambda seen: seen["failure_tolerance"] == 1
-            and seen["nodes"][2]["address"].startswith(f"{place}:"), a
+        status = cluster.wait_until(
+            lambda status: status["failure_tolerance"] == 1
+            and status["nodes"][2]["address"].startswith(f"{address}:"), a
         )  # fmt: skip
 
-        # One of three is left, and clients are better off elsewhere.
+        # Only one of three nodes remains, so it must report that it cannot serve clients.
         for node in (b, c):
             node.kill()
         _wait_without_quorum(a)
         a.kill()
 
-        # Nobody is where the others look for them.
-        places = [network.move(node) for node in (a, b, c)]
+        # All nodes move, so every stored peer address is stale.
+        addresses = [network.move(node) for node in (a, b, c)]
         for node in (a, b, c):
             node.launch()
-        line = [f"{number}={place}" for number, place in enumerate(places, 1)]
+        assignments = [f"{number}={address}" for number, address in enumerate(addresses, 1)]
         for node in (a, b, c):
             _wait_without_quorum(node)
         for node in (a, b, c):
-            node.cli("cluster", "address", *line)
+            node.cli("cluster", "address", *assignments)
         for node in (a, b, c):
             node.wait_ready()
         cluster.wait_until(
-            lambda seen: seen["failure_tolerance"] == 1
-            and [one["address"].partition(":")[0] for one in seen["nodes"]] == places, a
+            lambda status: status["failure_tolerance"] == 1
+            and [one["address"].partition(":")[0] for one in status["nodes"]] == addresses, a
         )  # fmt: skip
-        # It is written down: nobody has to say it again.
+        # The addresses are persisted, so a restart does not need the command again.
         b.stop()
         b.start()
         assert json.loads(b.cli("status", "--json").stdout)["ready"] is True

@@ -1,4 +1,4 @@
-"""Backups to real stores through rclone: one that speaks S3, one that speaks SFTP."""
+"""Tests of backups through rclone to a real S3 server and a real SFTP server."""
 
 import getpass
 import os
@@ -17,21 +17,24 @@ from harness.prerequisites import program, unpacked_command, unpacked_file
 from harness.wire import is_listening
 
 from .test_backups import _shipped
-from .test_snapshots import FEW, restore, told
+from .test_snapshots import FEW, restore, read_messages
 
 boto3 = LazyModule("boto3")
 
 
 def _configure(context, **settings):
-    """rclone's configuration of whoever runs the commands, with one remote."""
+    """Writes an rclone configuration with one remote, for the commands that the test runs."""
     file = context.scratch / "rclone.conf"
     lines = [f"{name} = {value}" for name, value in settings.items()]
     file.write_text("\n".join(["[away]", *lines]) + "\n")
     os.environ["RCLONE_CONFIG"] = str(file)
 
 
-def _works(context, path, spoil):
-    """A node ships to a remote, which is then all that is left. `spoil` changes one object there."""
+def _check_backup_and_restore(context, path, corrupt_object):
+    """Backs up a node to a remote, deletes the node's data and restores it.
+
+    `corrupt_object` modifies one object on the remote.
+    """
     node = context.node("one", settings=FEW).start()
     anna = Client.register(node.port, "anna")
     room = anna.create_room()
@@ -40,22 +43,22 @@ def _works(context, path, spoil):
     for number in range(50):
         anna.send(room, f"t{number}", f"word {number}")
     _shipped(node)
-    said = told(anna, room)
+    messages = read_messages(anna, room)
     node.close()
     shutil.rmtree(node.data)
-    # A machine where nobody has told rclone anything.
+    # Simulate a machine without an rclone configuration.
     os.environ["RCLONE_CONFIG"] = "/dev/null"
     verify = [binary("warbler"), "backup", "verify", "--recovery-file", str(key)]
-    done = subprocess.run(verify, capture_output=True, text=True, timeout=60)
-    assert done.returncode == 0, done.stderr
+    result = subprocess.run(verify, capture_output=True, text=True, timeout=60)
+    assert result.returncode == 0, result.stderr
     new = context.node("new", settings=FEW)
-    done = restore(new, key)
-    assert done.returncode == 0, done.stderr
+    result = restore(new, key)
+    assert result.returncode == 0, result.stderr
     new.start()
-    assert told(anna.twin(new.port), room) == said
-    spoil()
-    done = subprocess.run(verify, capture_output=True, text=True, timeout=60)
-    assert done.returncode == 2 and "log/" in done.stderr, done.stderr
+    assert read_messages(anna.clone(new.port), room) == messages
+    corrupt_object()
+    result = subprocess.run(verify, capture_output=True, text=True, timeout=60)
+    assert result.returncode == 2 and "log/" in result.stderr, result.stderr
 
 
 def _await_port(process, port, what):
@@ -72,7 +75,7 @@ def test_backup_to_authenticated_s3_restores_the_server(context):
     program("rclone")
     port = free_port()
     url = f"http://127.0.0.1:{port}"
-    # What is done first makes a user; from then on nothing goes without a key.
+    # The first four requests create a user and a bucket. All later requests need an access key.
     environment = {**os.environ, "INITIAL_NO_AUTH_ACTION_COUNT": "4"}
     store = subprocess.Popen(
         [sys.executable, "-m", "moto.server", "-H", "127.0.0.1", "-p", str(port)],
@@ -80,8 +83,8 @@ def test_backup_to_authenticated_s3_restores_the_server(context):
     )  # fmt: skip
     try:
         _await_port(store, port, "moto")
-        nobody = {"aws_access_key_id": "x", "aws_secret_access_key": "x", "region_name": "us-east-1"}
-        iam = boto3.client("iam", endpoint_url=url, **nobody)
+        dummy_credentials = {"aws_access_key_id": "x", "aws_secret_access_key": "x", "region_name": "us-east-1"}
+        iam = boto3.client("iam", endpoint_url=url, **dummy_credentials)
         iam.create_user(UserName="warbler")
         secret = iam.create_access_key(UserName="warbler")["AccessKey"]
         iam.put_user_policy(
@@ -89,31 +92,31 @@ def test_backup_to_authenticated_s3_restores_the_server(context):
             PolicyDocument='{"Version": "2012-10-17", "Statement": '
             '{"Effect": "Allow", "Action": "s3:*", "Resource": "*"}}',
         )  # fmt: skip
-        boto3.client("s3", endpoint_url=url, **nobody).create_bucket(Bucket="backups")
+        boto3.client("s3", endpoint_url=url, **dummy_credentials).create_bucket(Bucket="backups")
         settings = {
             "type": "s3", "provider": "Other", "endpoint": url, "region": "us-east-1",
             "access_key_id": secret["AccessKeyId"], "secret_access_key": secret["SecretAccessKey"],
         }  # fmt: skip
-        # A wrong key gets nowhere, and nothing begins.
+        # With a wrong access key, the backup does not start.
         _configure(context, **{**settings, "secret_access_key": "wrong"})
         node = context.node("stranger", settings=FEW).start()
-        words = ["backup", "start", "away:backups/x", "--recovery-file", str(context.scratch / "none")]
-        done = node.cli(*words, check=False)
-        assert done.returncode == 1 and "E-BACKUP-TARGET" in done.stderr, done
+        arguments = ["backup", "start", "away:backups/x", "--recovery-file", str(context.scratch / "none")]
+        result = node.cli(*arguments, check=False)
+        assert result.returncode == 1 and "E-BACKUP-TARGET" in result.stderr, result
         _configure(context, **settings)
-        mine = boto3.client(
+        s3 = boto3.client(
             "s3", endpoint_url=url, region_name="us-east-1",
             aws_access_key_id=secret["AccessKeyId"],
             aws_secret_access_key=secret["SecretAccessKey"],
         )  # fmt: skip
 
-        def spoil():
-            listed = mine.list_objects_v2(Bucket="backups", Prefix="chat/log/")["Contents"]
+        def corrupt_object():
+            listed = s3.list_objects_v2(Bucket="backups", Prefix="chat/log/")["Contents"]
             name = listed[0]["Key"]
-            good = mine.get_object(Bucket="backups", Key=name)["Body"].read()
-            mine.put_object(Bucket="backups", Key=name, Body=good[:900] + b"x" + good[901:])
+            good = s3.get_object(Bucket="backups", Key=name)["Body"].read()
+            s3.put_object(Bucket="backups", Key=name, Body=good[:900] + b"x" + good[901:])
 
-        _works(context, "backups/chat", spoil)
+        _check_backup_and_restore(context, "backups/chat", corrupt_object)
     finally:
         store.kill()
         store.wait()
@@ -150,14 +153,14 @@ def test_backup_over_sftp_restores_the_server(context):
         _configure(
             context, type="sftp", host="127.0.0.1", port=port, user=getpass.getuser(), key_pem=pem
         )
-        folder = context.scratch / "far" / "away"
+        directory = context.scratch / "far" / "away"
 
-        def spoil():
-            file = sorted((folder / "log").iterdir())[0]
+        def corrupt_object():
+            file = sorted((directory / "log").iterdir())[0]
             good = file.read_bytes()
             file.write_bytes(good[:900] + b"x" + good[901:])
 
-        _works(context, str(folder), spoil)
+        _check_backup_and_restore(context, str(directory), corrupt_object)
     finally:
         server.kill()
         server.wait()

@@ -1,4 +1,4 @@
-"""Bad input to every route, and bad manners on the connection: never a 5xx, never a reset."""
+"""Tests that bad input to any route and malformed HTTP never cause a 5xx or a connection reset."""
 
 import itertools
 import random
@@ -13,18 +13,19 @@ from harness.matrix import Client, Refused
 from harness.wire import BrokenAnswer
 
 REQUESTS_MIN = 20_000
-#: A browser opens it for a person, who is told in a page.
+#: Browsers open this route, so it reports errors as an HTML page.
 PAGE = "/login/sso/redirect"
 THREADS = 4
 MEMORY_GROWTH_MAX = 1.10
 SETTLE_SECONDS = 20
 PASSWORD = "a long password"
-#: After so many requests a walker goes on in a new room, for it may have left or closed the old.
+#: A walker switches to a new room after this many requests, because it may have left or closed the
+#: old one.
 REQUESTS_PER_ROOM = 100
 
 
 class Walker(threading.Thread):
-    """Takes routes from a shared list and sends their requests on one connection."""
+    """A thread that takes routes from a shared list and sends their requests on one connection."""
 
     def __init__(self, walk, number):
         super().__init__(daemon=True)
@@ -34,41 +35,41 @@ class Walker(threading.Thread):
 
     def run(self):
         try:
-            person = _Person(self.walk.port, self.walk.new_name())
+            user = _TestUser(self.walk.port, self.walk.new_name())
             while (route := self.walk.next_route()) is not None:
-                self._route(route, person)
-            person.client.close()
-        except Exception as problem:  # noqa: BLE001 (shown by the test's own thread)
-            self.failure = problem
+                self._route(route, user)
+            user.client.close()
+        except Exception as error:  # noqa: BLE001 (shown by the test's own thread)
+            self.failure = error
 
-    def _route(self, route, person):
-        person.move()
-        requests = self.walk.requests(route, person.value)
-        first = mutations.base(route, person.value)
-        response = self._send(person, first)
+    def _route(self, route, user):
+        user.move()
+        requests = self.walk.requests(route, user.value)
+        first = mutations.base(route, user.value)
+        response = self._send(user, first)
         if response is None or response.status == 404 and b"M_UNRECOGNIZED" in response.body:
             return
         self.walk.announced.add(str(route))
         for count, request in enumerate(requests, 1):
             if count % REQUESTS_PER_ROOM == 0:
-                person.move()
-            response = self._send(person, request)
+                user.move()
+            response = self._send(user, request)
             if response is None:
                 continue
             if response.status == 401 and b"M_UNKNOWN_TOKEN" in response.body:
-                person.renew(self.walk.new_name())
+                user.renew(self.walk.new_name())
 
-    def _send(self, person, request):
+    def _send(self, user, request):
         try:
-            response = person.client.connection.request(request.method, request.path, request.body)
-        except BrokenAnswer as problem:
-            self.walk.fault(f"{request}: {problem}")
+            response = user.client.connection.request(request.method, request.path, request.body)
+        except BrokenAnswer as error:
+            self.walk.fault(f"{request}: {error}")
             return None
         self.walk.count(request, response)
         return response
 
 
-class _Person:
+class _TestUser:
     """A user with a room and an event, and the values that paths need."""
 
     def __init__(self, port, name):
@@ -78,14 +79,14 @@ class _Person:
         self.renew(name)
 
     def renew(self, name):
-        """A new account, for when the old one's token or the account itself is gone."""
+        """Registers a new account, for use when the previous token or account is no longer valid."""
         if self.client:
             self.client.close()
         self.client = Client.register(self.port, name, PASSWORD)
         self.move()
 
     def move(self):
-        """A new room, in which the user may do everything."""
+        """Creates a new room in which the user has every permission."""
         try:
             self.room = self.client.create_room(preset="public_chat")
         except Refused as refused:
@@ -95,7 +96,7 @@ class _Person:
         self.event = self.client.send(self.room, f"first{next(self.transactions)}", "first")
 
     def value(self, name):
-        """A value that fits the place of this name in a path."""
+        """Returns a valid value for the path parameter `name`."""
         if name == "txnId":
             return f"t{next(self.transactions)}"
         return {
@@ -119,7 +120,7 @@ class _Person:
 
 
 class Walk:
-    """One walk over all routes: which requests each gets, and what was wrong with the answers."""
+    """One pass over all routes, with the requests for each route and the faults in the responses."""
 
     def __init__(self, port, all_routes, make_requests, names):
         self.port = port
@@ -155,7 +156,7 @@ class Walk:
                 if not isinstance(response.json().get("errcode"), str) and response.status != 401:
                     fault = f"{response.status} without an errcode: {response.body[:200]!r}"
             except (ValueError, AttributeError):
-                fault = f"{response.status} that is no JSON object: {response.body[:200]!r}"
+                fault = f"{response.status} that is not a JSON object: {response.body[:200]!r}"
         with self.lock:
             self.sent += 1
             self.statuses[response.status] = self.statuses.get(response.status, 0) + 1
@@ -169,7 +170,7 @@ class Walk:
         for walker in walkers:
             walker.join()
         faults = "\n".join(self.faults[:30])
-        assert not self.faults, f"{len(self.faults)} bad answers to {self.sent} requests:\n{faults}"
+        assert not self.faults, f"{len(self.faults)} bad responses to {self.sent} requests:\n{faults}"
         for walker in walkers:
             if walker.failure:
                 raise walker.failure
@@ -179,7 +180,7 @@ class Walk:
 @pytest.mark.timeout(300)
 @pytest.mark.long_timeout(1800)
 def test_bad_input_to_every_route_causes_no_server_error(context):
-    # Small buffers: what they hold of accepted requests is no growth to wait for.
+    # Use small buffers, so that buffered writes do not look like memory growth.
     small = {"cache_bytes": 4 << 20, "log_write_buffer_bytes": 2 << 20}
     settings = {
         "limits": {"long_poll_timeout_seconds": 1},
@@ -191,20 +192,20 @@ def test_bad_input_to_every_route_causes_no_server_error(context):
     before = node.memory()
     first = Walk(node.port, all_routes, mutations.single, names)
     first.run()
-    # The same fields again under the old prefix, then two bad values at once, until it is enough.
+    # Repeat the fields under the r0 prefix, then send pairs of bad values up to the request target.
     known = [route for route in all_routes if str(route) in first.announced]
     old = [_under_r0(route) for route in known if "/client/v3/" in route.path]
     second = Walk(node.port, old, mutations.single, names)
     second.run()
     # By now every table, cache and buffer has been used.
     settled = _settle(node, None)
-    wanted = context.pick(REQUESTS_MIN, 10 * REQUESTS_MIN) - first.sent - second.sent
-    chance = random.Random(7)
-    each = max(wanted, 2_000) // len(known) + 1
+    remaining = context.pick(REQUESTS_MIN, 10 * REQUESTS_MIN) - first.sent - second.sent
+    rng = random.Random(7)
+    each = max(remaining, 2_000) // len(known) + 1
 
     def pairs():
         walk = Walk(
-            node.port, known, lambda route, values: mutations.pairs(route, values, chance, each), names
+            node.port, known, lambda route, values: mutations.pairs(route, values, rng, each), names
         )
         walk.run()
         return walk
@@ -215,7 +216,8 @@ def test_bad_input_to_every_route_causes_no_server_error(context):
     assert node.is_running(), node.log_tail()
     after = _settle(node, settled * MEMORY_GROWTH_MAX)
     if after > settled * MEMORY_GROWTH_MAX:
-        # What was needed for the first time is kept. A leak grows again by as many requests.
+        # Memory that is allocated on first use stays allocated. A leak grows again in a second
+        # pass.
         walks.append(pairs())
         settled, after = after, _settle(node, after * MEMORY_GROWTH_MAX)
         sent += walks[-1].sent
@@ -223,7 +225,7 @@ def test_bad_input_to_every_route_causes_no_server_error(context):
     for walk in walks:
         statuses.update(walk.statuses)
     context.note(
-        f"{sent} requests to {len(known)} of {len(all_routes)} routes; answers "
+        f"{sent} requests to {len(known)} of {len(all_routes)} routes; responses "
         + " ".join(f"{status}×{count}" for status, count in sorted(statuses.items()))
         + f"; memory {before >> 20}, {settled >> 20}, {after >> 20} MiB"
     )
@@ -241,7 +243,7 @@ def _under_r0(route):
 
 
 def _settle(node, goal):
-    """Memory once it no longer falls, or has reached the goal."""
+    """Returns the node's memory usage once it stops falling or reaches `goal`."""
     deadline = time.monotonic() + SETTLE_SECONDS
     lowest = node.memory()
     while time.monotonic() < deadline and (goal is None or lowest > goal):
@@ -261,7 +263,7 @@ def test_slow_half_closed_and_malformed_connections_do_not_affect_other_clients(
     host = f"Host: 127.0.0.1:{node.port}\r\n"
     login = f"Authorization: Bearer {anna.token}\r\n"
 
-    # Half-closed: who has said everything still gets the whole answer.
+    # A client that half-closes after its request still receives the whole response.
     with node.connect() as half:
         half.open()
         half.socket.sendall(
@@ -270,7 +272,7 @@ def test_slow_half_closed_and_malformed_connections_do_not_affect_other_clients(
         half.socket.shutdown(1)
         assert half.read_response().json()["user_id"] == anna.user
 
-    # Several requests at once are answered in order.
+    # Pipelined requests are answered in order.
     with node.connect() as several:
         several.open()
         path = "/_matrix/client/v3/account/whoami"
@@ -278,7 +280,7 @@ def test_slow_half_closed_and_malformed_connections_do_not_affect_other_clients(
         several.socket.sendall((f"{line}{login}\r\n{line}\r\n{line}{login}\r\n").encode())
         assert [several.read_response().status for _ in range(3)] == [200, 401, 200]
 
-    # A head that never ends is cut off in time; meanwhile others are served.
+    # Incomplete request headers time out, and other clients are served in the meantime.
     slow = node.connect(timeout=20)
     slow.open()
     slow.socket.sendall(b"GET /_matrix/client/versions HTTP/1.1\r\nX: ")
@@ -294,10 +296,10 @@ def test_slow_half_closed_and_malformed_connections_do_not_affect_other_clients(
         try:
             assert connection.read_response().status in (400, 408)
         except BrokenAnswer:
-            pass  # Ended without a word, which is as good.
+            pass  # Closing the connection without a response is also acceptable.
         connection.close()
 
-    # What cannot be read with certainty is refused, never guessed at.
+    # The server rejects ambiguous requests instead of guessing.
     post, chunked = f"POST /x HTTP/1.1\r\n{host}", "Transfer-Encoding: chunked\r\n\r\n"
     for what, message in {
         "two lengths": f"{post}Content-Length: 1\r\nContent-Length: 2\r\n\r\nab",
@@ -315,8 +317,8 @@ def test_slow_half_closed_and_malformed_connections_do_not_affect_other_clients(
             try:
                 status = connection.exchange(message.encode("latin-1")).status
                 assert 400 <= status < 500, f"{what}: {status}"
-            except BrokenAnswer as problem:
-                assert not problem.begun, f"{what}: {problem}"
+            except BrokenAnswer as error:
+                assert not error.begun, f"{what}: {error}"
     try:
         anna.send(room, "x" * 100_000, "too long a transaction ID")
         raise AssertionError("a transaction ID of 100,000 bytes was accepted")

@@ -1,4 +1,4 @@
-"""What people write is on no disk, in no log and in no metric; and what wrong keys do."""
+"""Tests that user content appears in no file, log or metric, and tests of wrong root keys."""
 
 import hashlib
 import os
@@ -21,58 +21,58 @@ PARTITIONS = 4
 
 
 def mark(name):
-    """A text that occurs nowhere by chance."""
+    """Returns a random marker string that cannot occur by chance."""
     letters = string.ascii_lowercase + string.digits
     return f"{name}-" + "".join(secrets.choice(letters) for _ in range(24))
 
 
-def hashes(folder):
+def hashes(directory):
     return {
-        str(path.relative_to(folder)): hashlib.sha256(path.read_bytes()).hexdigest()
-        for path in sorted(Path(folder).rglob("*"))
+        str(path.relative_to(directory)): hashlib.sha256(path.read_bytes()).hexdigest()
+        for path in sorted(Path(directory).rglob("*"))
         if path.is_file()
     }
 
 
-def _fill(node, marks):
-    """Leaves every marker with the server by the API; the room, and its events' IDs."""
-    anna = Client.register(node.port, "anna", marks["password"])
-    marks["token of registration"] = anna.token
-    phone = Client.login(node.port, anna.user, marks["password"], marks["device name"])
-    marks["token of login"] = phone.token
+def _fill(node, markers):
+    """Sends every marker to the server through the API. Returns the client, the room and the event IDs."""
+    anna = Client.register(node.port, "anna", markers["password"])
+    markers["token of registration"] = anna.token
+    phone = Client.login(node.port, anna.user, markers["password"], markers["device name"])
+    markers["token of login"] = phone.token
     ben = Client.register(node.port, "ben")
     profile = f"/_matrix/client/v3/profile/{quote(anna.user)}/displayname"
-    anna.put(profile, {"displayname": marks["display name"]})
-    room = anna.create_room(name=marks["room name"], topic=marks["topic"], invite=[ben.user])
+    anna.put(profile, {"displayname": markers["display name"]})
+    room = anna.create_room(name=markers["room name"], topic=markers["topic"], invite=[ben.user])
     ben.join(room)
     events = []
     for number in range(40):
         # The body at every alignment, and long enough for whatever compresses or pads.
-        events.append(anna.send(room, f"t{number}", "." * number + marks["body"]))
-    anna.set_account_data("org.warbler.note", {"note": marks["account data"]})
+        events.append(anna.send(room, f"t{number}", "." * number + markers["body"]))
+    anna.set_account_data("org.warbler.note", {"note": markers["account data"]})
     anna.put(
         f"/_matrix/client/v3/user/{quote(anna.user)}/rooms/{quote(room)}/account_data/org.x",
-        {"note": marks["room account data"]},
+        {"note": markers["room account data"]},
     )
-    anna.set_state(room, "org.warbler.state", {"value": marks["state content"]})
+    anna.set_state(room, "org.warbler.state", {"value": markers["state content"]})
     anna.post(
         f"/_matrix/client/v3/user/{quote(anna.user)}/filter",
-        {"room": {"timeline": {"types": [marks["filter"]]}}},
+        {"room": {"timeline": {"types": [markers["filter"]]}}},
     )
     anna.put(
-        anna.room_path(room, f"redact/{quote(events[0])}/r1"), {"reason": marks["redaction reason"]}
+        anna.room_path(room, f"redact/{quote(events[0])}/r1"), {"reason": markers["redaction reason"]}
     )
-    ben.post(ben.room_path(room, "leave"), {"reason": marks["leave reason"]})
-    # What is refused is written down nowhere either.
+    ben.post(ben.room_path(room, "leave"), {"reason": markers["leave reason"]})
+    # The content of rejected requests must not be stored either.
     try:
-        Client.login(node.port, anna.user, marks["wrong password"])
+        Client.login(node.port, anna.user, markers["wrong password"])
         raise AssertionError("a wrong password was accepted")
     except Refused as refused:
         assert refused.status == 403, refused
     anna.connection.request(
-        "GET", f"/_matrix/client/v3/account/whoami?access_token={marks['token in a query']}"
+        "GET", f"/_matrix/client/v3/account/whoami?access_token={markers['token in a query']}"
     )
-    anna.connection.request("GET", f"/_matrix/client/v3/{marks['unknown path']}")
+    anna.connection.request("GET", f"/_matrix/client/v3/{markers['unknown path']}")
     return anna, room, events
 
 
@@ -84,45 +84,45 @@ def test_user_content_appears_in_no_file_log_or_metric(context):
         "password", "device name", "state content", "filter", "redaction reason", "leave reason",
         "wrong password", "token in a query", "unknown path",
     )  # fmt: skip
-    marks = {name: mark(name.replace(" ", "")) for name in names}
+    markers = {name: mark(name.replace(" ", "")) for name in names}
     # A positive control: the search finds what is there, in each form.
-    for text in list(marks.values())[:3]:
+    for text in list(markers.values())[:3]:
         for form, pattern in traces.forms(text).items():
             assert traces.find(b"\x00" + pattern + b"\x00", {"m": text}), form
     node = context.node(
         settings={"logging": {"level": "trace"}, "partitions": {"count": PARTITIONS}}
     ).start()
-    anna, room, events = _fill(node, marks)
+    anna, room, events = _fill(node, markers)
     metrics = node.metrics_text().encode()
-    found = [f"/metrics: {what}" for what in traces.find(metrics, marks)]
+    found = [f"/metrics: {what}" for what in traces.find(metrics, markers)]
     core = [
         line for line in Path(f"/proc/{node.pid}/limits").read_text().splitlines()
         if line.startswith("Max core file size")
     ]  # fmt: skip
     assert core[0].split()[4:6] == ["0", "0"], f"core files are possible: {core[0]}"
-    folders = [node.data, node.log_folder, node.config_folder]
-    running, _ = traces.search_files(folders, marks, [node.key])
-    # Once more after a kill (what only the next start would sweep), and after a clean stop.
+    directories = [node.data, node.log_folder, node.config_folder]
+    running, _ = traces.search_files(directories, markers, [node.key])
+    # Search again after a kill (for files that only the next start removes) and after a clean stop.
     node.kill()
-    killed, _ = traces.search_files(folders, marks, [node.key])
+    killed, _ = traces.search_files(directories, markers, [node.key])
     node.start()
     node.stop()
-    stopped, size = traces.search_files(folders, marks, [node.key])
+    stopped, size = traces.search_files(directories, markers, [node.key])
     found += running + killed + stopped
     assert not found, "markers found:\n" + "\n".join(found[:20])
     inspected = _inspect(node)
-    found = traces.find(inspected, marks)
-    assert not found, f"log inspect shows, unasked: {found}"
+    found = traces.find(inspected, markers)
+    assert not found, f"log inspect shows content by default: {found}"
     node.start()
     with anna:
         texts = [e["content"].get("body", "") for e in page_to_start(anna, room)]
-        assert sum(marks["body"] in text for text in texts) == len(events) - 1
+        assert sum(markers["body"] in text for text in texts) == len(events) - 1
     node.stop()
-    context.note(f"{len(marks)} markers in {len(traces.forms('x' * 9))} forms, {size >> 10} KiB")
+    context.note(f"{len(markers)} markers in {len(traces.forms('x' * 9))} forms, {size >> 10} KiB")
 
 
 def _inspect(node):
-    """The output of `log.inspect`, content not asked for, of every partition."""
+    """Returns the output of `log.inspect` for every partition, without requesting content."""
     output = b""
     for partition in [*range(PARTITIONS + 1), "audit"]:
         done = node.offline("log.inspect", {"partition": partition, "from": 1, "count": 200})
@@ -134,33 +134,33 @@ def _inspect(node):
 
 @pytest.mark.timeout(30)
 def test_process_of_the_same_user_cannot_read_the_server_memory(context):
-    # Root may look everywhere; without its capabilities it is a user like others.
-    plain = []
+    # Root can read any process. Without its capabilities, it is an ordinary user.
+    unprivileged = []
     if os.geteuid() == 0:
         program("setpriv", "util-linux")
-        plain = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"]
+        unprivileged = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"]
 
-    def look(pid):
-        words = [*plain, "head", "-c", "1", f"/proc/{pid}/environ"]
-        return subprocess.run(words, capture_output=True, text=True)
+    def read_environ(pid):
+        command = [*unprivileged, "head", "-c", "1", f"/proc/{pid}/environ"]
+        return subprocess.run(command, capture_output=True, text=True)
 
     node = context.node()
-    node.wrapper = plain
+    node.wrapper = unprivileged
     node.start()
-    control = subprocess.Popen([*plain, "cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    control = subprocess.Popen([*unprivileged, "cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     try:
-        # It answers once it is itself.
+        # The echo proves that the process has executed `cat`.
         control.stdin.write(b"x")
         control.stdin.flush()
         assert control.stdout.read(1) == b"x"
-        seen = look(control.pid)
-        assert seen.returncode == 0, f"the control is closed too: {seen.stderr}"
+        result = read_environ(control.pid)
+        assert result.returncode == 0, f"the control process is unreadable too: {result.stderr}"
     finally:
         control.stdin.close()
         control.wait()
-    refused = look(node.pid)
+    refused = read_environ(node.pid)
     assert refused.returncode != 0 and "ermission denied" in refused.stderr, (
-        f"its memory is open: {refused}"
+        f"the server's memory is readable: {refused}"
     )
     node.stop()
 
@@ -198,11 +198,11 @@ def _expect_refusal(node, code, change):
     length = len(node.log_text())
     try:
         node.start()
-        raise AssertionError(f"the node started although {code} was due")
+        raise AssertionError(f"the node started although {code} was expected")
     except NotReady as refusal:
         assert refusal.status == CONFIGURATION_STATUS, f"exit status {refusal.status}, not 78"
-    said = node.log_text()[length:]
-    assert code in said, f"{code} is not named: {said[-500:]}"
+    log_text = node.log_text()[length:]
+    assert code in log_text, f"the diagnostic log does not contain {code}: {log_text[-500:]}"
 
 
 @pytest.mark.ci
@@ -239,9 +239,9 @@ def test_shredding_a_room_key_erases_the_room(context):
 
 def _check_erased(reader, room, ids):
     events = page_to_start(reader, room)
-    places = {event["event_id"]: event for event in events}
+    events_by_id = {event["event_id"]: event for event in events}
     for event_id in ids:
-        event = places[event_id]
+        event = events_by_id[event_id]
         assert event["content"] == {}, f"not erased: {event}"
         assert event.get("unsigned", {}).get("io.warbler.erased") is True, event
         single = reader.get(reader.room_path(room, f"event/{quote(event_id)}"))

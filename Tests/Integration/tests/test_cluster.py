@@ -1,4 +1,4 @@
-"""Three real nodes: any of them may die, and nothing that was acknowledged goes with it."""
+"""Tests that a real three-node cluster loses no acknowledged write when any node fails."""
 
 import random
 
@@ -8,7 +8,7 @@ from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.history import History
 from harness.matrix import Client, Refused, now
-from harness.people import check_everywhere, finish, talk
+from harness.cluster_chat import check_everywhere, finish, start_chat
 
 FEW = {"partitions": {"count": 8}}
 
@@ -18,22 +18,22 @@ FEW = {"partitions": {"count": 8}}
 def test_leader_kills_lose_no_acknowledged_message(context):
     cluster = Cluster(context, 3, FEW)
     history = History()
-    room, accounts, talkers = talk(cluster, history)
+    room, accounts, senders = start_chat(cluster, history)
     waits = []
     for _ in range(context.pick(4, 40)):
-        assert history.wait_for(history.acknowledged + 60, 60), "nobody is answered"
+        assert history.wait_for(history.acknowledged + 60, 60), "no sends are acknowledged"
         node = cluster.busiest()
         node.kill()
         begun = now()
-        assert history.wait_for(history.acknowledged + 1, 30), "no answer after a node was killed"
+        assert history.wait_for(history.acknowledged + 1, 30), "no send is acknowledged after the kill"
         waits.append(now() - begun)
-        assert history.wait_for(history.acknowledged + 40, 30), "the others do not go on"
+        assert history.wait_for(history.acknowledged + 40, 30), "the remaining nodes make no progress"
         node.start()
-        cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1)
-    finish(cluster, talkers, accounts, room, history)
+        cluster.wait_until(lambda status: status["failure_tolerance"] == 1)
+    finish(cluster, senders, accounts, room, history)
     waits.sort()
     context.note(
-        f"{len(waits)} kills, {history.acknowledged} acknowledged, again answered after "
+        f"{len(waits)} kills, {history.acknowledged} acknowledged, resumed after "
         f"{waits[len(waits) // 2]:.2f} s, at most {waits[-1]:.2f} s"
     )
 
@@ -42,24 +42,24 @@ def test_leader_kills_lose_no_acknowledged_message(context):
 def test_cluster_recovers_when_all_nodes_are_killed_and_restart_in_any_order(context):
     cluster = Cluster(context, 3, FEW)
     history = History()
-    room, accounts, talkers = talk(cluster, history)
-    assert history.wait_for(120, 60), "nobody is answered"
+    room, accounts, senders = start_chat(cluster, history)
+    assert history.wait_for(120, 60), "no sends are acknowledged"
     order = list(cluster.nodes.values())
     random.shuffle(order)
     for node in order:
         node.kill()
     random.shuffle(order)
     order[0].launch()
-    # By itself it leads nothing. It waits, and says what it waits for.
-    seen = cluster.wait_until(lambda seen: seen["quorum"] != "yes", order[0])
-    assert seen["failure_tolerance"] == 0, seen
+    # A single node leads no partition. It waits and reports that it has no quorum.
+    status = cluster.wait_until(lambda status: status["quorum"] != "yes", order[0])
+    assert status["failure_tolerance"] == 0, status
     for node in order[1:]:
         node.launch()
     for node in order:
         node.wait_ready()
     so_far = history.acknowledged
-    assert history.wait_for(so_far + 40, 60), "nobody is answered after the restart"
-    finish(cluster, talkers, accounts, room, history)
+    assert history.wait_for(so_far + 40, 60), "no sends are acknowledged after the restart"
+    finish(cluster, senders, accounts, room, history)
 
 
 @pytest.mark.ci
@@ -67,65 +67,66 @@ def test_cluster_recovers_when_all_nodes_are_killed_and_restart_in_any_order(con
 def test_nodes_join_drain_and_leave_under_load_with_single_use_join_tokens(context):
     cluster = Cluster(context, 3, FEW)
     history = History()
-    room, accounts, talkers = talk(cluster, history)
-    assert history.wait_for(60, 60), "nobody is answered"
+    room, accounts, senders = start_chat(cluster, history)
+    assert history.wait_for(60, 60), "no sends are acknowledged"
 
-    # One line, one machine; the same machine may say it twice.
+    # A join token admits one machine, but that machine may use it twice.
     token = cluster.token("d")
     node = context.node("d", settings=FEW)
-    # Whom no member can call would wait for its copies for ever: the line is not used up by that.
+    # An unreachable node would wait forever for its replicas. Its refusal does not consume the
+    # token.
     refused = cluster.join(node, token, host="127.0.0.2")
     assert refused.returncode == 77 and "cannot connect to this machine at 127.0.0.2" in refused.stderr, refused
     assert cluster.join(node, token).returncode == 0
     assert cluster.join(node, token).returncode == 0
-    stranger = context.node("stranger", settings=FEW)
-    refused = cluster.join(stranger, token)
+    other_machine = context.node("stranger", settings=FEW)
+    refused = cluster.join(other_machine, token)
     assert refused.returncode != 0 and "E-JOIN-REFUSED" in refused.stderr, refused.stderr
-    changed = cluster.join(stranger, token[:80] + token[81:])
+    changed = cluster.join(other_machine, token[:80] + token[81:])
     assert "E-JOIN-TOKEN" in changed.stderr, changed.stderr
     cluster.nodes["d"] = node.start()
-    cluster.wait_until(lambda seen: seen["nodes_up"] == "4 of 4")
+    cluster.wait_until(lambda status: status["nodes_up"] == "4 of 4")
 
-    # A learner takes the drained one's place, and its leaders go elsewhere.
+    # A learner replaces the drained node, whose leaderships move to other nodes.
     drained = cluster.nodes["b"]
     moved = cluster.nodes["a"].cli("cluster", "transfer-leadership", "b", "--json").stdout
     assert '"leader_count": 11' in moved and '"partitions": 11' in moved, moved
-    # Metrics are a second old.
+    # Metrics can be one second out of date.
     eventually(lambda: drained.metric("warbler_partition_is_leader") == 11, "b leads all partitions")
     eventually(lambda: drained.metric("warbler_peer_up") == 3, "b is connected to all other nodes")
     assert drained.metric("warbler_peer_sent_bytes_total") > 0
     assert '"drained": true' in cluster.nodes["a"].cli("cluster", "drain", "b", "--json").stdout
-    asked = cluster.nodes["c"].cli("cluster", "remove", "2", input="no\n", check=False)
-    assert asked.returncode == 1 and "Permanently remove node b (ID 2, " in asked.stderr, asked
+    prompted = cluster.nodes["c"].cli("cluster", "remove", "2", input="no\n", check=False)
+    assert prompted.returncode == 1 and "Permanently remove node b (ID 2, " in prompted.stderr, prompted
     cluster.nodes["c"].cli("cluster", "remove", "b", "--yes")
-    cluster.wait_until(lambda seen: seen["nodes_up"] == "3 of 3", cluster.nodes["c"])
+    cluster.wait_until(lambda status: status["nodes_up"] == "3 of 3", cluster.nodes["c"])
     drained.wait_clean_exit(60)
-    cluster.wait_until(lambda seen: len(seen["nodes"]) == 3)
+    cluster.wait_until(lambda status: len(status["nodes"]) == 3)
 
-    # With two of three there is no third to lose.
+    # With two of three nodes up, no further node may be stopped or removed.
     cluster.nodes["c"].cli("cluster", "can-stop")
     cluster.nodes["d"].kill()
-    cluster.wait_until(lambda seen: seen["failure_tolerance"] == 0, cluster.nodes["a"])
-    answer = cluster.nodes["a"].cli("cluster", "can-stop", "c", check=False)
-    assert answer.returncode == 1 and "E-CLUSTER-QUORUM" in answer.stderr, answer
-    answer = cluster.nodes["a"].cli("cluster", "remove", "c", "--yes", check=False)
-    assert answer.returncode == 1 and "E-CLUSTER-QUORUM" in answer.stderr, answer
+    cluster.wait_until(lambda status: status["failure_tolerance"] == 0, cluster.nodes["a"])
+    result = cluster.nodes["a"].cli("cluster", "can-stop", "c", check=False)
+    assert result.returncode == 1 and "E-CLUSTER-QUORUM" in result.stderr, result
+    result = cluster.nodes["a"].cli("cluster", "remove", "c", "--yes", check=False)
+    assert result.returncode == 1 and "E-CLUSTER-QUORUM" in result.stderr, result
     cluster.nodes["d"].start()
-    for talker in talkers:
-        talker.end()
-    time_left = cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1)
-    assert time_left["quorum"] == "yes"
+    for sender in senders:
+        sender.end()
+    final_status = cluster.wait_until(lambda status: status["failure_tolerance"] == 1)
+    assert final_status["quorum"] == "yes"
     check_everywhere(cluster, accounts, room, history)
     context.note(f"{history.acknowledged} acknowledged meanwhile")
 
 
 def _guess(node, number):
-    """The answer to a wrong password."""
+    """Attempts a login with a wrong password and returns the HTTP status."""
     try:
         Client.login(node.port, "anna", f"guess {number}")
     except Refused as refusal:
         return refusal.status
-    raise AssertionError("a guess was right")
+    raise AssertionError("a wrong password was accepted")
 
 
 @pytest.mark.timeout(120)
@@ -134,9 +135,9 @@ def test_cluster_shares_login_limits_avoids_full_disks_and_reports_differing_set
     cluster = Cluster(context, 3, strict)
     nodes = list(cluster.nodes.values())
     nodes[0].create_account("anna", "a long password")
-    answers = [_guess(nodes[number % 3], number) for number in range(24)]
-    # What one node let pass reaches the others a moment later.
-    assert 6 <= answers.count(403) <= 8 and set(answers) == {403, 429}, answers
+    statuses = [_guess(nodes[number % 3], number) for number in range(24)]
+    # An attempt that one node allowed is counted by the other nodes after a short delay.
+    assert 6 <= statuses.count(403) <= 8 and set(statuses) == {403, 429}, statuses
 
     full = cluster.busiest()
     other = next(node for node in nodes if node is not full)
@@ -147,15 +148,15 @@ def test_cluster_shares_login_limits_avoids_full_disks_and_reports_differing_set
     full.write_config()
     full.start()
     number = nodes.index(full)
-    seen = cluster.wait_until(
-        lambda seen: seen["failure_tolerance"] == 1
-        and seen["nodes"][number]["leader_count"] == 0
-        and seen.get("config_differences"),
+    status = cluster.wait_until(
+        lambda status: status["failure_tolerance"] == 1
+        and status["nodes"][number]["leader_count"] == 0
+        and status.get("config_differences"),
         other,
     )
-    told = seen["config_differences"]
-    assert len(told) == 1 and told[0].startswith("limits.devices_per_user is "), seen
-    assert "and 77 on " in told[0], seen
+    differences = status["config_differences"]
+    assert len(differences) == 1 and differences[0].startswith("limits.devices_per_user is "), status
+    assert "and 77 on " in differences[0], status
     with Client.register(full.port, "bert") as bert:
         room = bert.create_room()
         assert bert.send(room, "1", "there is room elsewhere")

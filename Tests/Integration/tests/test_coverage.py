@@ -1,4 +1,4 @@
-"""Specs/Reference/MatrixCoverage.md agrees with the code."""
+"""A test that Specs/Reference/MatrixCoverage.md matches the code."""
 
 import difflib
 
@@ -11,9 +11,9 @@ from harness import coverage
 @pytest.mark.timeout(60)
 def test_coverage_page_is_up_to_date(context):
     present = coverage.PAGE.read_text()
-    wanted, nameless = coverage.write(present)
-    context.note(f"{len(nameless)} operations without a direct test")
+    expected, untested = coverage.write(present)
+    context.note(f"{len(untested)} operations without a direct test")
     changes = difflib.unified_diff(
-        present.splitlines(), wanted.splitlines(), "the page", "what it should be", n=0, lineterm=""
+        present.splitlines(), expected.splitlines(), "the page", "what it should be", n=0, lineterm=""
     )
-    assert present == wanted, f"run {coverage.COMMAND} and commit what it writes:\n" + "\n".join(changes)
+    assert present == expected, f"run {coverage.COMMAND} and commit what it writes:\n" + "\n".join(changes)

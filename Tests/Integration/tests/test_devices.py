@@ -1,7 +1,7 @@
-"""Keys of devices, and what devices say to each other, while nodes die and after a cluster came back.
+"""Tests of device keys and to-device messages during node failures and after a restore.
 
-Whoever loses one of these messages reads "unable to decrypt" for ever, and so does whoever gets a key that somebody else
-has. No client library is needed for that: nothing here is encrypted.
+A lost to-device message, or a key that is given to two devices, causes a permanent "unable to
+decrypt" error. These tests encrypt nothing, so they need no client library.
 """
 
 import itertools
@@ -19,26 +19,26 @@ from .test_snapshots import FEW, restore
 API = "/_matrix/client/v3"
 USUAL = "signed_curve25519"
 ENCRYPTED = {"type": "m.room.encryption", "state_key": "", "content": {"algorithm": "m.megolm.v1.aes-sha2"}}
-#: An answer that takes longer does not come: the next node is asked.
-PATIENCE = 5
+#: After this timeout, the request is retried on the next node.
+TIMEOUT_SECONDS = 5
 
 
 class Device:
-    """Goes to another node at each request, and on where it is not answered."""
+    """A device that sends each request to the next node, and retries there if a node does not respond."""
 
     def __init__(self, account, ports):
         self.account = account
         self.ports = ports
         self.user = account.user
         self.name = account.device
-        account.connection.timeout = PATIENCE
+        account.connection.timeout = TIMEOUT_SECONDS
         self.clients = {}
-        self.turns = itertools.count(random.randrange(len(ports)))
+        self.attempts = itertools.count(random.randrange(len(ports)))
 
     def call(self, method, path, body=None):
-        for turn in self.turns:
-            port = self.ports[turn % len(self.ports)]
-            client = self.clients.get(port) or self.clients.setdefault(port, self.account.twin(port))
+        for attempt in self.attempts:
+            port = self.ports[attempt % len(self.ports)]
+            client = self.clients.get(port) or self.clients.setdefault(port, self.account.clone(port))
             try:
                 return client.call(method, API + path, body)
             except OSError:
@@ -58,10 +58,10 @@ class Device:
         return self.call("POST", "/keys/upload", body)["one_time_key_counts"][USUAL]
 
     def claim(self, other):
-        """The name of the key that it is handed."""
-        wish = {"one_time_keys": {other.user: {other.name: USUAL}}}
-        handed = self.call("POST", "/keys/claim", wish)["one_time_keys"]
-        (name,) = handed[other.user][other.name]
+        """Claims a one-time key of `other` and returns the key's name."""
+        request = {"one_time_keys": {other.user: {other.name: USUAL}}}
+        claimed_keys = self.call("POST", "/keys/claim", request)["one_time_keys"]
+        (name,) = claimed_keys[other.user][other.name]
         return name.partition(":")[2]
 
     def sync(self, since=None, timeout=0):
@@ -72,8 +72,8 @@ class Device:
             client.close()
 
 
-class Busy(threading.Thread):
-    """Does one thing after the other until it is told to end."""
+class Worker(threading.Thread):
+    """A thread that calls `body` repeatedly until `end` is called."""
 
     def __init__(self, body):
         super().__init__(daemon=True)
@@ -88,23 +88,26 @@ class Busy(threading.Thread):
             while not self.is_over.is_set():
                 self.body(self.done)
                 self.done += 1
-        except Exception as problem:  # noqa: BLE001 - told by `end`
-            self.failure = problem
+        except Exception as error:  # noqa: BLE001 - re-raised by `end`
+            self.failure = error
 
     def end(self):
         self.is_over.set()
         self.join(60)
-        assert not self.is_alive(), "somebody waits for an answer still"
+        assert not self.is_alive(), "the worker is still waiting for a response"
         if self.failure:
             raise self.failure
 
 
 class Inbox:
-    """What a device was told, sender by sender. It counts only what it comes back behind."""
+    """The to-device messages that a device received, by sender.
+
+    A message counts only when the device advances its sync token past that message.
+    """
 
     def __init__(self, device):
         self.device = device
-        self.heard = {}
+        self.received = {}
         self.since = device.sync()["next_batch"]
         self.keys = itertools.count()
         self.refill(0)
@@ -114,29 +117,30 @@ class Inbox:
             self.device.upload([f"k{next(self.keys)}" for _ in range(60 - left)])
 
     def listen(self):
-        answer = self.device.sync(self.since, timeout=300)
-        told = self.texts(answer)
+        response = self.device.sync(self.since, timeout=300)
+        messages = self.texts(response)
         if random.random() < 0.3:
-            # The answer was lost: at another node, the same token gives the same messages.
-            answer = self.device.sync(self.since)
-            again = self.texts(answer)
-            assert again[: len(told)] == told, f"{told} became {again}"
-            told = again
-        for sender, number in told:
-            self.heard.setdefault(sender, []).append(number)
-        self.since = answer["next_batch"]
-        self.refill(answer["device_one_time_keys_count"][USUAL])
+            # Simulate a lost response: the same token must return the same messages on another
+            # node.
+            response = self.device.sync(self.since)
+            again = self.texts(response)
+            assert again[: len(messages)] == messages, f"{messages} became {again}"
+            messages = again
+        for sender, number in messages:
+            self.received.setdefault(sender, []).append(number)
+        self.since = response["next_batch"]
+        self.refill(response["device_one_time_keys_count"][USUAL])
 
     @staticmethod
-    def texts(answer):
-        events = answer.get("to_device", {}).get("events", [])
+    def texts(response):
+        events = response.get("to_device", {}).get("events", [])
         return [(event["sender"], event["content"]["number"]) for event in events]
 
 
 @pytest.mark.timeout(180)
 def test_to_device_messages_and_one_time_keys_arrive_exactly_once_during_leader_kills(context):
-    three = Cluster(context, 3, FEW)
-    ports = [node.port for node in three.nodes.values()]
+    cluster = Cluster(context, 3, FEW)
+    ports = [node.port for node in cluster.nodes.values()]
     ben = Device(Client.register(ports[0], "ben"), ports)
     ben.publish()
     ben.upload([], fallback="F")
@@ -144,39 +148,39 @@ def test_to_device_messages_and_one_time_keys_arrive_exactly_once_during_leader_
     others = [Device(Client.register(ports[n % 3], f"anna{n}"), ports) for n in range(4)]
     claimed = []
 
-    def say(device):
+    def make_sender(device):
         def body(number):
             message = {"messages": {ben.user: {ben.name: {"number": number}}}}
             device.call("PUT", f"/sendToDevice/m.test/{number}", message)
 
         return body
 
-    claimer = Busy(lambda _: claimed.append(others[3].claim(ben)))
-    talkers = {device.user: Busy(say(device)) for device in others[:3]}
+    claimer = Worker(lambda _: claimed.append(others[3].claim(ben)))
+    senders = {device.user: Worker(make_sender(device)) for device in others[:3]}
 
-    def go_on(count=150):
-        goal = sum(map(len, inbox.heard.values())) + count
-        while sum(map(len, inbox.heard.values())) < goal:
+    def receive_more(count=150):
+        goal = sum(map(len, inbox.received.values())) + count
+        while sum(map(len, inbox.received.values())) < goal:
             inbox.listen()
 
-    go_on()
+    receive_more()
     for _ in range(context.pick(2, 10)):
-        # Where most is recorded: his account's partition.
-        node = three.busiest()
+        # Kill the leader of the partition with the most writes, which stores ben's account.
+        node = cluster.busiest()
         node.kill()
-        go_on()
+        receive_more()
         node.start()
-        three.wait_until(lambda seen: seen["failure_tolerance"] == 1)
-    for busy in (claimer, *talkers.values()):
-        busy.end()
-    sent = {user: list(range(busy.done)) for user, busy in talkers.items()}
-    while sum(map(len, inbox.heard.values())) < sum(map(len, sent.values())):
+        cluster.wait_until(lambda status: status["failure_tolerance"] == 1)
+    for worker in (claimer, *senders.values()):
+        worker.end()
+    sent = {user: list(range(worker.done)) for user, worker in senders.items()}
+    while sum(map(len, inbox.received.values())) < sum(map(len, sent.values())):
         inbox.listen()
-    assert inbox.heard == sent, "a message was lost, came twice, or overtook another"
+    assert inbox.received == sent, "a message was lost, duplicated or reordered"
     once = [name for name in claimed if name != "F"]
     assert len(set(once)) == len(once), "a key was handed out twice"
     inbox.listen()
-    assert not inbox.texts(ben.sync(inbox.since)), "what was heard comes again"
+    assert not inbox.texts(ben.sync(inbox.since)), "an acknowledged message was delivered again"
     for device in (ben, *others):
         device.close()
     context.note(f"{sum(map(len, sent.values()))} messages, {len(once)} keys")
@@ -195,7 +199,7 @@ def test_restore_discards_one_time_keys_and_invalidates_device_lists(context):
     since = ben.sync()["next_batch"]
     key, file = context.scratch / "recovery", context.scratch / "snapshot"
     old.cli("snapshot", "export", str(file), "--recovery-file", str(key))
-    # What the snapshot does not know.
+    # This claim is not in the snapshot.
     assert ben.claim(anna) == "1"
     old.stop()
 
@@ -203,16 +207,17 @@ def test_restore_discards_one_time_keys_and_invalidates_device_lists(context):
     done = restore(new, key, file)
     assert done.returncode == 0, done.stderr
     new.start()
-    anna, ben = (Device(account.twin(new.port), [new.port]) for account in accounts)
+    anna, ben = (Device(account.clone(new.port), [new.port]) for account in accounts)
     assert ben.claim(anna) == "F"
-    told = anna.sync()
-    # One is held, and handed to nobody: some clients take 0 for no news, and would upload none.
-    assert told["device_one_time_keys_count"] == {USUAL: 1}
-    assert told["device_unused_fallback_key_types"] == []
-    # She never heard that her upload had come, and repeats it.
+    response = anna.sync()
+    # One key is counted but never handed out: some clients treat 0 as "unchanged" and would upload
+    # none.
+    assert response["device_one_time_keys_count"] == {USUAL: 1}
+    assert response["device_unused_fallback_key_types"] == []
+    # anna's client never received the response to its upload, so it repeats the upload.
     assert anna.upload(["1", "2", "3"]) == 1
     assert anna.upload(["4"]) == 1
     assert ben.claim(anna) == "4"
-    # His client goes on by a token of the cluster as it was.
+    # ben's client continues with a sync token from before the restore.
     assert anna.user in ben.sync(since)["device_lists"]["changed"]
     assert "device_lists" not in ben.sync()

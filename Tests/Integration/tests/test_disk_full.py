@@ -1,4 +1,8 @@
-"""A full disk: refused in words while there is a reserve, a named end when there is none."""
+"""Tests of a full disk.
+
+The node rejects writes with a clear error while a reserve remains, and exits with an error code
+when none remains.
+"""
 
 import os
 import time
@@ -7,20 +11,20 @@ import pytest
 
 from harness.eventually import eventually
 from harness.history import page_to_start
-from harness.loops import LoopDisk, require
+from harness.loop_disk import LoopDisk, require
 from harness.matrix import Client, Refused
-from harness.record import line, lines
+from harness.audit_log import line, lines
 
 DISK_MEGABYTES = 192
 LOW_MEGABYTES = 48
 CRITICAL_MEGABYTES = 16
-#: Large enough that a start has room to write again what the log holds once the filler is gone.
+#: Large enough for a restart to rewrite the contents of the log once the filler is removed.
 LARGE_MEGABYTES = 640
 DISK_STATUS = 74
 
 
 def _fill(mount_point, leave, name="filler"):
-    """Fills the file system until only so many bytes are free; the file that does it."""
+    """Fills the file system until only `leave` bytes are free, and returns the filler file."""
     filler = mount_point / name
     with open(filler, "wb") as file:
         while (free := _free(mount_point)) > leave:
@@ -34,15 +38,15 @@ def _fill(mount_point, leave, name="filler"):
 
 
 def _free(mount_point):
-    figures = os.statvfs(mount_point)
-    return figures.f_bavail * figures.f_frsize
+    stats = os.statvfs(mount_point)
+    return stats.f_bavail * stats.f_frsize
 
 
-def _make_room(filler):
-    """Removes the filler; its blocks are free for others when this returns, not a commit later."""
-    folder = filler.parent
+def _free_space(filler):
+    """Removes the filler and syncs, so that its blocks are free now, not at the next journal commit."""
+    directory = filler.parent
     filler.unlink()
-    descriptor = os.open(folder, os.O_RDONLY)
+    descriptor = os.open(directory, os.O_RDONLY)
     try:
         os.fsync(descriptor)
     finally:
@@ -67,7 +71,7 @@ def test_writes_are_refused_below_the_disk_reserve_and_resume_above_it(context):
             room = anna.create_room()
             other = anna.create_room()
             upload = anna.post("/_matrix/media/v3/upload", {"any": "bytes"})["content_uri"]
-            told = [anna.send(room, "before", "before")]
+            acknowledged = [anna.send(room, "before", "before")]
             filler = _fill(disk.mount_point, (LOW_MEGABYTES // 2) << 20)
 
             def refused():
@@ -76,10 +80,10 @@ def test_writes_are_refused_below_the_disk_reserve_and_resume_above_it(context):
                         "PUT", anna.room_path(room, f"send/m.room.message/{time.time_ns()}"),
                         {"msgtype": "m.text", "body": "x"},
                     )  # fmt: skip
-                except OSError as problem:
-                    raise AssertionError(f"no answer: {problem}\n{node.log_tail()}") from problem
+                except OSError as error:
+                    raise AssertionError(f"no response: {error}\n{node.log_tail()}") from error
                 if response.status == 200:
-                    told.append(response.json()["event_id"])
+                    acknowledged.append(response.json()["event_id"])
                     return False
                 assert response.status == 503, f"{response.status} {response.body[:200]}"
                 assert "retry-after" in response.headers, "503 without Retry-After"
@@ -88,14 +92,14 @@ def test_writes_are_refused_below_the_disk_reserve_and_resume_above_it(context):
                 return True
 
             eventually(refused, "writes are refused", 30)
-            assert {event["event_id"] for event in page_to_start(anna, room)} >= set(told)
+            assert {event["event_id"] for event in page_to_start(anna, room)} >= set(acknowledged)
             anna.sync(full_state=True)
             with node.connect() as connection:
                 ready = connection.request("GET", "/readyz")
             assert ready.status == 503 and b"disk" in ready.body.lower(), ready.body
-            # The operator's own commands too, but for those that give space or access back.
-            done = node.cli("user", "create", "ben", input="a good password\n", check=False)
-            assert done.returncode != 0 and "E-DISK-LOW" in done.stderr, done.stdout + done.stderr
+            # Admin commands are refused too, except those that free space or revoke access.
+            result = node.cli("user", "create", "ben", input="a good password\n", check=False)
+            assert result.returncode != 0 and "E-DISK-LOW" in result.stderr, result.stdout + result.stderr
             node.cli("keys", "shred-room", other, "--yes")
 
             def redacts(event):
@@ -105,20 +109,20 @@ def test_writes_are_refused_below_the_disk_reserve_and_resume_above_it(context):
                 assert response.status in (200, 503), f"{response.status} {response.body[:200]}"
                 return response.status == 200
 
-            assert redacts(told[0]), "a redaction was refused below the low reserve"
+            assert redacts(acknowledged[0]), "a redaction was refused below the low reserve"
             more = _fill(disk.mount_point, (CRITICAL_MEGABYTES // 2) << 20, "more")
-            eventually(lambda: not redacts(told[0]), "redactions are refused", 30)
+            eventually(lambda: not redacts(acknowledged[0]), "redactions are refused", 30)
             eventually(lambda: "E-DISK-CRITICAL" in node.log_text(), "the node logs E-DISK-CRITICAL", 30)
             page_to_start(anna, room)
-            # The reserve is for who makes room, and for their lines.
+            # The reserve is for commands that free space, and for their audit entries.
             node.cli("media", "purge", upload)
             line(node, "media.purge", outcome="succeeded", files_removed="1")
             assert [one["outcome"] for one in lines(node, "user.create")] == ["failed"]
-            _make_room(more)
-            eventually(lambda: redacts(told[0]), "redactions pass again", 30)
-            _make_room(filler)
+            _free_space(more)
+            eventually(lambda: redacts(acknowledged[0]), "redactions pass again", 30)
+            _free_space(filler)
             eventually(lambda: not refused(), "writes resume", 30)
-            assert {event["event_id"] for event in page_to_start(anna, room)} >= set(told)
+            assert {event["event_id"] for event in page_to_start(anna, room)} >= set(acknowledged)
             node.stop()
         finally:
             node.close()
@@ -134,29 +138,29 @@ def test_full_disk_stops_the_node_and_loses_no_acknowledged_message(context):
         try:
             anna = Client.register(node.port, "anna")
             room = anna.create_room()
-            told = []
-            # The log's files are allocated ahead, so it goes on for a while even so.
+            acknowledged = []
+            # Log files are preallocated, so writes still succeed for a while.
             filler = _fill(disk.mount_point, 1 << 20)
             body = "x" * 30_000
             try:
                 for number in range(5_000):
-                    told.append((anna.send(room, f"t{number}", body), f"t{number}"))
+                    acknowledged.append((anna.send(room, f"t{number}", body), f"t{number}"))
             except (OSError, Refused):
-                # No answer, or 503: not acknowledged, so nothing was promised.
+                # No response, or 503: the send was not acknowledged, so it may be lost.
                 pass
             anna.close()
             status = node.wait_exit(30)
-            assert status == DISK_STATUS, f"ended with status {status}\n{node.log_tail()}"
+            assert status == DISK_STATUS, f"exited with status {status}\n{node.log_tail()}"
             assert "E-DISK-FULL" in node.log_text(), node.log_tail()
-            assert told, "not one send was acknowledged before"
-            _make_room(filler)
+            assert acknowledged, "no send was acknowledged before the disk was full"
+            _free_space(filler)
             node.start()
-            places = {event["event_id"] for event in page_to_start(anna, room)}
-            lost = [event for event, _ in told if event not in places]
-            assert not lost, f"{len(lost)} of {len(told)} acknowledged sends are lost"
-            for event, transaction in told[-3:]:
-                assert anna.send(room, transaction, body) == event, "a repeated send made another"
-            context.note(f"{len(told)} acknowledged before the end")
+            event_ids = {event["event_id"] for event in page_to_start(anna, room)}
+            lost = [event for event, _ in acknowledged if event not in event_ids]
+            assert not lost, f"{len(lost)} of {len(acknowledged)} acknowledged sends are lost"
+            for event, transaction in acknowledged[-3:]:
+                assert anna.send(room, transaction, body) == event, "a repeated send created another event"
+            context.note(f"{len(acknowledged)} acknowledged before the exit")
             node.stop()
         finally:
             node.close()

@@ -1,4 +1,4 @@
-"""Backups are restored for practice: by schedule, by hand, and as on the worst day."""
+"""Tests of restore drills: scheduled, manual, and with only the recovery file, as after a disaster."""
 
 import json
 import os
@@ -19,16 +19,16 @@ from .test_snapshots import FEW
 def _await_drill(node, result):
     """Waits until the latest drill has this result, and returns the backup status."""
     return eventually(
-        lambda: _status(node), f"the drill's result is {result}", until=lambda seen: seen["drills"][0]["result"] == result
+        lambda: _status(node), f"the drill's result is {result}", until=lambda status: status["drills"][0]["result"] == result
     )
 
 
-def _tries_that_say_nothing(context, node, words):
-    """A slip of the hand is nothing that the backup has to answer for."""
-    typo = [str(context.scratch / "typo") if one.endswith("recovery") else one for one in words]
+def _check_operator_errors_are_ignored(context, node, arguments):
+    """Checks that a mistyped path or an interrupted drill does not count as a backup error."""
+    typo = [str(context.scratch / "typo") if one.endswith("recovery") else one for one in arguments]
     assert node.cli(*typo, check=False).returncode == 1
     drill = subprocess.Popen(
-        [binary("warbler"), *words, "--socket", node.socket],
+        [binary("warbler"), *arguments, "--socket", node.socket],
         stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, start_new_session=True,
     )  # fmt: skip
     while "Restoring" not in drill.stderr.readline():
@@ -50,20 +50,20 @@ def test_weekly_restore_drill_detects_a_damaged_backup_and_alerts(context):
     key, target = context.scratch / "recovery", context.scratch / "target"
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
     _shipped(node)
-    seen = _await_drill(node, "passed")
-    assert seen["healthy"] and seen["drills"][0]["recovery_key_tested_at"] is None, seen
+    status = _await_drill(node, "passed")
+    assert status["healthy"] and status["drills"][0]["recovery_key_tested_at"] is None, status
     assert node.metric("warbler_backup_drill_success") == 1
     assert node.metric("warbler_backup_healthy") == 1
     node.stop()
 
-    # Eight days later, something has changed at the target that nobody has looked at since.
+    # Eight days later, an object that has not been read since is corrupt in the target.
     damaged = max(target.glob("[lm]*/*"), key=lambda path: path.stat().st_size)
     good = damaged.read_bytes()
     damaged.write_bytes(good[:-200] + bytes([good[-200] ^ 1]) + good[-199:])
     node.wrapper = clock.ahead(context, 8 * 24 * 3600)
     node.start()
-    seen = _await_drill(node, "failed")
-    assert damaged.name in seen["targets"][0]["error"], seen
+    status = _await_drill(node, "failed")
+    assert damaged.name in status["targets"][0]["error"], status
     assert node.cli("backup", "status", check=False).returncode == 2
     assert node.metric("warbler_backup_drill_success") == 0
     assert "E-BACKUP-DRILL" in node.log_text()
@@ -76,14 +76,14 @@ def test_weekly_restore_drill_detects_a_damaged_backup_and_alerts(context):
 
     node.wrapper = []
     node.start()
-    # As on the worst day, and nothing stays of it.
-    place = context.scratch / "room"
-    place.mkdir()
-    words = ["backup", "drill", "--recovery-file", str(key), "--work-dir", str(place), "--json"]
-    done = json.loads(node.cli(*words, timeout=120).stdout)
-    assert done["messages_decrypted"] > 60 and not list(place.iterdir()), done
+    # Run a full disaster recovery drill, which must leave no files behind.
+    work_directory = context.scratch / "room"
+    work_directory.mkdir()
+    arguments = ["backup", "drill", "--recovery-file", str(key), "--work-dir", str(work_directory), "--json"]
+    result = json.loads(node.cli(*arguments, timeout=120).stdout)
+    assert result["messages_decrypted"] > 60 and not list(work_directory.iterdir()), result
     assert _status(node)["drills"][0]["recovery_key_tested_at"] is not None
-    _tries_that_say_nothing(context, node, words)
+    _check_operator_errors_are_ignored(context, node, arguments)
     page = context.scratch / "page"
     page.write_text(node.cli("backup", "report").stdout)
     context.note(next(line for line in page.read_text().splitlines() if line.startswith("Result:")))

@@ -1,4 +1,4 @@
-"""The engine of Element Web, published and unmodified, each device at another node of three."""
+"""The published, unmodified SDK of Element Web, with each device on a different node of three."""
 
 import subprocess
 import sys
@@ -19,16 +19,16 @@ PROGRAM = Path(__file__).resolve().parent.parent / "clients" / "element_web.cjs"
 @pytest.mark.ci
 @pytest.mark.timeout(180)
 def test_element_web_sdk_encrypts_and_recovers_history_on_three_nodes(context):
-    engine = Path(sys.prefix) / "element-web" / "modules" / "matrix"
-    if not engine.exists():
+    sdk = Path(sys.prefix) / "element-web" / "modules" / "matrix"
+    if not sdk.exists():
         raise not_installed("The SDK of Element Web (matrix-js-sdk)")
     program("node", "nodejs")
-    three = Cluster(context, 3, FEW)
-    a, b, c = three.nodes.values()
+    cluster = Cluster(context, 3, FEW)
+    a, b, c = cluster.nodes.values()
     for node, name in ((a, "anna"), (b, "ben")):
         Client.register(node.port, name, PASSWORD).close()
-    words = [str(engine), PASSWORD, "anna", a.url, "ben", b.url, c.url]
-    done = subprocess.run(["node", str(PROGRAM), *words], capture_output=True, text=True, timeout=170)
-    held = [line for line in done.stdout.splitlines() if line.startswith("held:")]
+    arguments = [str(sdk), PASSWORD, "anna", a.url, "ben", b.url, c.url]
+    done = subprocess.run(["node", str(PROGRAM), *arguments], capture_output=True, text=True, timeout=170)
+    passed = [line for line in done.stdout.splitlines() if line.startswith("held:")]
     assert done.returncode == 0, f"{done.stdout}{done.stderr[-4_000:]}"
-    context.note(f"{len(held)} steps held")
+    context.note(f"{len(passed)} steps passed")

@@ -1,6 +1,6 @@
-"""The engine of Element X, published and unmodified, each device at another node of three.
+"""The published, unmodified SDK of Element X, with each device on a different node of three.
 
-It knows no sync but the sliding one, on three connections at once, and reads state from nowhere else.
+The SDK uses only sliding sync, on three connections at once, and has no other source of room state.
 """
 
 import os
@@ -21,28 +21,28 @@ PROGRAM = Path(__file__).resolve().parent.parent / "clients" / "element_x.py"
 
 
 def environment():
-    """Where `fetch-element-x` has put the engine: beside the other clients."""
-    folder = Path(sys.prefix) / "element-x"
-    if not (folder / "packages").exists():
+    """Returns the environment for the SDK, which `fetch-element-x` installs next to the other clients."""
+    directory = Path(sys.prefix) / "element-x"
+    if not (directory / "packages").exists():
         raise not_installed("The SDK of Element X (matrix-rust-sdk)")
-    found = {**os.environ, "PYTHONPATH": str(folder / "packages")}
-    substitutes = folder / "substitutes.so"
-    return found | ({"LD_PRELOAD": str(substitutes)} if substitutes.exists() else {})
+    variables = {**os.environ, "PYTHONPATH": str(directory / "packages")}
+    substitutes = directory / "substitutes.so"
+    return variables | ({"LD_PRELOAD": str(substitutes)} if substitutes.exists() else {})
 
 
 @pytest.mark.ci
 @pytest.mark.timeout(180)
 def test_element_x_sdk_encrypts_and_recovers_history_on_three_nodes(context):
     variables = environment()
-    three = Cluster(context, 3, FEW)
-    a, b, c = three.nodes.values()
+    cluster = Cluster(context, 3, FEW)
+    a, b, c = cluster.nodes.values()
     for node, name in ((a, "anna"), (b, "ben")):
         Client.register(node.port, name, PASSWORD).close()
-    words = [PASSWORD, "anna", a.url, "ben", b.url, c.url]
+    arguments = [PASSWORD, "anna", a.url, "ben", b.url, c.url]
     done = subprocess.run(
-        [sys.executable, str(PROGRAM), str(context.scratch), *words],
+        [sys.executable, str(PROGRAM), str(context.scratch), *arguments],
         env=variables, capture_output=True, text=True, timeout=170,
     )  # fmt: skip
-    held = [line for line in done.stdout.splitlines() if line.startswith("held:")]
+    passed = [line for line in done.stdout.splitlines() if line.startswith("held:")]
     assert done.returncode == 0, f"{done.stdout}{done.stderr[-4_000:]}"
-    context.note(f"{len(held)} steps held")
+    context.note(f"{len(passed)} steps passed")

@@ -1,6 +1,6 @@
-"""People talk in cipher while those nodes die that matter to them, and after all nodes were lost.
+"""Encrypted conversations while their leaders are killed, and after the loss of all nodes.
 
-Every message has a key of its own, so that it can be read only where a message between devices has arrived.
+Every message has its own key, so a device can decrypt a message only if the to-device message with the key arrived.
 """
 
 import asyncio
@@ -19,122 +19,122 @@ from harness.matrix import Client
 from harness.media import png
 
 from .test_backups import _status
-from .test_conversation import good
+from .test_conversation import expect_ok
 from .test_encrypting_clients import Device, until
 from .test_encryption import ENCRYPTED, nio
 from .test_media import _files
 from .test_snapshots import FEW, restore
 
 
-class Talker(Device):
-    """Says one thing after the other, each under a new key, until it is told to end."""
+class RekeyingDevice(Device):
+    """A device that encrypts each message with a new key."""
 
     def __init__(self, node, name, device):
         super().__init__(node, name, device)
         self.node = node
-        #: One-time keys of others that it was handed, and messages between devices that it could not open.
-        self.handed = []
-        self.closed = []
-        self.client.add_to_device_callback(self._hear_closed, nio.OlmEvent)
+        #: The one-time keys that this device claimed, and the to-device messages that it could not decrypt.
+        self.claimed_keys = []
+        self.undecryptable = []
+        self.client.add_to_device_callback(self._on_undecryptable, nio.OlmEvent)
         self.claim, self.client.keys_claim = self.client.keys_claim, self._claim
 
-    async def _hear_closed(self, event):
-        self.closed.append(event)
+    async def _on_undecryptable(self, event):
+        self.undecryptable.append(event)
 
     async def _claim(self, wanted):
-        answer = good(await self.claim(wanted), nio.KeysClaimResponse)
-        for user, devices in answer.one_time_keys.items():
-            self.handed += [(user, device, name) for device, keys in devices.items() for name in keys]
-        return answer
+        response = expect_ok(await self.claim(wanted), nio.KeysClaimResponse)
+        for user, devices in response.one_time_keys.items():
+            self.claimed_keys += [(user, device, name) for device, keys in devices.items() for name in keys]
+        return response
 
-    def go_to(self, node):
-        """What is under way is asked again there."""
+    def switch_to(self, node):
+        """Switches to `node`. Requests in flight are retried there."""
         self.node = node
         self.client.homeserver = node.url
 
-    async def say_anew(self, room, text):
+    async def send_with_new_key(self, room, text):
         self.client.invalidate_outbound_session(room)
-        return await self.say(room, text)
+        return await self.send_text(room, text)
 
 
 @dataclass(frozen=True)
-class Word:
-    """What was said, with the clock on the wall at both ends."""
+class SentMessage:
+    """A sent message, with the wall-clock times at which its request began and ended."""
 
     event: str
     begun: float
     ended: float
 
 
-class Talk:
-    """A room, who is in it, and all that was answered there."""
+class Conversation:
+    """A room, its members, who send continuously, and all acknowledged messages."""
 
-    def __init__(self, people, room):
-        self.people = people
+    def __init__(self, users, room):
+        self.users = users
         self.room = room
-        self.said = {}
+        self.sent = {}
         self.numbers = count()
-        self.news = asyncio.Condition()
-        self.is_over = False
-        self.tasks = [asyncio.create_task(self._go_on(one)) for one in people]
+        self.progress = asyncio.Condition()
+        self.is_stopped = False
+        self.tasks = [asyncio.create_task(self._send_continuously(one)) for one in users]
 
-    async def _go_on(self, person):
-        while not self.is_over:
-            # Whom to encrypt for, it hears with its sync.
-            await person.listen()
-            await self.say(person, f"{next(self.numbers)} by {person.client.user}")
+    async def _send_continuously(self, sender):
+        while not self.is_stopped:
+            # The sync tells the client which devices to encrypt for.
+            await sender.listen()
+            await self.send_text(sender, f"{next(self.numbers)} by {sender.client.user}")
 
-    async def say(self, person, text):
+    async def send_text(self, sender, text):
         begun = time.time()
-        event = await person.say_anew(self.room, text)
-        async with self.news:
-            self.said[text] = Word(event, begun, time.time())
-            self.news.notify_all()
+        event = await sender.send_with_new_key(self.room, text)
+        async with self.progress:
+            self.sent[text] = SentMessage(event, begun, time.time())
+            self.progress.notify_all()
 
     async def wait_for_more(self, number=12, seconds=60):
-        """Others go on to talk, whatever became of a node."""
-        goal = len(self.said) + number
-        async with asyncio.timeout(seconds), self.news:
-            while len(self.said) < goal:
+        """Waits until `number` more messages are acknowledged, which must happen even if a node has failed."""
+        goal = len(self.sent) + number
+        async with asyncio.timeout(seconds), self.progress:
+            while len(self.sent) < goal:
                 assert not any(task.done() for task in self.tasks), await asyncio.gather(*self.tasks)
                 try:
-                    await asyncio.wait_for(self.news.wait(), 1)
+                    await asyncio.wait_for(self.progress.wait(), 1)
                 except TimeoutError:
-                    pass  # Somebody may have failed.
+                    pass  # Check again whether a task has failed.
 
     async def end(self):
-        self.is_over = True
+        self.is_stopped = True
         await asyncio.wait_for(asyncio.gather(*self.tasks), 60)
 
 
-async def begin(nodes):
-    """Somebody at each node, who all know each other, in a room."""
-    people = [await Talker(node, name, "desk").register() for node, name in zip(nodes, ("anna", "ben", "carol"))]
-    for one in people:
+async def set_up_room(nodes):
+    """Registers one user on each node, and returns the users and their room once all know each other's devices."""
+    users = [await RekeyingDevice(node, name, "desk").register() for node, name in zip(nodes, ("anna", "ben", "carol"))]
+    for one in users:
         await one.listen()
-    anna, *others = people
+    anna, *others = users
     invited = [one.client.user_id for one in others]
-    made = await anna.client.room_create(invite=invited, initial_state=[ENCRYPTED])
-    room = good(made, nio.RoomCreateResponse).room_id
+    created = await anna.client.room_create(invite=invited, initial_state=[ENCRYPTED])
+    room = expect_ok(created, nio.RoomCreateResponse).room_id
     for one in others:
-        good(await one.client.join(room), nio.JoinResponse)
+        expect_ok(await one.client.join(room), nio.JoinResponse)
     await until(
-        "all know each other",
-        lambda: all(one.knows(other) for one in people for other in people if one is not other),
-        *people,
+        "all devices know each other",
+        lambda: all(one.knows(other) for one in users for other in users if one is not other),
+        *users,
     )
-    return people, room
+    return users, room
 
 
 def _partitions(node):
     return json.loads(node.cli("status", "--json").stdout)["partitions"]
 
 
-def partition_of(node, act):
-    """The partition that records what is done: no other grows as much."""
+def partition_of(node, action):
+    """Returns the partition that `action` writes to, which is the one whose log grows the most."""
     before = {one["partition"]: one["last_index"] for one in _partitions(node)}
     for number in range(30):
-        act(number)
+        action(number)
     return max(_partitions(node), key=lambda one: one["last_index"] - before[one["partition"]])["partition"]
 
 
@@ -148,119 +148,139 @@ def leader(cluster, partition):
 
 @pytest.mark.timeout(180)
 def test_encrypted_conversation_survives_kills_of_the_room_and_account_leaders(context):
-    asyncio.run(_leaders_die(context))
+    asyncio.run(_kill_leaders(context))
 
 
-async def _leaders_die(context):
-    three = Cluster(context, 3, FEW)
-    people, room = await begin(three.nodes.values())
-    anna = people[0]
+async def _kill_leaders(context):
+    cluster = Cluster(context, 3, FEW)
+    users, room = await set_up_room(cluster.nodes.values())
+    anna = users[0]
     with Client(anna.node.port, anna.client.user_id, anna.client.access_token) as client:
         rooms = partition_of(anna.node, lambda number: client.set_state(room, "m.room.topic", {"topic": str(number)}))
         accounts = partition_of(anna.node, lambda number: client.set_account_data("test", {"number": number}))
-    talk = Talk(people, room)
+    conversation = Conversation(users, room)
     phones = []
     for partition in (rooms, accounts):
-        await talk.wait_for_more()
-        node = await asyncio.to_thread(leader, three, partition)
+        await conversation.wait_for_more()
+        node = await asyncio.to_thread(leader, cluster, partition)
         await asyncio.to_thread(node.kill)
-        for one in (*people, *phones):
+        for one in (*users, *phones):
             if one.node is node:
-                one.go_to(three.running()[0])
-        # While the others find a new leader: everybody asks for its keys.
-        phone = await Talker(three.running()[1], "ben", f"phone {len(phones)}").login()
+                one.switch_to(cluster.running()[0])
+        # Add a device during the leader election, so that all other devices claim its keys.
+        phone = await RekeyingDevice(cluster.running()[1], "ben", f"phone {len(phones)}").login()
         await phone.listen()
         phones.append(phone)
-        await talk.wait_for_more()
+        await conversation.wait_for_more()
         await asyncio.to_thread(node.start)
-        await asyncio.to_thread(three.wait_until, lambda seen: seen["failure_tolerance"] == 1)
-    await talk.end()
-    everybody = [*people, *phones]
-    await until("all know the phones", lambda: all(one.knows(phone) for one in people for phone in phones), *everybody)
-    for one in people:
-        await talk.say(one, f"{one.client.user} says good night")
-    night = {text for text in talk.said if "night" in text}
-    await until("those who were there read every word", lambda: all(talk.said.keys() <= one.read for one in people), *everybody)
-    await until("and the phones what came after them", lambda: all(night <= one.read for one in phones), *everybody)
-    for one in everybody:
-        assert not one.closed, f"{one.name} cannot open {one.closed}"
+        await asyncio.to_thread(cluster.wait_until, lambda status: status["failure_tolerance"] == 1)
+    await conversation.end()
+    all_devices = [*users, *phones]
+    await until(
+        "all users know the phones", lambda: all(one.knows(phone) for one in users for phone in phones), *all_devices
+    )
+    for one in users:
+        await conversation.send_text(one, f"{one.client.user} says good night")
+    final_texts = {text for text in conversation.sent if "night" in text}
+    await until(
+        "the original devices decrypt every message",
+        lambda: all(conversation.sent.keys() <= one.read for one in users),
+        *all_devices,
+    )
+    await until(
+        "the phones decrypt the messages sent after their login",
+        lambda: all(final_texts <= one.read for one in phones),
+        *all_devices,
+    )
+    for one in all_devices:
+        assert not one.undecryptable, f"{one.name} cannot decrypt {one.undecryptable}"
         assert one in phones or not one.unread, f"{one.name} could not decrypt {len(one.unread)} messages"
         await one.client.close()
-    handed = [key for one in everybody for key in one.handed]
-    assert len(set(handed)) == len(handed), "a key was handed out twice"
-    context.note(f"{len(talk.said)} messages, each with a new key; {len(handed)} one-time keys")
+    claimed_keys = [key for one in all_devices for key in one.claimed_keys]
+    assert len(set(claimed_keys)) == len(claimed_keys), "a key was handed out twice"
+    context.note(f"{len(conversation.sent)} messages, each with a new key; {len(claimed_keys)} one-time keys")
 
 
-def _shipped_until(node):
+def _restorable_until(node):
     return _status(node)["targets"][0]["restorable_until"] or 0
 
 
 @pytest.mark.timeout(240)
 def test_encrypted_conversation_continues_after_a_restore_without_a_new_login(context):
-    asyncio.run(_everything_lost(context))
+    asyncio.run(_lose_all_nodes(context))
 
 
-async def _everything_lost(context):
-    three = Cluster(context, 3, FEW)
+async def _lose_all_nodes(context):
+    cluster = Cluster(context, 3, FEW)
     key, target = context.scratch / "recovery", context.scratch / "target"
-    three.nodes["b"].cli("backup", "start", str(target), "--recovery-file", str(key))
-    people, room = await begin(three.nodes.values())
-    pictures = {}
-    for number, one in enumerate(people):
+    cluster.nodes["b"].cli("backup", "start", str(target), "--recovery-file", str(key))
+    users, room = await set_up_room(cluster.nodes.values())
+    images = {}
+    for number, one in enumerate(users):
         name = f"by {one.client.user}.png"
-        pictures[name] = png(300 + number, 200)
-        await one.show(room, name, pictures[name])
-    await until("all have the pictures", lambda: all(one.files.keys() == pictures.keys() for one in people), *people)
-    talk = Talk(people, room)
-    await talk.wait_for_more()
+        images[name] = png(300 + number, 200)
+        await one.show(room, name, images[name])
+    await until(
+        "all devices receive the images", lambda: all(one.files.keys() == images.keys() for one in users), *users
+    )
+    conversation = Conversation(users, room)
+    await conversation.wait_for_more()
     begun = (int(time.time()) + 1) * 1000
-    await asyncio.to_thread(eventually, lambda: _shipped_until(three.nodes["a"]) >= begun, "the backup catches up")
-    await asyncio.to_thread(eventually, lambda: len(_files(target / "media")) == len(pictures), "all images are backed up")
+    await asyncio.to_thread(eventually, lambda: _restorable_until(cluster.nodes["a"]) >= begun, "the backup catches up")
+    await asyncio.to_thread(
+        eventually, lambda: len(_files(target / "media")) == len(images), "all images are backed up"
+    )
 
-    # In the middle of the talk: whoever waits for an answer goes on asking.
-    await talk.wait_for_more()
-    for node in three.nodes.values():
+    # Kill the nodes during the conversation. Clients with a request in flight keep retrying.
+    await conversation.wait_for_more()
+    for node in cluster.nodes.values():
         node.kill()
-    lost = time.time()
-    for node in three.nodes.values():
+    killed_at = time.time()
+    for node in cluster.nodes.values():
         shutil.rmtree(node.data)
     new = context.node("new", settings=FEW)
     done = await asyncio.to_thread(restore, new, key)
     assert done.returncode == 0, done.stderr
-    moment = json.loads(done.stdout)["result"]["timestamp"] // 1000
+    restore_time = json.loads(done.stdout)["result"]["timestamp"] // 1000
     await asyncio.to_thread(new.start)
-    back = time.time()
-    for one in people:
-        one.go_to(new)
-    await talk.wait_for_more()
+    restarted_at = time.time()
+    for one in users:
+        one.switch_to(new)
+    await conversation.wait_for_more()
 
-    # A new device asks everybody for keys, and nobody gets one that somebody had before.
-    phone = await Talker(new, "ben", "phone").login()
+    # A new device claims keys of all other devices. No one-time key may be handed out a second time.
+    phone = await RekeyingDevice(new, "ben", "phone").login()
     await phone.listen()
-    everybody = [*people, phone]
-    await until("all know the phone", lambda: all(one.knows(phone) for one in people), phone)
-    await talk.end()
-    for one in everybody:
-        await talk.say(one, f"{one.client.user} says good night on {one.device}")
+    all_devices = [*users, phone]
+    await until("all users know the phone", lambda: all(one.knows(phone) for one in users), phone)
+    await conversation.end()
+    for one in all_devices:
+        await conversation.send_text(one, f"{one.client.user} says good night on {one.device}")
 
-    with Client(new.port, people[0].client.user_id, people[0].client.access_token) as client:
+    with Client(new.port, users[0].client.user_id, users[0].client.access_token) as client:
         kept = {event["event_id"] for event in page_to_start(client, room)}
-    gone = [word for word in talk.said.values() if word.event not in kept]
-    # An answer that came before the end may have been read after it.
-    assert all(word.ended >= moment and word.begun <= lost for word in gone), f"more is lost than since {text}: {gone}"
-    after = {text for text, word in talk.said.items() if word.begun > back}
-    await until("everybody reads what was said since", lambda: all(after <= one.read for one in people), *everybody)
-    closed = {event for one in people for event in one.unread}
-    # Their keys were with the nodes, and they were not.
-    assert len(closed) <= len(people), f"{len(closed)} messages cannot be read"
-    for name, picture in pictures.items():
-        for one in people:
-            assert await one.open(name) == picture, f"{one.name} sees another picture"
-    handed = [key for one in everybody for key in one.handed]
-    assert len(set(handed)) == len(handed), "a key was handed out twice"
-    for one in everybody:
+    missing = [message for message in conversation.sent.values() if message.event not in kept]
+    # A client may read a response after the kill although the node sent it before.
+    assert all(message.ended >= restore_time and message.begun <= killed_at for message in missing), (
+        f"messages from outside the interval {restore_time} to {killed_at} were lost: {missing}"
+    )
+    after = {text for text, message in conversation.sent.items() if message.begun > restarted_at}
+    await until(
+        "all users decrypt the messages sent after the restore",
+        lambda: all(after <= one.read for one in users),
+        *all_devices,
+    )
+    undecryptable = {event for one in users for event in one.unread}
+    # The keys of these messages were lost with the nodes, but the messages were not.
+    assert len(undecryptable) <= len(users), f"{len(undecryptable)} messages cannot be decrypted"
+    for name, image in images.items():
+        for one in users:
+            assert await one.open(name) == image, f"{one.name} downloaded a different image"
+    claimed_keys = [key for one in all_devices for key in one.claimed_keys]
+    assert len(set(claimed_keys)) == len(claimed_keys), "a key was handed out twice"
+    for one in all_devices:
         await one.client.close()
     context.note(
-        f"{len(talk.said)} messages, of which {len(gone)} were lost with the last {lost - moment:.1f} s, "
-        f"and {len(closed)} have no key"
+        f"{len(conversation.sent)} messages, of which {len(missing)} were lost "
+        f"in the last {killed_at - restore_time:.1f} s, and {len(undecryptable)} have no key"
     )

@@ -1,4 +1,4 @@
-"""A bot that signs its own devices, and one that cannot: who reads what, where people trust only what is signed.
+"""Key sharing with a bot that cross-signs its devices and a client that cannot, when senders trust only signed devices.
 
 mautrix has cross-signing and secret storage; matrix-nio has neither. Element sends its keys to signed devices only.
 """
@@ -13,7 +13,7 @@ from harness.eventually import eventually_async
 from harness.lazy import LazyModule
 
 from .test_conversation import PASSWORD
-from .test_encryption import ENCRYPTED, Person
+from .test_encryption import ENCRYPTED, ChatUser
 from .test_snapshots import FEW
 
 mautrix_client = LazyModule("mautrix.client")
@@ -24,31 +24,31 @@ mautrix_types = LazyModule("mautrix.types")
 
 
 class Bot:
-    """One device of somebody who uses mautrix, with its file."""
+    """A mautrix device with its own SQLite database."""
 
     def __init__(self, scratch, device, url, user):
-        self.file = mautrix_db.Database.create(f"sqlite:///{scratch}/{device}.db")
-        self.store = mautrix_store.PgCryptoStore(device, "pickle", self.file)
-        rooms = mautrix_store.PgCryptoStateStore(self.file)
+        self.database = mautrix_db.Database.create(f"sqlite:///{scratch}/{device}.db")
+        self.store = mautrix_store.PgCryptoStore(device, "pickle", self.database)
+        rooms = mautrix_store.PgCryptoStateStore(self.database)
         self.client = mautrix_client.Client(
             mxid=user, base_url=url, sync_store=self.store, state_store=rooms, default_retry_count=3
         )
         self.crypto = mautrix_crypto.OlmMachine(self.client, self.store, rooms)
         self.read = set()
-        self.client.add_event_handler(mautrix_types.EventType.ROOM_MESSAGE, self._hear)
+        self.client.add_event_handler(mautrix_types.EventType.ROOM_MESSAGE, self._on_message)
 
-    async def _hear(self, event):
+    async def _on_message(self, event):
         self.read.add(event.content.body)
 
     async def login(self):
-        await self.file.start()
+        await self.database.start()
         for store in (mautrix_store.PgCryptoStore, mautrix_store.PgCryptoStateStore):
-            await store.upgrade_table.upgrade(self.file)
+            await store.upgrade_table.upgrade(self.database)
         await self.client.login(password=PASSWORD)
         await self.crypto.load()
         await self.store.put_device_id(self.client.device_id)
         self.client.crypto = self.crypto
-        # Keys first: a device that has none can be signed by nobody.
+        # Upload the keys first, because a device without keys cannot be signed.
         await self.crypto.share_keys(0)
         self.client.start(None)
         return self
@@ -60,7 +60,7 @@ class Bot:
     async def close(self):
         self.client.stop()
         await self.client.api.session.close()
-        await self.file.stop()
+        await self.database.stop()
 
 
 @pytest.mark.timeout(180)
@@ -69,12 +69,12 @@ def test_cross_signed_mautrix_bot_receives_keys_that_unsigned_devices_do_not(con
 
 
 async def _bot(context):
-    # What holds a file open keeps the whole run from ending.
+    # A database that is left open prevents the test process from exiting.
     async with AsyncExitStack() as stack:
-        await _talk(context, stack)
+        await _exchange_messages(context, stack)
 
 
-async def _talk(context, stack):
+async def _exchange_messages(context, stack):
     async def login(device, node, user):
         one = Bot(context.scratch, device, node.url, user)
         stack.push_async_callback(one.close)
@@ -85,15 +85,15 @@ async def _talk(context, stack):
     user = b.create_account("bot", PASSWORD)
     bot = await login("bot", b, user)
     recovery = await bot.crypto.generate_recovery_key()
-    # Somebody moves it to another machine. All that they take along is the recovery key.
+    # The bot moves to another machine with nothing but its recovery key.
     moved = await login("moved", c, user)
     await moved.crypto.verify_with_recovery_key(recovery)
-    ben = await Person(c, "ben", "nio").register()
+    ben = await ChatUser(c, "ben", "nio").register()
     stack.push_async_callback(ben.client.close)
     await ben.listen()
 
-    people = [user, ben.client.user_id]
-    room = await anna.client.create_room(invitees=people, initial_state=[ENCRYPTED])
+    invitees = [user, ben.client.user_id]
+    room = await anna.client.create_room(invitees=invitees, initial_state=[ENCRYPTED])
     for one in (bot, moved):
         await one.client.join_room(room)
     await ben.client.join(room)
@@ -101,15 +101,17 @@ async def _talk(context, stack):
     async def all_read(text, *devices):
         await eventually_async(lambda: all(text in one.read for one in devices), f"all devices decrypt {text!r}", 30)
 
-    # As Element does.
+    # Send keys only to cross-signed devices, as Element does.
     anna.crypto.send_keys_min_trust = mautrix_types.TrustState.CROSS_SIGNED_TOFU
     await anna.client.send_text(room, "for signed devices")
     await all_read("for signed devices", bot, moved)
-    assert await anna.sees_signed(bot) and await anna.sees_signed(moved), "nobody sees what it signed"
+    assert await anna.sees_signed(bot) and await anna.sees_signed(moved), (
+        "the bot's devices do not appear as cross-signed"
+    )
     async with asyncio.timeout(30):
         while not ben.unread:
             await ben.listen(timeout=500)
-    assert not ben.read, "keys went to a device that nobody has signed"
+    assert not ben.read, "keys were sent to an unsigned device"
 
     for one, text in ((bot, "the bot answers"), (moved, "and so does the other one")):
         await one.client.send_text(room, text)

@@ -1,7 +1,7 @@
-"""Clients that encrypt, published and unmodified, each on another node.
+"""Published, unmodified clients with end-to-end encryption, each on a different node.
 
-The server never sees what they say: it hands out keys, carries messages between devices, and tells who has other
-devices. Whatever of it is lost, somebody reads "unable to decrypt".
+The server never sees the plaintext. It distributes keys, delivers to-device messages and reports device list changes.
+If it loses any of these, a user sees "unable to decrypt".
 """
 
 import asyncio
@@ -22,11 +22,11 @@ ENCRYPTED = {
 }  # fmt: skip
 
 
-class Person:
-    """One device of somebody: what it could read, and what it could not."""
+class ChatUser:
+    """A matrix-nio device that records which messages it could and could not decrypt."""
 
     def __init__(self, node, name, device):
-        # It lives as long as the test: its keys need not go to a disk that the nodes write to.
+        # The device lasts only for the test, so its keys stay in memory, off the disk that the nodes write to.
         config = nio.AsyncClientConfig(
             encryption_enabled=True, store=nio.store.SqliteMemoryStore, max_timeout_retry_wait_time=1
         )
@@ -34,42 +34,42 @@ class Person:
         self.device = device
         self.read = set()
         self.unread = []
-        self.client.add_event_callback(self._hear, (nio.RoomMessageText, nio.MegolmEvent))
+        self.client.add_event_callback(self._on_message, (nio.RoomMessageText, nio.MegolmEvent))
 
-    async def _hear(self, room, event):
+    async def _on_message(self, room, event):
         if isinstance(event, nio.MegolmEvent):
             self.unread.append(event.event_id)
         else:
-            assert event.decrypted, f"{event.body} came in the clear"
+            assert event.decrypted, f"{event.body} arrived unencrypted"
             self.read.add(event.body)
 
     async def register(self):
-        answer = await self.client.register(self.client.user, PASSWORD, device_name=self.device)
-        assert isinstance(answer, nio.RegisterResponse), answer
+        response = await self.client.register(self.client.user, PASSWORD, device_name=self.device)
+        assert isinstance(response, nio.RegisterResponse), response
         return self
 
     async def login(self):
-        answer = await self.client.login(PASSWORD, device_name=self.device)
-        assert isinstance(answer, nio.LoginResponse), answer
+        response = await self.client.login(PASSWORD, device_name=self.device)
+        assert isinstance(response, nio.LoginResponse), response
         return self
 
     async def listen(self, timeout=0):
-        """One sync, and what a client does after it."""
-        answer = await self.client.sync(timeout=timeout)
-        assert isinstance(answer, nio.SyncResponse), answer
+        """Syncs once, then uploads keys, queries keys and sends to-device messages as needed."""
+        response = await self.client.sync(timeout=timeout)
+        assert isinstance(response, nio.SyncResponse), response
         if self.client.should_upload_keys:
             await self.client.keys_upload()
         if self.client.should_query_keys:
             await self.client.keys_query()
         await self.client.send_to_device_messages()
 
-    async def say(self, room, text, trusting=False):
-        """Returns the event's ID. Who trusts sends to verified devices only, or fails."""
-        answer = await self.client.room_send(
+    async def send_text(self, room, text, trusting=False):
+        """Returns the event ID. With `trusting`, the call fails unless all recipient devices are verified."""
+        response = await self.client.room_send(
             room, "m.room.message", {"msgtype": "m.text", "body": text}, ignore_unverified_devices=not trusting
         )
-        assert isinstance(answer, nio.RoomSendResponse), answer
-        return answer.event_id
+        assert isinstance(response, nio.RoomSendResponse), response
+        return response.event_id
 
     async def wait_for(self, texts, seconds=30):
         async with asyncio.timeout(seconds):
@@ -84,50 +84,50 @@ def test_every_device_decrypts_every_message_despite_a_node_kill(context):
 
 
 async def _encrypted(context):
-    three = Cluster(context, 3, FEW)
-    a, b, c = three.nodes.values()
-    anna = await Person(a, "anna", "desk").register()
-    ben = await Person(b, "ben", "desk").register()
-    people = [anna, ben]
-    for person in people:
-        await person.listen()
-    made = await anna.client.room_create(invite=[ben.client.user_id], initial_state=[ENCRYPTED])
-    room, numbers = made.room_id, itertools.count()
+    cluster = Cluster(context, 3, FEW)
+    a, b, c = cluster.nodes.values()
+    anna = await ChatUser(a, "anna", "desk").register()
+    ben = await ChatUser(b, "ben", "desk").register()
+    devices = [anna, ben]
+    for device in devices:
+        await device.listen()
+    created = await anna.client.room_create(invite=[ben.client.user_id], initial_state=[ENCRYPTED])
+    room, numbers = created.room_id, itertools.count()
     await ben.client.join(room)
-    said = set()
+    sent = set()
 
-    async def talk(rounds):
+    async def exchange_messages(rounds):
         for number in itertools.islice(numbers, rounds):
-            for person in people:
-                # Whom to encrypt for, it heard with the last sync: a client sends to those it knows.
-                await person.listen()
-                text = f"{person.client.user} {person.device} {number}"
-                await person.say(room, text)
-                said.add(text)
-        for person in people:
-            await person.wait_for({text for text in said if text not in before.get(person, ())})
+            for device in devices:
+                # A client encrypts only for the devices that it knows from its last sync.
+                await device.listen()
+                text = f"{device.client.user} {device.device} {number}"
+                await device.send_text(room, text)
+                sent.add(text)
+        for device in devices:
+            await device.wait_for({text for text in sent if text not in before.get(device, ())})
 
     before = {}
     while len(anna.client.rooms.get(room, nio.MatrixRoom(room, "")).users) < 2:
         await anna.listen(timeout=500)
-    await talk(3)
-    # A new device reads what is said from now on, as soon as the others have heard of it.
-    phone = await Person(c, "ben", "phone").login()
+    await exchange_messages(3)
+    # A new device can decrypt later messages as soon as the other devices know about it.
+    phone = await ChatUser(c, "ben", "phone").login()
     await phone.listen()
     async with asyncio.timeout(30):
-        for person in (anna, ben):
-            known = person.client.device_store
+        for device in (anna, ben):
+            known = device.client.device_store
             while phone.client.device_id not in known[ben.client.user_id]:
-                await person.listen(timeout=500)
-    before[phone] = set(said)
-    people.append(phone)
-    await talk(3)
-    # Hers dies; she goes on at another node from where she was.
+                await device.listen(timeout=500)
+    before[phone] = set(sent)
+    devices.append(phone)
+    await exchange_messages(3)
+    # Anna's node is killed, and she continues on another node with the same sync token.
     a.kill()
     anna.client.homeserver = b.url
-    await talk(5)
+    await exchange_messages(5)
     assert not anna.unread and not ben.unread, "a message could not be decrypted"
     assert len(phone.unread) <= len(before[phone]), "a message after the login could not be decrypted"
-    for person in people:
-        await person.client.close()
-    context.note(f"{len(said)} messages, {sum(len(one.read) for one in people)} times read")
+    for device in devices:
+        await device.client.close()
+    context.note(f"{len(sent)} messages, {sum(len(one.read) for one in devices)} decryptions")

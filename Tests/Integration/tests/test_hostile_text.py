@@ -14,7 +14,7 @@ import pytest
 from harness import hostile
 from harness.cluster import Cluster
 from harness.compiler import compile_c
-from harness.desk import PREFIX, PUBLIC
+from harness.remote_cli import PREFIX, PUBLIC
 from harness.matrix import Client, Refused
 from harness.wire import Connection
 
@@ -81,7 +81,7 @@ class Bystander(threading.Thread):
         super().__init__(daemon=True)
         self.client = Client.register(ports[0], "bystander")
         self.room = self.client.create_room()
-        self.clients = [self.client.twin(port) for port in ports]
+        self.clients = [self.client.clone(port) for port in ports]
         self.stopping, self.failure, self.rounds, self.longest = threading.Event(), None, 0, 0
 
     def run(self):

@@ -1,4 +1,4 @@
-"""kill -9 at random moments of a load, and while starting: nothing acknowledged is lost."""
+"""SIGKILL at random times under load and during startup. No acknowledged write may be lost."""
 
 import random
 import time
@@ -14,28 +14,28 @@ def test_kills_under_load_lose_duplicate_and_reorder_nothing(context):
     kill_count = context.pick(20, 200)
     seed = random.randrange(1 << 32)
     context.note(f"seed {seed}")
-    chance = random.Random(seed)
+    rng = random.Random(seed)
     node = context.node().start()
     load = Load(node, seed=seed)
     repeated, starts = 0, []
     for number in range(kill_count):
         load.begin(f"r{number}")
-        # By count and by time, so that kills fall on busy and on quiet moments of a turn.
-        reached = load.history.wait_for(load.history.acknowledged + chance.randrange(1, 120), 30)
-        assert reached, f"the load stands still\n{node.log_tail()}"
-        time.sleep(chance.uniform(0, 0.05))
+        # Wait for a random count and a random time, so that kills hit busy and idle phases of the scheduler loop.
+        reached = load.history.wait_for(load.history.acknowledged + rng.randrange(1, 120), 30)
+        assert reached, f"the load has stalled\n{node.log_tail()}"
+        time.sleep(rng.uniform(0, 0.05))
         node.kill()
         load.end()
         if number % 4 == 3:
-            # A start is as good a moment to die as any.
+            # Also kill the node during startup.
             node.launch()
-            time.sleep(chance.uniform(0, 0.5))
+            time.sleep(rng.uniform(0, 0.5))
             node.kill()
         begun = time.monotonic()
         node.start()
         starts.append(time.monotonic() - begun)
         repeated += load.repeat_unanswered()
-        # The whole history each time would make the test's length grow with its square.
+        # Checking the whole history after every kill would make the test's duration quadratic.
         if number % 5 == 4 or number == kill_count - 1:
             load.check(node.port)
     node.stop()

@@ -10,7 +10,7 @@ from harness.haproxy import HAProxy
 from harness.history import History
 from harness.matrix import Client, Refused
 from harness.node import free_port
-from harness.people import finish, talk
+from harness.cluster_chat import finish, start_chat
 
 PAGE = Path(__file__).resolve().parents[3] / "Specs" / "HowTo" / "TLSAndReverseProxy.md"
 
@@ -48,12 +48,12 @@ def test_documented_haproxy_configuration_skips_a_node_that_is_down(context):
     with Balancer(context, cluster.nodes.values(), port) as balancer:
         cluster.wait_until(lambda _: balancer.answers())
         history = History()
-        room, accounts, talkers = talk(cluster, history, ports=[port] * 3)
+        room, accounts, senders = start_chat(cluster, history, ports=[port] * 3)
         for node in list(cluster.nodes.values())[:2]:
-            assert history.wait_for(history.acknowledged + 60, 30), "nobody is answered"
+            assert history.wait_for(history.acknowledged + 60, 30), "no writes are acknowledged"
             node.kill()
-            assert history.wait_for(history.acknowledged + 60, 30), "the others do not go on"
+            assert history.wait_for(history.acknowledged + 60, 30), "the remaining nodes acknowledge no writes"
             node.start()
-            cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1)
-        finish(cluster, talkers, accounts, room, history)
-        context.note(f"{history.acknowledged} acknowledged through it")
+            cluster.wait_until(lambda status: status["failure_tolerance"] == 1)
+        finish(cluster, senders, accounts, room, history)
+        context.note(f"{history.acknowledged} writes acknowledged through HAProxy")

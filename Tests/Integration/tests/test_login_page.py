@@ -1,4 +1,4 @@
-"""The login page in a real browser: what people see, hear and press there, and what other sites can do to them."""
+"""The login page in a real browser: appearance, screen reader and keyboard use, and cross-site attacks."""
 
 import html
 
@@ -6,31 +6,31 @@ import pytest
 
 from harness.browser import answer
 from harness.matrix import Client
-from harness.web import NEIGHBOUR, SERVER, STRANGER, Web
+from harness.web import NEIGHBOUR, SERVER, ATTACKER, Web
 
 from .test_oauth import PASSWORD, App, device_of
 
-#: For each, what its browser speaks, how its window is, and where its app waits for the answer.
-PEOPLE = (
+#: For each user: the browser language, the window options and the app's redirect URI.
+USERS = (
     ("en", {"width": 1000}, App.site),
     ("de", {"width": 340, "dark": True}, App.program),
     ("zh", {"width": 340}, App.system),
 )
 
 
-def log_in(window, *words):
-    """Fills in the form with nothing but keys."""
-    window.type(words[0])
-    for word in words[1:]:
+def log_in(window, *values):
+    """Fills in and submits the form with the keyboard only."""
+    window.type(values[0])
+    for value in values[1:]:
         window.press("Tab")
-        window.type(word)
+        window.type(value)
     with window.arriving():
         window.press("Enter")
 
 
 def allow(window, app):
-    """Lets an app in by the first thing that a key leads to, and returns where the browser is sent."""
-    window.news.clear()
+    """Authorizes an app with the first focusable control, and returns the URL that the browser is redirected to."""
+    window.events.clear()
     window.press("Tab")
     window.press("Enter")
     return window.sent_to(app.redirect)
@@ -42,21 +42,21 @@ def test_login_page_works_in_three_languages_by_keyboard_without_scripts(context
     with Web(context) as web:
         Client.register(web.node.port, "anna", PASSWORD).close()
         web.sites.moved[App.site] = "https://elsewhere.example/"
-        for language, look, redirect in PEOPLE:
+        for language, window_options, redirect in USERS:
             app = App([web.node.port], language.upper(), redirect)
-            window = web.window(language=language, **look)
+            window = web.window(language=language, **window_options)
             window.run_scripts(False)
             window.open(app.address())
             web.look(window, f"login-{language}")
             log_in(window, "anna", "wrong")
             web.look(window, f"login-{language}-wrong")
-            # The name stays, and the password is asked for at once.
+            # The form keeps the username and focuses the password field.
             log_in(window, PASSWORD)
             web.look(window, f"login-{language}-question")
-            told = answer(allow(window, app))
+            parameters = answer(allow(window, app))
             if redirect in web.sites.moved:
                 window.sent_to(web.sites.moved[redirect])
-            assert device_of(web.node.port, app.exchange(told["code"])["access_token"]) == app.device
+            assert device_of(web.node.port, app.exchange(parameters["code"])["access_token"]) == app.device
 
 
 @pytest.mark.timeout(180)
@@ -66,7 +66,7 @@ def test_login_page_works_with_a_screen_reader_and_can_be_cancelled(context):
         app = App([web.node.port], "PIGEON", App.site)
         window = web.window()
         window.open(app.address())
-        assert [line for line in window.heard() if line.startswith(("heading", "textbox", "button"))] == [
+        assert [line for line in window.accessibility_tree() if line.startswith(("heading", "textbox", "button"))] == [
             "heading Sign in to warbler.test",
             "textbox Username (focused) (required)",
             "textbox Password (required)",
@@ -76,27 +76,27 @@ def test_login_page_works_with_a_screen_reader_and_can_be_cancelled(context):
         ]
         with window.arriving():
             window.choose("Create account")
-        assert "textbox Username (focused) (required)" in window.heard(), window.heard()
+        assert "textbox Username (focused) (required)" in window.accessibility_tree(), window.accessibility_tree()
         with window.arriving():
             window.choose("Sign in instead")
         log_in(window, "anna", "wrong")
         wrong = "Incorrect username or password."
-        assert f"textbox Password {wrong} (focused) (required) (invalid)" in window.heard(), window.heard()
-        # Cancel asks for nothing to be filled in.
+        assert f"textbox Password {wrong} (focused) (required) (invalid)" in window.accessibility_tree(), window.accessibility_tree()
+        # Cancel works although required fields are empty.
         window.press("Tab", 3)
-        window.news.clear()
+        window.events.clear()
         window.press("Enter")
         assert answer(window.sent_to(app.redirect))["error"] == "access_denied"
 
 
-class Foreign(App):
-    """Somebody's who takes the name of another app."""
+class ImpostorApp(App):
+    """An attacker's app that uses the name of another app."""
 
-    website, site, system = STRANGER, f"{STRANGER}/in", "example.evil:/in"
+    website, site, system = ATTACKER, f"{ATTACKER}/in", "example.evil:/in"
 
 
 def form(action, fields):
-    """A page of somebody else whose one button sends this to the server."""
+    """Returns an attacker's page with one button that posts `fields` to `action`."""
     inputs = "".join(f'<input name="{name}" value="{html.escape(value)}">' for name, value in fields.items())
     return f'<!doctype html><form method="post" action="{action}">{inputs}<button>Win a prize</button></form>'
 
@@ -112,10 +112,10 @@ def test_login_page_resists_cross_site_forms_frames_links_and_stolen_logins(cont
         log_in(anna, "anna", PASSWORD)
         allow(anna, app)
         anna.wait("Page.frameNavigated", lambda event: event["frame"]["url"].startswith(app.redirect))
-        # She is logged in now, and only asked.
+        # Anna is now logged in, so the page only asks for consent.
         anna.open(app.address())
         assert app.redirect in anna.text, anna.text
-        # Nobody else can read it. Should they know it all the same, they have no use for it.
+        # Other sites cannot read this value, and it must be useless to an attacker who obtains it anyway.
         stolen = {"login": anna.run("document.querySelector('[name=login]').value"), "answer": "allow"}
 
         def press(window):
@@ -123,33 +123,35 @@ def test_login_page_resists_cross_site_forms_frames_links_and_stolen_logins(cont
                 window.click("button")
             assert "page has expired" in window.text, f"{window.address} {window.text}"
 
-        for site in (STRANGER, NEIGHBOUR):
+        for site in (ATTACKER, NEIGHBOUR):
             pages[f"{site}/"] = form(anna.address.partition("?")[0], stolen)
             pages[f"{site}/frame"] = f'<!doctype html><iframe src="{html.escape(app.address())}"></iframe>'
             tab = web.window(beside=anna)
             tab.open(f"{site}/")
             press(tab)
             tab.open(f"{site}/frame")
-            failed = [event["errorText"] for name, event in tab.news if name == "Network.loadingFailed"]
-            assert failed == ["net::ERR_BLOCKED_BY_RESPONSE"], f"it stands in a frame of {site}"
-        thief = web.window()
-        thief.open(app.address())
+            failed = [event["errorText"] for name, event in tab.events if name == "Network.loadingFailed"]
+            assert failed == ["net::ERR_BLOCKED_BY_RESPONSE"], f"the page was loaded in a frame of {site}"
+        attacker = web.window()
+        attacker.open(app.address())
         for name, value in stolen.items():
-            thief.run(f"document.querySelector('[name={name}]').value = '{value}'")
-            thief.run("document.querySelectorAll('input').forEach(each => each.required = false)")
-        press(thief)
+            attacker.run(f"document.querySelector('[name={name}]').value = '{value}'")
+            attacker.run("document.querySelectorAll('input').forEach(each => each.required = false)")
+        press(attacker)
 
-        # Who follows a link is asked, too, and told where the answer would go.
-        pages[f"{STRANGER}/link"] = f'<!doctype html><a href="{html.escape(Foreign([port], "X", Foreign.site).address())}">!</a>'
-        tab.open(f"{STRANGER}/link")
+        # A user who follows a link is also asked for consent, and sees the redirect URI.
+        pages[f"{ATTACKER}/link"] = f'<!doctype html><a href="{html.escape(ImpostorApp([port], "X", ImpostorApp.site).address())}">!</a>'
+        tab.open(f"{ATTACKER}/link")
         with tab.arriving():
             tab.click("a")
-        assert tab.address.startswith(SERVER) and Foreign.site in tab.text, tab.text
-        tab.open(app.address(redirect_uri=Foreign.site))
-        assert tab.address.startswith(SERVER) and Foreign.site not in tab.text, tab.text
-        assert not [asked for asked in web.sites.asked if asked[1].startswith(Foreign.site)], "somebody got an answer"
+        assert tab.address.startswith(SERVER) and ImpostorApp.site in tab.text, tab.text
+        tab.open(app.address(redirect_uri=ImpostorApp.site))
+        assert tab.address.startswith(SERVER) and ImpostorApp.site not in tab.text, tab.text
+        assert not [request for request in web.sites.asked if request[1].startswith(ImpostorApp.site)], (
+            "the browser was redirected to the attacker's site"
+        )
 
-        # A neighbour leaves a cookie of the same name for the whole site: she goes on as if there were none.
+        # A sibling subdomain sets a cookie with the same name for the whole domain, which must have no effect.
         name = anna.ask("Network.getCookies", urls=[SERVER])["cookies"][0]["name"]
         cookie = f"{name}={'A' * 43}; domain=example.org; path=/_matrix; secure"
         pages[f"{NEIGHBOUR}/cookie"] = f"<!doctype html><script>document.cookie = '{cookie}'</script>"

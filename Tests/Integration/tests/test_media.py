@@ -1,4 +1,4 @@
-"""Files that people upload: on every node, in every backup, and gone everywhere when they are removed."""
+"""Uploaded media, which is replicated to every node and backup, and removed from all of them when it is purged."""
 
 import hashlib
 import json
@@ -19,14 +19,14 @@ from .test_backups import _shipped, _status
 from .test_drills import _await_drill
 from .test_snapshots import FEW, restore
 
-#: Of one frame and of several, and larger than what is sent to other nodes at once.
+#: Sizes of one frame, of several frames, and above the amount that is sent to other nodes at once.
 SIZES = [0, 1, 65_536, 300_000, 5_000_000]
 
 
-def _files(folder):
+def _files(directory):
     return {
         file.parent.name + file.name if len(file.parent.name) == 2 else file.name
-        for file in folder.rglob("*")
+        for file in directory.rglob("*")
         if file.is_file() and "incoming" not in file.parts and file.suffix != ".part"
     }
 
@@ -37,25 +37,25 @@ def _refused(status, body):
     except Refused as refusal:
         assert refusal.status == status, refusal
     else:
-        raise AssertionError(f"that is not refused with {status}")
+        raise AssertionError(f"the request was not refused with {status}")
 
 
 @pytest.mark.ci
 @pytest.mark.timeout(120)
 def test_uploaded_file_is_replicated_and_survives_the_loss_of_any_node(context):
-    three = Cluster(context, 3, FEW)
-    a, b, c = three.nodes.values()
+    cluster = Cluster(context, 3, FEW)
+    a, b, c = cluster.nodes.values()
     anna, ben = Client.register(a.port, "anna"), Client.register(b.port, "ben")
     files = {}
     for number, size in enumerate(SIZES):
         data = content(size, number)
-        place = upload(anna, data)
-        files[place] = digest(data)
-        # At once, from a node that may not have been among the majority.
-        assert digest(download(ben, place)) == files[place], size
-    # Removed while a node is off, with what was made of it there.
+        media_id = upload(anna, data)
+        files[media_id] = digest(data)
+        # Download immediately, from a node that may not have been part of the majority.
+        assert digest(download(ben, media_id)) == files[media_id], size
+    # This file is purged while a node is down. That node must also remove its thumbnail.
     picture = upload(anna, png(400, 300))
-    with ben.twin(c.port) as client:
+    with ben.clone(c.port) as client:
         thumbnail(client, picture, 96, 96)
     eventually(lambda: len(_files(c.data / "media")) > len(files), "c has all files")
     # Two are a majority.
@@ -66,18 +66,18 @@ def test_uploaded_file_is_replicated_and_survives_the_loss_of_any_node(context):
         files[upload(anna, data)] = digest(data)
     c.start()
     eventually(lambda: len(_files(c.data / "media")) == len(files), "c fetches the new files and removes the purged one")
-    with ben.twin(c.port) as client:
+    with ben.clone(c.port) as client:
         _refused(404, lambda: download(client, picture))
     a.kill()
     for node in (b, c):
-        with ben.twin(node.port) as client:
-            for place, expected in files.items():
-                assert digest(download(client, place)) == expected
+        with ben.clone(node.port) as client:
+            for media_id, expected in files.items():
+                assert digest(download(client, media_id)) == expected
     shutil.rmtree(a.data / "media")
     a.start()
-    with ben.twin(a.port) as client:
-        for place, expected in files.items():
-            assert digest(download(client, place)) == expected, "a disk lost it, and others have it"
+    with ben.clone(a.port) as client:
+        for media_id, expected in files.items():
+            assert digest(download(client, media_id)) == expected, "a lost file was not fetched from another node"
 
 
 @pytest.mark.timeout(180)
@@ -89,7 +89,7 @@ def test_restore_brings_back_all_media_except_purged_files(context):
     for number, size in enumerate(SIZES):
         data = content(size, number)
         files[upload(anna, data)] = digest(data)
-    gone = upload(anna, content(1_000, 77))
+    purged = upload(anna, content(1_000, 77))
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
     data = content(900_000, 50)
     files[upload(ben, data)] = digest(data)
@@ -97,28 +97,28 @@ def test_restore_brings_back_all_media_except_purged_files(context):
     eventually(lambda: _files(target / "media") == _files(node.data / "media"), "the backup contains all files")
     kept = len(_files(target / "media"))
     assert kept == len(files) + 1
-    node.cli("media", "purge", f"mxc://{gone}")
-    _refused(404, lambda: download(anna, gone))
+    node.cli("media", "purge", f"mxc://{purged}")
+    _refused(404, lambda: download(anna, purged))
     eventually(lambda: len(_files(target / "media")) == kept - 1, "the purged file leaves the backup")
     eventually(lambda: len(_files(node.data / "media")) == kept - 1, "the purged file leaves the node")
     snapshot = context.scratch / "snapshot"
     node.cli("snapshot", "export", str(snapshot), "--recovery-file", str(key))
     node.kill()
-    for number, place in enumerate([None, snapshot]):
+    for number, source in enumerate([None, snapshot]):
         new = context.node(f"new{number}", settings=FEW)
-        done = restore(new, key, place)
+        done = restore(new, key, source)
         assert done.returncode == 0, done.stderr
         new.start()
-        with anna.twin(new.port) as client:
+        with anna.clone(new.port) as client:
             for file, expected in files.items():
-                assert digest(download(client, file)) == expected, place
-            _refused(404, lambda: download(client, gone))
+                assert digest(download(client, file)) == expected, source
+            _refused(404, lambda: download(client, purged))
             upload(client, b"and on we go")
         new.stop()
 
 
 def _lose_files(node, has_space):
-    """A disk that has lost what people uploaded. Nothing comes back while it is nearly full."""
+    """Deletes the node's media. Without `has_space`, the disk counts as nearly full and no file is fetched again."""
     node.stop()
     shutil.rmtree(node.data / "media")
     _restart(node, has_space)
@@ -132,61 +132,61 @@ def _restart(node, has_space):
 
 
 def _missing(cluster, node):
-    seen = cluster.status(node)
-    return seen and [one["files_missing"] for one in seen["nodes"]]
+    status = cluster.status(node)
+    return status and [one["files_missing"] for one in status["nodes"]]
 
 
 @pytest.mark.timeout(180)
 def test_node_with_the_only_copy_of_a_file_cannot_be_removed(context):
-    three = Cluster(context, 3, FEW)
-    a, b, c = three.nodes.values()
+    cluster = Cluster(context, 3, FEW)
+    a, b, c = cluster.nodes.values()
     anna = Client.register(a.port, "anna")
     files = {}
     for number in range(5):
         data = content(50_000, number)
         files[upload(anna, data)] = digest(data)
     for node in (b, c):
-        eventually(lambda: len(_files(node.data / "media")) == 5, "files come to all nodes")
+        eventually(lambda: len(_files(node.data / "media")) == 5, "the files are replicated to all nodes")
     for node in (b, c):
         _lose_files(node, has_space=False)
-    eventually(lambda: _missing(three, b) == [0, 5, 5], "the status counts the missing files")
+    eventually(lambda: _missing(cluster, b) == [0, 5, 5], "the status counts the missing files")
 
     refused = b.cli("cluster", "remove", "1", "--yes", check=False)
     assert refused.returncode == 1 and "E-CLUSTER-MEDIA" in refused.stderr, refused
     assert "of 5 media files" in refused.stderr and "b is missing 5" in refused.stderr, refused
     refused = b.cli("cluster", "can-stop", "1", check=False)
     assert refused.returncode == 1 and "E-CLUSTER-MEDIA" in refused.stderr, refused
-    # The others have a, and it has everything.
+    # Node c can stop, because node a remains and has every file.
     b.cli("cluster", "can-stop", "c")
 
-    # One copy is less than what is promised for a new file.
+    # One remaining copy is fewer than the number that is guaranteed for a new file.
     _restart(b, has_space=True)
-    eventually(lambda: _missing(three, b) == [0, 0, 5], "what is missing comes once there is room")
+    eventually(lambda: _missing(cluster, b) == [0, 0, 5], "missing files are fetched once there is disk space")
     b.cli("cluster", "can-stop", "1")
     refused = b.cli("cluster", "remove", "1", "--yes", check=False)
     assert "c is missing 5" in refused.stderr and "b is missing" not in refused.stderr, refused
     _restart(c, has_space=True)
-    eventually(lambda: _missing(three, b) == [0, 0, 0], "what is missing comes once there is room")
+    eventually(lambda: _missing(cluster, b) == [0, 0, 0], "missing files are fetched once there is disk space")
     b.cli("cluster", "remove", "1", "--yes")
     a.wait_clean_exit(60)
     for node in (b, c):
-        with anna.twin(node.port) as client:
-            for place, expected in files.items():
-                assert digest(download(client, place)) == expected
+        with anna.clone(node.port) as client:
+            for media_id, expected in files.items():
+                assert digest(download(client, media_id)) == expected
 
 
 @pytest.mark.timeout(120)
 def test_forced_node_removal_loses_its_files_and_blocks_nothing(context):
-    three = Cluster(context, 3, FEW)
-    a, b, c = three.nodes.values()
+    cluster = Cluster(context, 3, FEW)
+    a, b, c = cluster.nodes.values()
     anna = Client.register(a.port, "anna")
     upload(anna, content(50_000))
     for node in (b, c):
-        eventually(lambda: _files(node.data / "media"), "files come to all nodes")
+        eventually(lambda: _files(node.data / "media"), "the files are replicated to all nodes")
     for node in (b, c):
         _lose_files(node, has_space=False)
     a.kill()
-    three.wait_until(lambda seen: seen["nodes_up"] == "2 of 3", b)
+    cluster.wait_until(lambda status: status["nodes_up"] == "2 of 3", b)
     refused = b.cli("cluster", "remove", "1", "--yes", check=False)
     assert "E-CLUSTER-MEDIA" in refused.stderr, refused
     b.cli("cluster", "remove", "1", "--yes", "--force")
@@ -194,28 +194,28 @@ def test_forced_node_removal_loses_its_files_and_blocks_nothing(context):
         _restart(node, has_space=True)
 
     def lost(node):
-        seen = json.loads(node.cli("status", "--json").stdout)["media"]
-        return (seen["missing"], seen["lost"]) == (0, 1)
+        status = json.loads(node.cli("status", "--json").stdout)["media"]
+        return (status["missing"], status["lost"]) == (0, 1)
 
     eventually(lambda: lost(b) and lost(c), "both nodes report the file as lost")
-    # The other has only just started, and may not have been heard yet.
-    eventually(lambda: _missing(three, b)[-2:] == [0, 0], "lost files no longer count as missing")
-    with anna.twin(b.port) as client:
+    # The other node has just started, and its report may not have arrived yet.
+    eventually(lambda: _missing(cluster, b)[-2:] == [0, 0], "lost files no longer count as missing")
+    with anna.clone(b.port) as client:
         upload(client, b"and on we go")
 
 
 @pytest.mark.timeout(180)
 def test_backup_reports_pending_media_and_a_drill_detects_lost_media(context):
-    three = Cluster(context, 3, FEW)
-    a, b, c = three.nodes.values()
+    cluster = Cluster(context, 3, FEW)
+    a, b, c = cluster.nodes.values()
     anna = Client.register(a.port, "anna")
     for number in range(4):
         upload(anna, content(400_000, number))
     for node in (b, c):
-        eventually(lambda: len(_files(node.data / "media")) == 4, "files come to all nodes")
+        eventually(lambda: len(_files(node.data / "media")) == 4, "the files are replicated to all nodes")
     for node in (c, b, a):
         node.stop()
-    # The only node that has them is away.
+    # The only node that has the files is down.
     for node in (a, b):
         shutil.rmtree(node.data / "media")
         node.launch()
@@ -238,22 +238,22 @@ def test_backup_reports_pending_media_and_a_drill_detects_lost_media(context):
     lost.unlink()
     changed.write_bytes(bytes(changed.stat().st_size))
     a.cli("backup", "drill", check=False)
-    trouble = _await_drill(a, "failed")["targets"][0]["error"]
-    assert "missing or corrupt (2 affected, 2 copied to the backup again)" in trouble
+    error = _await_drill(a, "failed")["targets"][0]["error"]
+    assert "missing or corrupt (2 affected, 2 copied to the backup again)" in error
     a.cli("backup", "drill")
     assert _await_drill(a, "passed")["healthy"]
 
 
 @pytest.mark.timeout(120)
 def test_backup_replaces_a_damaged_file_with_a_copy_from_another_node(context):
-    three = Cluster(context, 3, FEW)
-    a, b, c = three.nodes.values()
+    cluster = Cluster(context, 3, FEW)
+    a, b, c = cluster.nodes.values()
     anna = Client.register(a.port, "anna")
     for number in range(3):
         upload(anna, content(400_000, number))
     for node in (a, b, c):
-        eventually(lambda: len(_files(node.data / "media")) == 3, "files come to all nodes")
-    # Whoever leads the control plane ships.
+        eventually(lambda: len(_files(node.data / "media")) == 3, "the files are replicated to all nodes")
+    # The leader of the control partition writes the backup.
     a.cli("cluster", "transfer-leadership", "1")
     file = next(file for file in (a.data / "media").glob("??/*") if file.is_file())
     good = file.read_bytes()
@@ -261,9 +261,9 @@ def test_backup_replaces_a_damaged_file_with_a_copy_from_another_node(context):
     key, target = context.scratch / "recovery", context.scratch / "target"
     a.cli("backup", "start", str(target), "--recovery-file", str(key))
     eventually(lambda: len(_files(target / "media")) == 3, "the backup contains all files")
-    for shipped in (target / "media").iterdir():
-        assert hashlib.sha256(shipped.read_bytes()).hexdigest() == shipped.name
-    assert file.read_bytes() == good, "it was mended here, too"
+    for backed_up in (target / "media").iterdir():
+        assert hashlib.sha256(backed_up.read_bytes()).hexdigest() == backed_up.name
+    assert file.read_bytes() == good, "the local copy was not repaired"
     assert "corrupt media file" in a.log_text()
 
 
@@ -297,14 +297,14 @@ def test_media_is_erased_with_its_uploader_or_its_room(context):
     ben.join(room)
     sent, private, other = (upload(anna, content(99, number)) for number in range(3))
     by_ben = upload(ben, content(99, 5))
-    for client, place in ((anna, sent), (ben, by_ben), (ben, other)):
+    for client, media_id in ((anna, sent), (ben, by_ben), (ben, other)):
         client.put(
-            client.room_path(room, f"send/m.room.message/{place[-5:]}"),
-            {"msgtype": "m.image", "body": "a picture", "url": f"mxc://{place}"},
+            client.room_path(room, f"send/m.room.message/{media_id[-5:]}"),
+            {"msgtype": "m.image", "body": "a picture", "url": f"mxc://{media_id}"},
         )
     lines = json.loads(node.cli("media", "list", "anna", "--json").stdout)["files"]
     assert sorted(line["uri"] for line in lines) == sorted(
-        f"mxc://{place}" for place in (sent, private, other)
+        f"mxc://{media_id}" for media_id in (sent, private, other)
     )
     node.cli("media", "quarantine", f"mxc://{private}")
     _refused(404, lambda: download(ben, private))
@@ -314,7 +314,7 @@ def test_media_is_erased_with_its_uploader_or_its_room(context):
     node.cli("keys", "shred-room", room, "--yes", timeout=90)
     _refused(404, lambda: download(ben, sent))
     _refused(404, lambda: download(ben, by_ben))
-    assert download(ben, other) == content(99, 2), "who names a file does not own it"
+    assert download(ben, other) == content(99, 2), "a file was erased because another user referenced it"
     node.cli("user", "deactivate", "anna", "--erase", "--yes", timeout=90)
     _refused(404, lambda: download(ben, private))
     eventually(lambda: not _files(node.data / "media"), "the files are removed")
@@ -326,34 +326,34 @@ def test_thumbnails_are_generated_once_and_cached(context):
     program("vipsthumbnail", "libvips-tools")
     node = context.node(settings=FEW).start()
     anna = Client.register(node.port, "anna")
-    place = upload(anna, png(1_200, 900), "image/png")
-    scaled, kind = thumbnail(anna, place, 300, 200)
+    media_id = upload(anna, png(1_200, 900), "image/png")
+    scaled, kind = thumbnail(anna, media_id, 300, 200)
     assert (kind, png_size(scaled)) == ("image/png", (320, 240))
-    cropped, _ = thumbnail(anna, place, 60, 60, "crop")
+    cropped, _ = thumbnail(anna, media_id, 60, 60, "crop")
     assert png_size(cropped) == (96, 96)
-    little, _ = thumbnail(anna, upload(anna, png(50, 40)), 600, 600)
-    assert png_size(little) == (50, 40), "nothing is made larger"
+    small, _ = thumbnail(anna, upload(anna, png(50, 40)), 600, 600)
+    assert png_size(small) == (50, 40), "a small image was scaled up"
     before = time.monotonic()
     for _ in range(20):
-        assert thumbnail(anna, place, 300, 200)[0] == scaled
-    assert time.monotonic() - before < 2, "it is made once"
+        assert thumbnail(anna, media_id, 300, 200)[0] == scaled
+    assert time.monotonic() - before < 2, "the thumbnail was not cached"
 
-    first, second, film = (context.scratch / name for name in ("1.png", "2.png", "film.gif"))
+    first, second, animation = (context.scratch / name for name in ("1.png", "2.png", "film.gif"))
     first.write_bytes(png(600, 400))
     subprocess.run(["vips", "invert", first, second], check=True)
-    words = ["vips", "join", first, second, f"{film}[page_height=400]", "vertical"]
-    subprocess.run(words, check=True)
-    moving = upload(anna, film.read_bytes(), "image/gif")
-    answer, kind = thumbnail(anna, moving, 300, 200, animated=True)
-    assert kind == "image/webp" and b"ANIM" in answer[:100], "it moves"
-    still, kind = thumbnail(anna, moving, 300, 200)
+    arguments = ["vips", "join", first, second, f"{animation}[page_height=400]", "vertical"]
+    subprocess.run(arguments, check=True)
+    animation_id = upload(anna, animation.read_bytes(), "image/gif")
+    animated_thumbnail, kind = thumbnail(anna, animation_id, 300, 200, animated=True)
+    assert kind == "image/webp" and b"ANIM" in animated_thumbnail[:100], "the thumbnail is not animated"
+    still, kind = thumbnail(anna, animation_id, 300, 200)
     assert (kind, png_size(still)) == ("image/png", (320, 213))
-    _, kind = thumbnail(anna, moving, 90, 90, "crop", animated=True)
-    assert kind == "image/png", "what is cut out of it stands still"
+    _, kind = thumbnail(anna, animation_id, 90, 90, "crop", animated=True)
+    assert kind == "image/png", "a cropped thumbnail should not be animated"
 
     drawing = b'<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"/>'
     _refused(400, lambda: thumbnail(anna, upload(anna, drawing, "image/png"), 30, 30))
     broken = png(1_200, 900)[:12] + b"no head" * 20
     _refused(400, lambda: thumbnail(anna, upload(anna, broken), 30, 30))
-    _refused(400, lambda: thumbnail(anna, place, -1, 30))
-    assert download(anna, place) == png(1_200, 900)
+    _refused(400, lambda: thumbnail(anna, media_id, -1, 30))
+    assert download(anna, media_id) == png(1_200, 900)

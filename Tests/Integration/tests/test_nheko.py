@@ -1,4 +1,4 @@
-"""nheko as people use it: a window with a mouse and a keyboard. It asks for media by the old paths, with its token."""
+"""The nheko GUI, driven by mouse and keyboard. nheko requests media from the legacy paths, with its access token."""
 
 import asyncio
 import os
@@ -15,12 +15,12 @@ from harness.media import png_of
 from harness.node import free_port
 from harness.wire import Connection
 
-from .test_conversation import good
+from .test_conversation import expect_ok
 from .test_encrypting_clients import Device, until
 from .test_encryption import ENCRYPTED, nio
 from .test_snapshots import FEW
 
-#: Nothing else on the screen has it.
+#: A colour that appears nowhere else on the screen.
 COLOUR = (201, 13, 87)
 
 
@@ -30,7 +30,7 @@ def test_nheko_sets_up_encryption_and_exchanges_text_and_an_image(context):
     try:
         asyncio.run(_nheko(context, desktop))
     finally:
-        # For people: WARBLER_PICTURES is a folder for it, and WARBLER_KEEP=1 keeps that of a failed test.
+        # For debugging: WARBLER_PICTURES is the screenshot directory, and WARBLER_KEEP=1 keeps a failed test's files.
         desktop.save(Path(os.environ.get("WARBLER_PICTURES", context.scratch)) / "nheko.png")
         desktop.close()
 
@@ -40,36 +40,36 @@ async def _nheko(context, desktop):
     anna = await Device(a, "anna", "desk").register()
     await anna.listen()
     ben = Client.register(b.port, "ben")
-    made = await anna.client.room_create(name="Harbour", invite=[ben.user], initial_state=[ENCRYPTED])
-    room = good(made, nio.RoomCreateResponse).room_id
+    created = await anna.client.room_create(name="Harbour", invite=[ben.user], initial_state=[ENCRYPTED])
+    room = expect_ok(created, nio.RoomCreateResponse).room_id
     ben.join(room)
     window = Nheko(desktop, b.url, ben)
 
-    async def click_until(what, holds, *places, seconds=60):
-        """Where there is no button yet, a click does nothing."""
+    async def click_until(what, holds, *positions, seconds=60):
+        """Clicks `positions` until `holds()` is true. A click has no effect before its button appears."""
         async with asyncio.timeout(seconds):
             while not holds():
-                assert window.process.poll() is None, "nheko has ended"
-                for place in places:
-                    await asyncio.to_thread(desktop.click, place)
+                assert window.process.poll() is None, "nheko has exited"
+                for position in positions:
+                    await asyncio.to_thread(desktop.click, position)
                 await anna.listen(timeout=300)
 
     def signatures():
         keys = ben.post("/_matrix/client/v3/keys/query", {"device_keys": {ben.user: []}})["device_keys"]
-        # Until it has started, he has no keys at all.
+        # Ben has no keys until nheko has started.
         return keys.get(ben.user, {}).get(ben.device, {}).get("signatures", {}).get(ben.user, {})
 
-    # Its own, and that of the self-signing key that it has made.
-    await click_until("it has signed itself", lambda: len(signatures()) == 2, window.SET_UP)
-    await until("she knows his device", lambda: ben.device in anna.client.device_store[ben.user], anna)
-    await anna.say(room, "is this our boat?")
+    # Expect two signatures: the device's own, and one by the self-signing key that nheko created.
+    await click_until("nheko has cross-signed its device", lambda: len(signatures()) == 2, window.SET_UP)
+    await until("Anna knows Ben's device", lambda: ben.device in anna.client.device_store[ben.user], anna)
+    await anna.send_text(room, "is this our boat?")
     rows = (b"\0" + bytes(COLOUR) * 300) * 200
     await anna.show(room, "boat.png", png_of(300, 200, rows))
-    # Where the picture lies and its key are in the message: who shows the one has read the other.
+    # The message contains the image's URL and key, so a visible image proves that nheko decrypted the message.
     shown = lambda: desktop.count(COLOUR) > 200 * 150  # noqa: E731
-    await click_until("the picture is there", shown, window.HAVE_SEEN_KEY, window.FIRST_ROOM)
+    await click_until("the image is displayed", shown, window.HAVE_SEEN_KEY, window.FIRST_ROOM)
     await asyncio.to_thread(desktop.type, "no, ours is blue")
-    await until("she reads his answer", lambda: "no, ours is blue" in anna.read, anna)
+    await until("Anna decrypts Ben's reply", lambda: "no, ours is blue" in anna.read, anna)
     assert not anna.unread, "a message could not be decrypted"
     await anna.client.close()
     ben.close()
@@ -86,11 +86,11 @@ def test_nheko_logs_in_by_single_sign_on(context):
         window = NewNheko(desktop)
         address = window.log_in_by_browser(node.url, anna.user)
         browser = Browser([port])
-        # The first address leads to the page.
+        # The first URL redirects to the login page.
         assert browser.open(address).status == 303, browser.page.body
-        back = urlsplit(browser.log_in(browser.page.headers["location"], "anna", "a long password"))
-        with Connection(back.port) as connection:
-            connection.request("GET", f"{back.path}?{back.query}")
+        redirect = urlsplit(browser.log_in(browser.page.headers["location"], "anna", "a long password"))
+        with Connection(redirect.port) as connection:
+            connection.request("GET", f"{redirect.path}?{redirect.query}")
         window.while_running(lambda: len(anna.get("/_matrix/client/v3/devices")["devices"]) >= 2)
     finally:
         desktop.save(Path(os.environ.get("WARBLER_PICTURES", context.scratch)) / "nheko-login.png")

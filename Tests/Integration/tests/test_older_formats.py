@@ -27,8 +27,8 @@ def _set_version(file, current, older):
     file.write_bytes(data[:8] + older.to_bytes(2, "big") + data[10:])
 
 
-def _run(program, *words):
-    return subprocess.run([binary(program), *map(str, words)], capture_output=True, text=True, timeout=60)
+def _run(program, *arguments):
+    return subprocess.run([binary(program), *map(str, arguments)], capture_output=True, text=True, timeout=60)
 
 
 @pytest.mark.ci

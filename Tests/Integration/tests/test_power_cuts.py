@@ -1,10 +1,10 @@
-"""Power cuts: the data's file system as it is on the disk at one instant, while clients send.
+"""Simulated power loss while clients send messages.
 
-The data lies on an ext4 of its own in an image file. What was not synced is in the memory of the
-kernel's file system and not in the image, so a copy of the image is what a power cut would leave.
-A copy takes a while, and blocks copied at different moments are no state any disk ever had: the
-server is stopped (SIGSTOP) for the copy, and the device's counters prove that nothing was written
-meanwhile; else it is copied again. No sync is caused by this: what is missing stays missing.
+The data directory is on a dedicated ext4 file system in an image file. Unsynced data is only in
+that file system's page cache, so a copy of the image contains what a power loss would leave.
+Copying takes time, and blocks copied at different times do not form a valid disk state. The test
+therefore stops the server (SIGSTOP) during the copy, and repeats the copy if the device's counters
+show a write in the meantime. Copying causes no sync, so unsynced data stays out of the image.
 """
 
 import os
@@ -15,10 +15,10 @@ import time
 import pytest
 
 from harness.load import Load
-from harness.loops import LoopDisk, require
+from harness.loop_disk import LoopDisk, require
 from harness.node import Missing, Node
 
-# Room for what is written between the first cut and the last, at some MiB a cut.
+# Enough space for the writes between the first and the last power cut, at a few MiB per cut.
 DISK_MEGABYTES = 384
 DISK_MEGABYTES_LONG = 1_536
 COPIES_MAX = 40
@@ -30,30 +30,30 @@ COPIES_MAX = 40
 def test_power_loss_under_load_loses_no_acknowledged_message(context):
     require()
     cuts = context.pick(10, 50)
-    chance = random.Random()
+    rng = random.Random()
     size = context.pick(DISK_MEGABYTES, DISK_MEGABYTES_LONG)
     disk = LoopDisk(context.scratch / "disk.img", context.scratch / "disk").make(size)
     with disk.mount():
         node = context.node(data=disk.mount_point / "data").start()
         try:
-            _cut_again_and_again(context, node, disk, cuts, chance)
+            _cut_power_repeatedly(context, node, disk, cuts, rng)
         finally:
             node.close()
 
 
-def _cut_again_and_again(context, node, disk, cuts, chance):
+def _cut_power_repeatedly(context, node, disk, cuts, rng):
     load = Load(node)
     syncs, batched = _syncs(node), _entries_synced(node)
     load.begin("power")
     copies = copying = 0
     for number in range(cuts):
-        reached = load.history.wait_for(load.history.acknowledged + chance.randrange(20, 150), 30)
-        assert reached, f"the load stands still\n{node.log_tail()}"
+        reached = load.history.wait_for(load.history.acknowledged + rng.randrange(20, 150), 30)
+        assert reached, f"the load has stalled\n{node.log_tail()}"
         copy = context.scratch / f"cut-{number}.img"
-        told, tries, seconds = _cut(node, disk, load, copy)
+        acknowledged_sends, tries, seconds = _cut(node, disk, load, copy)
         copies += tries
         copying += seconds
-        _start_on(context, node, copy, load, told)
+        _verify_copy(context, node, copy, load, acknowledged_sends)
         copy.unlink()
     load.stopping = True
     load.end()
@@ -81,25 +81,25 @@ def _syncs(node):
 
 
 def _cut(node, disk, load, copy):
-    """Copies the disk as it is at one instant; what had been acknowledged before it began."""
+    """Copies the disk at one instant. Returns the sends acknowledged before, the attempts and the duration."""
     for attempt in range(1, COPIES_MAX + 1):
         os.kill(node.pid, signal.SIGSTOP)
         try:
-            told = load.history.snapshot()
+            acknowledged_sends = load.history.snapshot()
             begun = time.monotonic()
-            quiet = disk.copy_image(copy)
+            is_consistent = disk.copy_image(copy)
             seconds = time.monotonic() - begun
         finally:
             os.kill(node.pid, signal.SIGCONT)
-        if quiet:
-            return told, attempt, seconds
+        if is_consistent:
+            return acknowledged_sends, attempt, seconds
     raise Missing(
         f"The disk image was written to during every attempt to copy it (one copy takes {seconds:.1f} s). "
         "Run the test on an idle machine or a faster disk."
     )
 
 
-def _start_on(context, node, copy, load, told):
+def _verify_copy(context, node, copy, load, acknowledged_sends):
     """Mounts the copy elsewhere and starts a second server on it, with the same key."""
     mount_point = context.scratch / "copy"
     with LoopDisk(copy, mount_point).mount():
@@ -108,8 +108,8 @@ def _start_on(context, node, copy, load, told):
         context.nodes.append(other)
         try:
             other.start()
-            # Sends that were under way may be there or not: only what was answered must be.
-            load.check(other.port, told, latest=False, complete=False)
+            # Only acknowledged sends must be present. Sends that were in flight may be missing.
+            load.check(other.port, acknowledged_sends, latest=False, complete=False)
             other.stop()
         finally:
             other.close()

@@ -1,4 +1,4 @@
-"""Who is there, told through three nodes: to those who share a room, and while a node dies."""
+"""Presence in a three-node cluster: delivery to users who share a room, and expiry when a node fails."""
 
 import time
 
@@ -9,37 +9,37 @@ from harness.matrix import Client, Refused
 
 #: A tenth of the default. Syncs are woken every two intervals, and a silent node is considered dead after six.
 INTERVAL_MILLISECONDS = 500
-TOLD_SECONDS = 20
+DELIVERY_SECONDS = 20
 #: Less than the 60 s after which a presence state expires even if its node is alive.
-DEAD_NODE_SECONDS = 6 * INTERVAL_MILLISECONDS / 1_000 + TOLD_SECONDS
+DEAD_NODE_SECONDS = 6 * INTERVAL_MILLISECONDS / 1_000 + DELIVERY_SECONDS
 
 
 class Watcher:
-    """A client that shows who is there. It does not say that its own person is."""
+    """A client that tracks other users' presence without marking its own user as online."""
 
     def __init__(self, client):
         self.client = client
         self.since = None
         self.seen = {}
-        self.look(0)
+        self.poll(0)
 
-    def look(self, milliseconds):
+    def poll(self, milliseconds):
         path = f"/_matrix/client/v3/sync?set_presence=offline&timeout={milliseconds}"
-        answer = self.client.get(path + (f"&since={self.since}" if self.since else ""))
-        self.since = answer["next_batch"]
-        for event in answer.get("presence", {}).get("events", []):
+        response = self.client.get(path + (f"&since={self.since}" if self.since else ""))
+        self.since = response["next_batch"]
+        for event in response.get("presence", {}).get("events", []):
             self.seen[event["sender"]] = event["content"]
 
     def wait_for(self, user, seconds, **content):
-        """Until that is what is known of somebody."""
+        """Waits until the user's presence has the given fields."""
         deadline = time.monotonic() + seconds
         while True:
             seen = self.seen.get(user, {})
             if all(seen.get(key) == value for key, value in content.items()):
                 return
-            left = deadline - time.monotonic()
-            assert left > 0, f"{user} is not {content}, but {seen}"
-            self.look(int(left * 1_000) + 1)
+            remaining = deadline - time.monotonic()
+            assert remaining > 0, f"{user} is not {content}, but {seen}"
+            self.poll(int(remaining * 1_000) + 1)
 
 
 @pytest.mark.ci
@@ -54,38 +54,38 @@ def test_presence_reaches_room_members_on_every_node_and_expires_with_a_dead_nod
     bert.join(room)
     carl = Client.register(third.port, "carl")
     carl.create_room()
-    bert_sees, carl_sees = Watcher(bert), Watcher(carl)
+    bert_watcher, carl_watcher = Watcher(bert), Watcher(carl)
     status = f"/_matrix/client/v3/presence/{anna.user}/status"
 
     anna.sync()
-    bert_sees.wait_for(anna.user, TOLD_SECONDS, presence="online", currently_active=True)
+    bert_watcher.wait_for(anna.user, DELIVERY_SECONDS, presence="online", currently_active=True)
     anna.put(status, {"presence": "unavailable", "status_msg": "at lunch"})
-    bert_sees.wait_for(anna.user, TOLD_SECONDS, presence="unavailable", status_msg="at lunch")
+    bert_watcher.wait_for(anna.user, DELIVERY_SECONDS, presence="unavailable", status_msg="at lunch")
     assert bert.get(status)["status_msg"] == "at lunch"
     try:
-        raise AssertionError(f"carl was told: {carl.get(status)}")
+        raise AssertionError(f"carl could read the presence: {carl.get(status)}")
     except Refused as refused:
         assert refused.status == 403
-    # Another of her devices, at another node, is busier.
-    desk = Client.login(third.port, "anna")
-    desk.get("/_matrix/client/v3/sync?set_presence=online")
-    bert_sees.wait_for(anna.user, TOLD_SECONDS, presence="online", status_msg="at lunch")
-    # Nobody's word holds for longer than a minute.
+    # A second device, on another node, has a more active state, which takes precedence.
+    desktop = Client.login(third.port, "anna")
+    desktop.get("/_matrix/client/v3/sync?set_presence=online")
+    bert_watcher.wait_for(anna.user, DELIVERY_SECONDS, presence="online", status_msg="at lunch")
+    # A presence state expires after a minute, so set it again.
     anna.put(status, {"presence": "unavailable", "status_msg": "at lunch"})
-    desk.put(status, {"presence": "offline", "status_msg": "at lunch"})
-    bert_sees.wait_for(anna.user, TOLD_SECONDS, presence="unavailable")
+    desktop.put(status, {"presence": "offline", "status_msg": "at lunch"})
+    bert_watcher.wait_for(anna.user, DELIVERY_SECONDS, presence="unavailable")
 
     anna.put(status, {"presence": "online"})
-    bert_sees.wait_for(anna.user, TOLD_SECONDS, presence="online")
+    bert_watcher.wait_for(anna.user, DELIVERY_SECONDS, presence="online")
     first.kill()
     died = time.monotonic()
-    bert_sees.wait_for(anna.user, DEAD_NODE_SECONDS, presence="offline")
-    context.note(f"offline {time.monotonic() - died:.0f} s after her node died")
-    carl_sees.look(0)
-    assert anna.user not in carl_sees.seen, "carl shares no room with her"
+    bert_watcher.wait_for(anna.user, DEAD_NODE_SECONDS, presence="offline")
+    context.note(f"offline {time.monotonic() - died:.0f} s after the user's node died")
+    carl_watcher.poll(0)
+    assert anna.user not in carl_watcher.seen, "carl received the presence of a user with whom he shares no room"
 
-    # It comes back knowing nobody, and is told by the others.
+    # The restarted node has no presence data and receives it from the other nodes.
     first.start()
-    desk.get("/_matrix/client/v3/sync?set_presence=online")
-    at_home = Watcher(bert.twin(first.port))
-    at_home.wait_for(anna.user, TOLD_SECONDS, presence="online")
+    desktop.get("/_matrix/client/v3/sync?set_presence=online")
+    restarted_watcher = Watcher(bert.clone(first.port))
+    restarted_watcher.wait_for(anna.user, DELIVERY_SECONDS, presence="online")

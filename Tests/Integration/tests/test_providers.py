@@ -1,4 +1,4 @@
-"""Logging in with an account that people have elsewhere: at a real lemonldap-ng."""
+"""Login with an external OIDC identity, tested against a real LemonLDAP::NG."""
 
 import json
 from urllib.parse import urlencode
@@ -23,21 +23,21 @@ PAGES = "/_matrix/client/unstable/warbler"
 
 
 def _company(issuer):
-    """Settings of a node."""
+    """Returns the node settings for the provider."""
     client = {"client_id": "warbler", "client_secret": SECRET}
     return {"oidc_providers": [{"idp_id": "company", "idp_name": "Company", "issuer": issuer, "allow_private_address": True, **client}]}
 
 
 def _visit(browser, provider, name, link="provider/company"):
-    """Goes to the provider by the page's link, logs in there, and comes back to the page after."""
+    """Follows the page's link to the provider, logs in, and returns the page after the callback."""
     assert browser.follow(link).status == 303, browser.page.body
     browser.open(provider.log_in(browser.page.headers["location"], name))
     assert browser.page.status == 303, browser.page.body
     return browser.follow("")
 
 
-def _is_told(browser, app, provider):
-    """Whether the page says that the provider is away. A node believes for a second that it is there."""
+def _reports_outage(browser, app, provider):
+    """Returns whether the login page reports an outage. A node caches the provider's availability for 1 s."""
     browser.open(app.address())
     assert browser.follow("provider/company").status == 303, browser.page.body
     return not browser.page.headers["location"].startswith(provider.issuer)
@@ -54,17 +54,17 @@ def test_oidc_login_logout_and_provider_outage_work_with_lemonldap(context):
         ports = [node.port for node in three.nodes.values()]
         Client.register(ports[0], "rtyler", PASSWORD).close()
 
-        # Who is new gets an account; each step is at another node.
+        # A new user gets an account. Each step uses a different node.
         app = App(ports[:], "PIGEON")
         browser = Browser(ports)
         browser.open(app.address())
         page = _visit(browser, provider, "dwho")
         assert page.status == 200 and b"@dwho:" in page.body, page.body
         assert browser.fill().status == 303, browser.page.body
-        given = app.exchange(answer(browser.page.headers["location"])["code"])
-        assert device_of(ports[0], given["access_token"]) == "PIGEON"
+        tokens = app.exchange(answer(browser.page.headers["location"])["code"])
+        assert device_of(ports[0], tokens["access_token"]) == "PIGEON"
 
-        # Where the name is taken, its owner links both.
+        # If the user name is taken, the account's owner can link the external identity.
         other = Browser(ports)
         other.open(app.address())
         assert _visit(other, provider, "rtyler").status == 403
@@ -78,25 +78,25 @@ def test_oidc_login_logout_and_provider_outage_work_with_lemonldap(context):
         assert shown["linked_identities"] == ["company rtyler"], shown
         assert b"@rtyler:" in _visit(other, provider, "rtyler").body, other.page.body
 
-        # Whoever logs out there is logged out of these pages, and not of their apps.
+        # A logout at the provider ends the browser session but not the Matrix sessions.
         browser.open(f"{base}{PAGES}/account")
         assert b'name="password"' not in browser.page.body
         form = urlencode({"logout_token": provider.logout_token("dwho", "1")}).encode()
         with Connection(ports[1]) as connection:
-            told = connection.request("POST", f"{PAGES}/logout/company", form)
-        assert told.status == 200, told.body
+            response = connection.request("POST", f"{PAGES}/logout/company", form)
+        assert response.status == 200, response.body
         browser.open(f"{base}{PAGES}/account")
         assert b'name="password"' in browser.page.body
-        assert device_of(ports[2], given["access_token"]) == "PIGEON"
+        assert device_of(ports[2], tokens["access_token"]) == "PIGEON"
 
-        # While it is away, who is in stays in, and passwords work.
+        # During a provider outage, existing sessions and password logins still work.
         provider.stop()
-        eventually(lambda: _is_told(browser, app, provider), "the login page reports the provider's outage")
+        eventually(lambda: _reports_outage(browser, app, provider), "the login page reports the provider's outage")
         assert browser.follow("").status == 503, browser.page.body
         assert browser.fill().status == 200
         assert browser.fill(user="rtyler", password=PASSWORD).status == 200, browser.page.body
         assert browser.fill().status == 303, browser.page.body
-        assert device_of(ports[0], app.renew(given["refresh_token"])["access_token"]) == "PIGEON"
+        assert device_of(ports[0], app.renew(tokens["refresh_token"])["access_token"]) == "PIGEON"
 
 
 @pytest.mark.timeout(240)
@@ -109,9 +109,9 @@ def test_cross_site_oidc_callback_works_only_in_the_browser_that_started_it(cont
     both.write_text(web.certificate.chain.read_text() + web.certificate.key.read_text())
     front = f"listen provider\n    bind 127.0.0.1:{port} ssl crt {both}\n    server portal 127.0.0.1:{inner}"
 
-    def sent_there(app):
+    def open_provider_login(app):
         window = web.window()
-        # The provider's would move the focus while somebody types.
+        # The provider's scripts would move the focus during typing.
         window.run_scripts(False)
         window.open(app.address())
         web.look(window, "provider-offered")
@@ -123,25 +123,25 @@ def test_cross_site_oidc_callback_works_only_in_the_browser_that_started_it(cont
     with HAProxy(context.scratch, front), Lemonldap(context.scratch / "provider", inner, callback, issuer) as provider, web:
         eventually(lambda: is_listening(port), "HAProxy listens")
         app = App([web.node.port], "PIGEON", App.site)
-        window = sent_there(app)
+        window = open_provider_login(app)
 
-        # Somebody else logs in there, and has this browser bring their answer.
-        other = sent_there(app)
-        theirs = provider.log_in(other.address, "rtyler")
+        # An attacker logs in at the provider and makes the victim's browser open the callback URL.
+        other = open_provider_login(app)
+        foreign_callback = provider.log_in(other.address, "rtyler")
         lured = web.window(beside=window)
-        lured.open(theirs)
+        lured.open(foreign_callback)
         assert "@rtyler:" not in lured.text, lured.text
         web.look(lured, "provider-foreign-answer")
-        other.open(theirs)
-        assert "@rtyler:" in other.text, f"the answer was good for nobody: {other.text}"
+        other.open(foreign_callback)
+        assert "@rtyler:" in other.text, f"the callback also failed in the browser that started the login: {other.text}"
 
-        # The way back begins on the other site, and the cookie has to come along.
+        # The redirect starts on the provider's site, and the browser must still send the cookie.
         window.ask("Page.bringToFront")
         window.click("input[name=user]")
         log_in(window, "dwho", "dwho")
         assert window.address.startswith(SERVER) and "@dwho:" in window.text, window.text
-        # What the provider's pages do wrong is not ours.
+        # Ignore errors from the provider's pages.
         window.complaints.clear()
         web.look(window, "provider-back")
-        given = app.exchange(answer(allow(window, app))["code"])
-        assert device_of(web.node.port, given["access_token"]) == "PIGEON"
+        tokens = app.exchange(answer(allow(window, app))["code"])
+        assert device_of(web.node.port, tokens["access_token"]) == "PIGEON"

@@ -1,4 +1,4 @@
-"""Phones that sleep are woken by whichever node is left."""
+"""Push notification delivery, including failover between nodes."""
 
 import threading
 
@@ -6,10 +6,10 @@ import pytest
 
 from harness.cluster import Cluster
 from harness.matrix import Client
-from harness.people import PATIENCE
+from harness.cluster_chat import TIMEOUT_SECONDS
 from harness.push_gateway import PushGateway
 
-from .test_relations import Roamer
+from .test_relations import RoamingClient
 
 
 @pytest.mark.timeout(180)
@@ -18,74 +18,74 @@ def test_unread_messages_are_pushed_despite_node_kills(context):
     with PushGateway() as gateway:
         cluster = Cluster(context, 3, settings)
         ports = [node.port for node in cluster.nodes.values()]
-        people = []
+        users = []
         for number in range(6):
             account = Client.register(ports[number % 3], f"user{number}")
-            account.connection.timeout = PATIENCE
+            account.connection.timeout = TIMEOUT_SECONDS
             account.post("/_matrix/client/v3/pushers/set", gateway.pusher(f"phone{number}"))
-            people.append(account)
-        room = people[0].create_room(preset="public_chat")
-        for account in people[1:]:
+            users.append(account)
+        room = users[0].create_room(preset="public_chat")
+        for account in users[1:]:
             account.join(room)
-        speaker = Roamer(people[0], ports)
-        said = []
+        sender = RoamingClient(users[0], ports)
+        sent = []
 
-        def told(number):
-            """Events that one phone was told of, in that order."""
+        def pushed(number):
+            """Returns the IDs of the events pushed to one device, in order."""
             key = f"phone{number}"
             return [
-                one["event_id"] for one in gateway.told
+                one["event_id"] for one in gateway.notifications
                 if "event_id" in one and one["devices"][0]["pushkey"] == key
             ]  # fmt: skip
 
-        def everybody_knows(_):
-            return all(set(said) <= set(told(number)) for number in range(1, 6))
+        def all_pushed(_):
+            return all(set(sent) <= set(pushed(number)) for number in range(1, 6))
 
         kills = 0
         for _ in range(3):
-            said += [speaker.say(room, {"msgtype": "m.text", "body": "x"}) for _ in range(10)]
+            sent += [sender.send_text(room, {"msgtype": "m.text", "body": "x"}) for _ in range(10)]
             victim = cluster.busiest()
             victim.kill()
             kills += 1
-            said += [speaker.say(room, {"msgtype": "m.text", "body": "x"}) for _ in range(10)]
-            gateway.wait_until(everybody_knows)
+            sent += [sender.send_text(room, {"msgtype": "m.text", "body": "x"}) for _ in range(10)]
+            gateway.wait_until(all_pushed)
             victim.start()
-            cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1)
+            cluster.wait_until(lambda status: status["failure_tolerance"] == 1)
         repeated = 0
         for number in range(1, 6):
-            events = told(number)
+            events = pushed(number)
             repeated += len(events) - len(set(events))
             first = list(dict.fromkeys(events))
-            assert first == said, "a phone is told of events in their order"
-        # Each death may come between an answer and its record, once for each phone.
+            assert first == sent, "events were pushed out of order"
+        # Each kill can occur between the gateway's response and its log entry, once per device.
         assert repeated <= kills * 5, repeated
-        assert told(0) == [], "nobody is told of what they said"
-        assert all(one["counts"]["unread"] == 1 for one in gateway.told if "event_id" in one)
-        assert not any("content" in one for one in gateway.told)
+        assert pushed(0) == [], "the sender received a push for their own message"
+        assert all(one["counts"]["unread"] == 1 for one in gateway.notifications if "event_id" in one)
+        assert not any("content" in one for one in gateway.notifications)
 
-        # One reads at another node: the number on the phone goes.
-        with people[1].twin(ports[2]) as reader:
-            reader.post(reader.room_path(room, f"receipt/m.read/{said[-1]}"), {})
+        # A read receipt on another node clears the device's unread count.
+        with users[1].clone(ports[2]) as reader:
+            reader.post(reader.room_path(room, f"receipt/m.read/{sent[-1]}"), {})
         gateway.wait_until(
-            lambda all_told: any(
+            lambda notifications: any(
                 one["counts"]["unread"] == 0 and one["devices"][0]["pushkey"] == "phone1"
-                for one in all_told
+                for one in notifications
             )
         )
-        context.note(f"{len(said)} messages to 5 phones, {repeated} told twice in {kills} deaths")
+        context.note(f"{len(sent)} messages to 5 phones, {repeated} pushed twice in {kills} node kills")
 
 
 @pytest.mark.ci
 @pytest.mark.timeout(120)
 def test_delayed_push_omits_erased_content(context):
-    asked, is_back = threading.Event(), threading.Event()
+    was_called, is_back = threading.Event(), threading.Event()
 
-    def answer(notification):
+    def respond(notification):
         status = 200 if is_back.is_set() else 503
-        asked.set()
+        was_called.set()
         return status
 
-    with PushGateway(answer) as gateway:
+    with PushGateway(respond) as gateway:
         node = context.node(settings={"push": {"allowed_private_networks": ["127.0.0.1"], "include_content": True}}).start()
         anna, ben, cleo = (Client.register(node.port, name) for name in ("anna", "ben", "cleo"))
         room = ben.create_room(preset="public_chat")
@@ -93,12 +93,12 @@ def test_delayed_push_omits_erased_content(context):
             other.join(room)
         ben.post("/_matrix/client/v3/pushers/set", gateway.pusher("phone") | {"data": {"url": gateway.url}})
         anna.send(room, "1", "a secret")
-        assert asked.wait(30)
+        assert was_called.wait(30)
         node.cli("user", "deactivate", "anna", "--erase", "--yes", timeout=90)
         is_back.set()
         cleo.send(room, "1", "hello")
-        gateway.wait_until(lambda told: any(one.get("content", {}).get("body") == "hello" for one in told))
-        assert "a secret" not in str(gateway.told)
+        gateway.wait_until(lambda pushed: any(one.get("content", {}).get("body") == "hello" for one in pushed))
+        assert "a secret" not in str(gateway.notifications)
         node.stop()
 
 
@@ -114,10 +114,10 @@ def test_unlocked_user_receives_pending_pushes_but_none_from_before_joining(cont
             other.join(room)
             other.post("/_matrix/client/v3/pushers/set", gateway.pusher(other.user))
 
-        def await_push(person, event):
-            wanted = (event, person.user)
+        def await_push(client, event):
+            wanted = (event, client.user)
             gateway.wait_until(
-                lambda told: wanted in [(one.get("event_id"), one["devices"][0]["pushkey"]) for one in told], 30
+                lambda pushed: wanted in [(one.get("event_id"), one["devices"][0]["pushkey"]) for one in pushed], 30
             )
 
         first = anna.send(room, "2", "to both")

@@ -1,4 +1,4 @@
-"""What a machine that starts again finds: a bare environment, perhaps no disk, perhaps several nodes."""
+"""Startup after a reboot: a minimal environment, an unmounted disk, and several local nodes."""
 
 import fcntl
 import os
@@ -19,18 +19,18 @@ def test_unmounted_data_directory_does_not_start_a_new_server(context):
     node = context.node().start()
     node.create_account("anna", "a long password")
     node.stop()
-    away = node.data.with_name("away")
-    node.data.rename(away)
+    moved = node.data.with_name("away")
+    node.data.rename(moved)
     node.data.mkdir(mode=0o700)
     node.launch()
     assert node.wait_exit() == 78, node.log_tail()
     assert "E-NODE-EMPTY" in node.log_tail(3), node.log_tail()
-    assert not (node.data / "identity").exists(), "it began a new server"
+    assert not (node.data / "identity").exists(), "the node initialised a new server"
     shutil.rmtree(node.data)
-    away.rename(node.data)
+    moved.rename(node.data)
     node.start()
     assert "@anna:" in node.cli("user", "list").stdout
-    # Somebody who means it can begin anew.
+    # An administrator can still create a new server deliberately.
     node.stop()
     shutil.rmtree(node.data)
     Path(f"{node.key}.folders").unlink()
@@ -47,11 +47,11 @@ def test_deploy_run_starts_from_cron_without_swift_or_a_login_session(context):
         done = run("--listen", f"127.0.0.1:{free_port()}")
         assert done.returncode == 0 and "Warbler is running" in done.stdout, done.stdout + done.stderr
         assert run("--stop").returncode == 0
-        # The first start was in a login, whose folder is gone.
+        # Simulate a first start in a login session whose runtime directory no longer exists.
         text = config.read_text()
-        place = next(line for line in text.splitlines() if "socket_path:" in line)
+        socket_line = next(line for line in text.splitlines() if "socket_path:" in line)
         gone = f"/run/user/{user}/warbler/admin.sock"
-        config.write_text(text.replace(place, f'{place.partition(":")[0]}: "{gone}"'))
+        config.write_text(text.replace(socket_line, f'{socket_line.partition(":")[0]}: "{gone}"'))
         done = run()
         assert done.returncode == 0 and "Warbler is running" in done.stdout, done.stdout + done.stderr
         # An edited configuration causes a restart, unless it is invalid.
@@ -88,17 +88,17 @@ def test_deploy_run_manages_all_local_nodes_when_the_first_is_dead(context):
     try:
         done = run("--nodes", "3", "--listen", f"127.0.0.1:{free_port(3)}")
         assert done.returncode == 0 and "A cluster of 3 nodes" in done.stdout, done.stdout + done.stderr
-        pids, said = running(0)
-        assert len(pids) == 3 and "nodes up" in said, said
+        pids, output = running(0)
+        assert len(pids) == 3 and "nodes up" in output, output
         first = os.pidfd_open(pids[0])
         signal.pidfd_send_signal(first, signal.SIGKILL)
         select.select([first], [], [])
         os.close(first)
-        left, said = running(3)
-        assert left == pids[1:] and "is not running" in said and "nodes up" in said, said
+        remaining, output = running(3)
+        assert remaining == pids[1:] and "is not running" in output and "nodes up" in output, output
         done = run()
         assert done.returncode == 0, done.stdout + done.stderr
-        assert running(0)[0][1:] == left, "those that ran were started again"
+        assert running(0)[0][1:] == remaining, "running nodes were restarted"
     finally:
         run("--stop")
     assert running(3)[0] == []

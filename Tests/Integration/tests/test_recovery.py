@@ -1,4 +1,4 @@
-"""Most of a cluster is gone for good, and one node goes on with what it has."""
+"""Quorum loss recovery: most nodes are permanently lost, and a survivor continues with its own data."""
 
 import json
 import shutil
@@ -11,10 +11,10 @@ from harness.cluster import Cluster
 from harness.history import History, check_room, page_to_start
 from harness.matrix import Client
 from harness.node import NotReady
-from harness.people import talk
+from harness.cluster_chat import start_chat
 
-from .test_record_restored import lines
-from .test_snapshots import FEW, told
+from .test_audit_log_restore import lines
+from .test_snapshots import FEW, read_messages
 
 
 @pytest.mark.ci
@@ -22,128 +22,128 @@ from .test_snapshots import FEW, told
 def test_last_node_recovers_after_two_of_three_are_lost(context):
     three = Cluster(context, 3, FEW)
     history = History()
-    room, accounts, talkers = talk(three, history)
-    assert history.wait_for(200, 60), "nobody is answered"
-    left, gone, asleep = three.nodes["b"], three.nodes["a"], three.nodes["c"]
-    refused = left.cli("cluster", "recover", "--yes", check=False)
+    room, accounts, senders = start_chat(three, history)
+    assert history.wait_for(200, 60), "too few sends were acknowledged"
+    survivor, destroyed, offline = three.nodes["b"], three.nodes["a"], three.nodes["c"]
+    refused = survivor.cli("cluster", "recover", "--yes", check=False)
     assert refused.returncode == 1 and "E-CLUSTER-QUORUM" in refused.stderr, refused
-    gone.kill()
-    refused = left.cli("cluster", "recover", "--yes", check=False)
-    assert refused.returncode == 1, "two of three are enough"
-    gone.start()
-    three.wait_until(lambda seen: seen["failure_tolerance"] == 1, left)
-    recorded = lines(left)
-    # What is left has not heard the last of it.
-    left.kill()
-    assert history.wait_for(history.acknowledged + 100, 60), "two of three do not go on"
-    # What a client was told, by the clock on the wall.
+    destroyed.kill()
+    refused = survivor.cli("cluster", "recover", "--yes", check=False)
+    assert refused.returncode == 1, "recovery was allowed although two of three nodes form a quorum"
+    destroyed.start()
+    three.wait_until(lambda status: status["failure_tolerance"] == 1, survivor)
+    recorded = lines(survivor)
+    # The survivor misses the most recent writes.
+    survivor.kill()
+    assert history.wait_for(history.acknowledged + 100, 60), "two of three nodes make no progress"
+    # Converts the monotonic times of acknowledgements to wall-clock time.
     offset = time.time() - time.monotonic()
-    gone.kill()
-    asleep.kill()
-    shutil.rmtree(gone.data)
-    for talker in talkers:
-        talker.is_over.set()
-    left.launch()
-    three.wait_until(lambda seen: seen["quorum"] != "yes", left)
+    destroyed.kill()
+    offline.kill()
+    shutil.rmtree(destroyed.data)
+    for sender in senders:
+        sender.is_over.set()
+    survivor.launch()
+    three.wait_until(lambda status: status["quorum"] != "yes", survivor)
 
-    plan = json.loads(left.cli("cluster", "recover", "--json").stdout)
+    plan = json.loads(survivor.cli("cluster", "recover", "--json").stdout)
     until = plan["complete_until"] // 1000
     assert len(plan["partitions"]) == 11, plan
-    assert left.is_running(), "a dry run changes nothing"
-    done = json.loads(left.cli("cluster", "recover", "--yes", "--json", timeout=120).stdout)
+    assert survivor.is_running(), "the dry run stopped the node"
+    done = json.loads(survivor.cli("cluster", "recover", "--yes", "--json", timeout=120).stdout)
     assert done["complete_until"] // 1000 >= until, (done, plan)
-    for talker in talkers:
-        talker.end()
-    with accounts[0].twin(left.port) as client:
+    for sender in senders:
+        sender.end()
+    with accounts[0].clone(survivor.port) as client:
         events = page_to_start(client, room)
         sends = history.snapshot()
         check_room(events, [one for one in sends if one.ended + offset < until], complete=False)
         shown = {event["event_id"] for event in events}
         missing = [one for one in sends if one.event not in shown]
-        assert len(missing) >= 90, "nobody can have heard what was said to the others"
+        assert len(missing) >= 90, "the survivor has messages that were sent while it was down"
         context.note(f"{len(events)} events, {len(missing)} missing, of {len(sends)} acknowledged")
         client.send(room, "after", "we go on")
         again = client.create_room()
         client.send(again, "after", "in a new room, too")
-    assert left.cli("rebuild").returncode == 0
-    assert recorded and lines(left)[: len(recorded)] == recorded
-    assert [one["outcome"] for one in lines(left, "cluster.recover") if "restore_point" in one] == ["started", "succeeded"]
+    assert survivor.cli("rebuild").returncode == 0
+    assert recorded and lines(survivor)[: len(recorded)] == recorded
+    assert [one["outcome"] for one in lines(survivor, "cluster.recover") if "restore_point" in one] == ["started", "succeeded"]
 
-    # A node that was only asleep is no part of this any more, and disturbs nobody.
-    asleep.launch()
-    one = Cluster(context, 1, FEW, founder=left)
+    # A node that was only offline is no longer a member and does not disrupt the recovered cluster.
+    offline.launch()
+    one = Cluster(context, 1, FEW, founder=survivor)
     for name in "ef":
         one.add(name)
-    one.wait_until(lambda seen: seen["failure_tolerance"] == 1)
-    asleep.kill()
-    # Nor does a line of the new cluster start it again in the old one.
-    refused = one.join(asleep, one.token("again"))
+    one.wait_until(lambda status: status["failure_tolerance"] == 1)
+    offline.kill()
+    # A join token for the new cluster does not restart that node in the old cluster either.
+    refused = one.join(offline, one.token("again"))
     assert refused.returncode == 78 and "--uninstall --purge" in refused.stderr, refused
-    texts = [told(accounts[0].twin(node.port), room) for node in one.running()]
+    texts = [read_messages(accounts[0].clone(node.port), room) for node in one.running()]
     assert texts[0] == texts[1] == texts[2] and len(texts[0]) >= len(events) + 1
 
 
 def _pair(context):
-    """Two nodes, of which the first decides, after a conversation: its client, the room, and what was said."""
+    """Creates two nodes, writes messages and kills the only voter. Returns the cluster, client, room and messages."""
     two = Cluster(context, 2, FEW)
     first = two.nodes["a"]
     anna = Client.register(first.port, "anna")
     room = anna.create_room()
     for number in range(50):
         anna.send(room, f"t{number}", f"word {number}")
-    two.wait_until(lambda seen: {one["lag_entries"] for one in seen["nodes"]} == {0}, first)
-    said = told(anna, room)
+    two.wait_until(lambda status: {one["lag_entries"] for one in status["nodes"]} == {0}, first)
+    messages = read_messages(anna, room)
     first.kill()
-    return two, anna, room, said
+    return two, anna, room, messages
 
 
-def _go_on(node, anna, room, said):
+def _recover_and_send(node, anna, room, messages):
     node.cli("cluster", "recover", "--yes", timeout=120)
-    with anna.twin(node.port) as client:
-        assert told(client, room) == said
+    with anna.clone(node.port) as client:
+        assert read_messages(client, room) == messages
         client.send(room, "after", "we go on")
 
 
 @pytest.mark.timeout(90)
 def test_two_node_cluster_recovers_after_the_voter_loses_its_disk(context):
-    two, anna, room, said = _pair(context)
+    two, anna, room, messages = _pair(context)
     first, second = two.nodes.values()
     for path in first.data.iterdir():
         if path.name not in ("keys", "identity", "peers"):
             shutil.rmtree(path) if path.is_dir() else path.unlink()
     first.launch()
-    seen = two.wait_until(
-        lambda seen: seen["nodes_up"] == "2 of 2" and seen["quorum"] != "yes", second
+    status = two.wait_until(
+        lambda status: status["nodes_up"] == "2 of 2" and status["quorum"] != "yes", second
     )
-    assert "cluster recover" in seen["next_step"], seen
-    seen = two.wait_until(lambda seen: True, first)
-    assert seen["quorum"].startswith("unknown"), seen
-    _go_on(second, anna, room, said)
+    assert "cluster recover" in status["next_step"], status
+    status = two.wait_until(lambda status: True, first)
+    assert status["quorum"].startswith("unknown"), status
+    _recover_and_send(second, anna, room, messages)
 
 
 @pytest.mark.timeout(90)
 def test_two_node_voter_that_lost_its_last_write_refers_to_the_other_node(context):
-    two, anna, room, said = _pair(context)
+    two, anna, room, messages = _pair(context)
     first, second = two.nodes.values()
     log, _ = write_ahead.largest(first)
     content = bytearray(log.read_bytes())
-    # Behind what people were promised may lie a clock floor, or a line that nobody has heard of yet.
-    promised = [one for one in write_ahead.writes(first, log) if any(name.isdigit() for name, _ in one.records)]
-    content[promised[-1].end - 40] ^= 1
+    # The last acknowledged write may be followed by a clock floor or an unacknowledged audit entry.
+    acknowledged_writes = [one for one in write_ahead.writes(first, log) if any(name.isdigit() for name, _ in one.records)]
+    content[acknowledged_writes[-1].end - 40] ^= 1
     log.write_bytes(content)
-    # The other may notice first, and has this one end. Its next start is certain.
+    # The other node may detect the loss first and make this node exit. The next start always reports it.
     for _ in range(2):
         try:
             first.start(30)
             first.wait_exit()
-        except NotReady as problem:
-            assert problem.status == 74, first.log_tail()
+        except NotReady as error:
+            assert error.status == 74, first.log_tail()
         if "E-CLUSTER-VOTER" in first.log_text():
             break
     assert "E-CLUSTER-VOTER" in first.log_text(), first.log_tail()
-    seen = two.wait_until(lambda seen: seen["quorum"] != "yes", second)
-    assert "cluster recover" in seen["next_step"], seen
-    _go_on(second, anna, room, said)
+    status = two.wait_until(lambda status: status["quorum"] != "yes", second)
+    assert "cluster recover" in status["next_step"], status
+    _recover_and_send(second, anna, room, messages)
 
 
 @pytest.mark.timeout(180)
@@ -154,7 +154,7 @@ def test_last_node_recovers_despite_a_damaged_log(context):
     room = anna.create_room()
     for number in range(300):
         anna.send(room, f"t{number}", f"{number} says " + "a lot " * 50)
-    said = told(anna, room)
+    messages = read_messages(anna, room)
     for one in three.running():
         one.stop()
     copy = context.scratch / "copy"
@@ -162,21 +162,21 @@ def test_last_node_recovers_despite_a_damaged_log(context):
     wal, size = write_ahead.largest(node)
     writes = write_ahead.writes(node, wal)
     blocks = range(write_ahead.HEADER_BYTES + 99, size, write_ahead.BLOCK_BYTES)
-    hit = [byte for byte in blocks if "keys" in dict(write_ahead.at_stake(writes, byte))]
-    # While the others were stopped, records may have come that nobody agreed to: they are no loss.
+    hit = [byte for byte in blocks if "keys" in dict(write_ahead.records_at_risk(writes, byte))]
+    # Entries appended while the other nodes were stopped are uncommitted and do not count as lost.
     node.launch()
-    three.wait_until(lambda seen: seen["nodes_up"] == "1 of 3", node)
+    three.wait_until(lambda status: status["nodes_up"] == "1 of 3", node)
     plan = json.loads(node.cli("cluster", "recover", "--json").stdout)
     node.kill()
-    agreed = {
+    committed = {
         row["partition"]: row["entries"] - row["unacknowledged_entries"] for row in plan["partitions"]
     }
 
     def losses(write):
-        """What is lost of keys is in the rows, and a clock floor is no loss."""
-        return {(name, index) for name, index in write.records if name != "keys" and index <= agreed[name]}
+        """Returns the committed entries of a write. Keys are also in the state store, and clock floors do not count."""
+        return {(name, index) for name, index in write.records if name != "keys" and index <= committed[name]}
 
-    # Behind the last write there is nothing that would show how much was lost.
+    # Nothing follows the last write that could show how much was lost.
     last = [one for one in writes if losses(one)][-1]
     damage = {"keys": hit[-1], "its end": blocks[-1], "its last write": last.end - 99}
     for name, byte in damage.items():
@@ -186,18 +186,18 @@ def test_last_node_recovers_despite_a_damaged_log(context):
             file.seek(byte)
             file.write(b"oops")
         node.launch()
-        three.wait_until(lambda seen: seen["nodes_up"] == "1 of 3", node)
+        three.wait_until(lambda status: status["nodes_up"] == "1 of 3", node)
         plan = json.loads(node.cli("cluster", "recover", "--json").stdout)
         lost = sum(row["missing_entries"] for row in plan["partitions"])
-        at_stake = losses(next(one for one in writes if byte < one.end))
-        assert lost > 0 or not at_stake, (name, at_stake, plan)
+        records_at_risk = losses(next(one for one in writes if byte < one.end))
+        assert lost > 0 or not records_at_risk, (name, records_at_risk, plan)
         node.cli("cluster", "recover", "--yes", timeout=120)
-        with anna.twin(node.port) as client:
-            shown = told(client, room)
-            assert len(said) - lost <= len(shown) and set(map(str, shown)) <= set(map(str, said))
+        with anna.clone(node.port) as client:
+            shown = read_messages(client, room)
+            assert len(messages) - lost <= len(shown) and set(map(str, shown)) <= set(map(str, messages))
             client.send(room, "on", "and on we go")
             Client.login(node.port, anna.user).create_room()
-        context.note(f"{name}: {lost} records, {len(said) - len(shown)} of {len(said)} messages lost")
+        context.note(f"{name}: {lost} log entries, {len(messages) - len(shown)} of {len(messages)} messages lost")
         node.stop()
 
 
@@ -207,31 +207,31 @@ def test_recovery_merges_both_survivors_after_three_of_five_nodes_are_lost(conte
     history = History()
     names = list(five.nodes)
     leads = {one["name"]: one["leader_count"] for one in five.status()["nodes"]}
-    # Whoever leads nothing can be held back, and nobody else notices.
+    # A node that leads no partition can fall behind without affecting clients.
     five.nodes["a"].cli("cluster", "transfer-leadership", names[1])
     behind, ahead = five.nodes["e"], five.nodes["d"]
-    five.wait_until(lambda seen: {one["leader_count"] for one in seen["nodes"][2:]} == {0})
+    five.wait_until(lambda status: {one["leader_count"] for one in status["nodes"][2:]} == {0})
     ports = [five.nodes[name].port for name in "abce"]
-    room, accounts, talkers = talk(five, history, roams=False, ports=ports)
-    assert history.wait_for(100, 60), f"nobody is answered: {leads}"
+    room, accounts, senders = start_chat(five, history, roams=False, ports=ports)
+    assert history.wait_for(100, 60), f"too few sends were acknowledged: {leads}"
     behind.kill()
     before = history.acknowledged
-    assert history.wait_for(before + 100, 60), "four of five do not go on"
+    assert history.wait_for(before + 100, 60), "four of five nodes make no progress"
     for name in "abc":
         five.nodes[name].kill()
-    for talker in talkers:
-        talker.is_over.set()
+    for sender in senders:
+        sender.is_over.set()
     behind.launch()
-    five.wait_until(lambda seen: seen["nodes_up"] == "2 of 5" and seen["quorum"] != "yes", behind)
+    five.wait_until(lambda status: status["nodes_up"] == "2 of 5" and status["quorum"] != "yes", behind)
     plan = json.loads(behind.cli("cluster", "recover", "--json").stdout)
     assert any(row["source"] != "this node" for row in plan["partitions"]), plan
     behind.cli("cluster", "recover", "--yes", timeout=120)
-    for talker in talkers:
-        talker.end()
-    with accounts[0].twin(behind.port) as client:
+    for sender in senders:
+        sender.end()
+    with accounts[0].clone(behind.port) as client:
         shown = {event["event_id"] for event in page_to_start(client, room)}
     missing = [one for one in history.snapshot() if one.event not in shown]
     context.note(f"{len(shown)} events, {len(missing)} missing")
-    # What two of five had, three of five had; the last few may have been with the other three only.
+    # Committed entries were on three of five nodes. The last few may have been only on the three lost nodes.
     assert len(missing) < 5, f"{len(missing)} of {history.acknowledged} are missing"
     ahead.kill()

@@ -1,4 +1,4 @@
-"""What events say of each other: edits, reactions and threads, told alike by all nodes."""
+"""Event relations: all nodes return the same edits, reactions and threads."""
 
 from urllib.parse import quote
 
@@ -6,23 +6,23 @@ import pytest
 
 from harness.cluster import Cluster
 from harness.matrix import Client, Refused, now
-from harness.people import PATIENCE
+from harness.cluster_chat import TIMEOUT_SECONDS
 
 
-class Roamer:
-    """One person who goes to another node where theirs does not answer, and repeats what they said."""
+class RoamingClient:
+    """A client that retries a request on the next node when its current node does not respond."""
 
     def __init__(self, account, ports):
         self.account = account
         self.ports = ports
         self.number = 0
 
-    def say(self, room, body, kind="m.room.message"):
+    def send_text(self, room, body, kind="m.room.message"):
         self.number += 1
         path = self.account.room_path(room, f"send/{kind}/{self.number}")
         deadline = now() + 60
         while True:
-            with self.account.twin(self.ports[0]) as client:
+            with self.account.clone(self.ports[0]) as client:
                 try:
                     return client.put(path, body)["event_id"]
                 except OSError:
@@ -30,7 +30,7 @@ class Roamer:
                 except Refused as refused:
                     if refused.status < 500:
                         raise
-            assert now() < deadline, "nobody answers"
+            assert now() < deadline, "no node responds"
             self.ports = self.ports[1:] + self.ports[:1]
 
     def relate(self, room, kind, target, key=None):
@@ -39,18 +39,18 @@ class Roamer:
             body["m.new_content"] = {"msgtype": "m.text", "body": f"edited {self.number}"}
         if key:
             body["m.relates_to"]["key"] = key
-        return self.say(room, body, "m.reaction" if key else "m.room.message")
+        return self.send_text(room, body, "m.reaction" if key else "m.room.message")
 
 
 def _pages(client, room, path):
-    """All event IDs of a list that comes in pages."""
-    found, place = [], ""
+    """Returns all event IDs from a paginated endpoint."""
+    found, cursor = [], ""
     while True:
-        page = client.get(f"/_matrix/client/v1/rooms/{quote(room)}/{path}limit=7{place}")
+        page = client.get(f"/_matrix/client/v1/rooms/{quote(room)}/{path}limit=7{cursor}")
         found += [event["event_id"] for event in page["chunk"]]
         if "next_batch" not in page:
             return found
-        place = f"&from={quote(page['next_batch'])}"
+        cursor = f"&from={quote(page['next_batch'])}"
 
 
 @pytest.mark.ci
@@ -58,17 +58,17 @@ def _pages(client, room, path):
 def test_nodes_agree_on_edits_reactions_and_threads_despite_a_node_kill(context):
     cluster = Cluster(context, 3, {"partitions": {"count": 8}})
     ports = [node.port for node in cluster.nodes.values()]
-    people = []
+    users = []
     for number, port in enumerate(ports):
         account = Client.register(port, f"user{number}")
-        account.connection.timeout = PATIENCE
-        people.append(Roamer(account, ports[number:] + ports[:number]))
-    anna, ben, carl = people
+        account.connection.timeout = TIMEOUT_SECONDS
+        users.append(RoamingClient(account, ports[number:] + ports[:number]))
+    anna, ben, carl = users
     room = anna.account.create_room(preset="public_chat")
     for other in (ben, carl):
         other.account.join(room)
 
-    roots = [anna.say(room, {"msgtype": "m.text", "body": f"root {number}"}) for number in range(3)]
+    roots = [anna.send_text(room, {"msgtype": "m.text", "body": f"root {number}"}) for number in range(3)]
     replies = {root: [] for root in roots}
     edits, reactions = {}, []
     victim = None
@@ -81,36 +81,36 @@ def test_nodes_agree_on_edits_reactions_and_threads_despite_a_node_kill(context)
         replies[root].append(reply)
         edits[reply] = ben.relate(room, "m.replace", reply)
         reactions.append(carl.relate(room, "m.annotation", reply, "+1"))
-    # The last of one thread is taken back, and another thread is the latest by that.
-    gone = replies[roots[2]].pop()
-    path = ben.account.room_path(room, f"redact/{quote(gone)}/gone")
-    with ben.account.twin(cluster.running()[0].port) as client:
+    # Redacting the last reply of one thread makes another thread the most recent.
+    redacted = replies[roots[2]].pop()
+    path = ben.account.room_path(room, f"redact/{quote(redacted)}/gone")
+    with ben.account.clone(cluster.running()[0].port) as client:
         client.put(path, {})
     victim.start()
-    cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1)
+    cluster.wait_until(lambda status: status["failure_tolerance"] == 1)
 
     for port in ports:
-        with carl.account.twin(port) as client:
+        with carl.account.clone(port) as client:
             assert _pages(client, room, "threads?") == [roots[1], roots[0], roots[2]]
             for root in roots:
-                said = replies[root]
+                expected = replies[root]
                 direct = _pages(client, room, f"relations/{quote(root)}/m.thread?dir=f&")
-                assert direct == said, (direct, said)
+                assert direct == expected, (direct, expected)
                 # Each reply with its edit and its reaction.
                 everything = _pages(client, room, f"relations/{quote(root)}?recurse=true&")
-                assert len(everything) == len(set(everything)) == 3 * len(said)
-                told = client.get(client.room_path(room, f"event/{quote(root)}"))["unsigned"]
-                thread = told["m.relations"]["m.thread"]
-                assert thread["count"] == len(said) and not thread["current_user_participated"]
+                assert len(everything) == len(set(everything)) == 3 * len(expected)
+                unsigned = client.get(client.room_path(room, f"event/{quote(root)}"))["unsigned"]
+                thread = unsigned["m.relations"]["m.thread"]
+                assert thread["count"] == len(expected) and not thread["current_user_participated"]
                 latest = thread["latest_event"]
-                assert latest["event_id"] == said[-1]
+                assert latest["event_id"] == expected[-1]
                 bundled = latest["unsigned"]["m.relations"]["m.replace"]
-                assert bundled["event_id"] == edits[said[-1]]
+                assert bundled["event_id"] == edits[expected[-1]]
             try:
                 path = client.room_path(room, f"send/m.reaction/again-{port}")
                 relation = {"rel_type": "m.annotation", "event_id": replies[roots[0]][0], "key": "+1"}
                 client.put(path, {"m.relates_to": relation})
-                raise AssertionError("somebody reacted twice")
+                raise AssertionError("a duplicate reaction was accepted")
             except Refused as refused:
                 assert refused.errcode == "M_DUPLICATE_ANNOTATION", refused
     context.note(f"{len(edits)} replies, edited and reacted to")

@@ -1,4 +1,4 @@
-"""SIGHUP: a new certificate for new connections, another log level, and nothing that is wrong."""
+"""Reloading on SIGHUP: a new certificate for new connections, a new log level, and rejection of invalid input."""
 
 import shutil
 import signal
@@ -13,10 +13,10 @@ from harness.eventually import eventually
 from harness.prerequisites import program
 
 
-def _make_certificate(folder, name, days=30):
+def _make_certificate(directory, name, days=30):
     """A key and a self-signed certificate for localhost, as PEM files."""
     program("openssl")
-    chain, key = folder / f"{name}.pem", folder / f"{name}.key"
+    chain, key = directory / f"{name}.pem", directory / f"{name}.key"
     subprocess.run(
         [
             "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
@@ -29,8 +29,8 @@ def _make_certificate(folder, name, days=30):
     return chain, key
 
 
-class Secure:
-    """One TLS connection that is kept, and the certificate it was made with."""
+class TLSConnection:
+    """A persistent TLS connection and the certificate that the server presented."""
 
     def __init__(self, port):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -43,12 +43,12 @@ class Secure:
     def get(self, path):
         request = f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n"
         self.socket.sendall(request.encode())
-        answer = b""
-        while b"\r\n\r\n" not in answer:
+        response = b""
+        while b"\r\n\r\n" not in response:
             part = self.socket.recv(65536)
             assert part, "the connection was closed"
-            answer += part
-        head, _, body = answer.partition(b"\r\n\r\n")
+            response += part
+        head, _, body = response.partition(b"\r\n\r\n")
         length = next(
             int(line.split(b":")[1])
             for line in head.lower().split(b"\r\n")
@@ -63,7 +63,7 @@ class Secure:
 
 
 def _wait_log(node, words, since, seconds=20):
-    """Waits until the log, behind `since`, has a line with all of these; the new length."""
+    """Waits for a log line after offset `since` that contains all `words`. Returns the log's new length."""
     return since + len(eventually(
         lambda: node.log_text()[since:], f"a log line contains {words}", seconds,
         until=lambda text: any(all(word in line for word in words) for line in text.splitlines()),
@@ -73,7 +73,7 @@ def _wait_log(node, words, since, seconds=20):
 def _wait_ready(node):
     def is_ready():
         try:
-            with closing(Secure(node.port)) as connection:
+            with closing(TLSConnection(node.port)) as connection:
                 return connection.get("/readyz") == 200
         except OSError:
             assert node.is_running(), "the node has exited"
@@ -104,36 +104,36 @@ def test_sighup_loads_a_valid_certificate_and_keeps_open_connections(context):
     node.write_config()
     node.launch()
     _wait_ready(node)
-    old = Secure(node.port)
+    old = TLSConnection(node.port)
     assert old.get("/_matrix/client/versions") == 200
 
-    def hang_up(*words):
+    def send_sighup(*words):
         length = len(node.log_text())
         node.process.send_signal(signal.SIGHUP)
         _wait_log(node, words, length)
 
     install(second)
-    hang_up("TLS certificate reloaded")
-    new = Secure(node.port)
+    send_sighup("TLS certificate reloaded")
+    new = TLSConnection(node.port)
     assert new.certificate != old.certificate, "new connections still get the old certificate"
     expected = ssl.PEM_cert_to_DER_cert(second[0].read_text())
-    assert new.certificate == expected, "it is not the new certificate"
-    assert old.get("/_matrix/client/versions") == 200, "the old connection was cut"
+    assert new.certificate == expected, "the server did not present the new certificate"
+    assert old.get("/_matrix/client/versions") == 200, "the old connection was closed"
 
-    # A key of another certificate, no certificate at all, and no file.
+    # Three invalid cases: a mismatched key, a malformed certificate and a missing file.
     shutil.copy(first[1], key)
-    hang_up("TLS certificate reload failed", "E-TLS")
+    send_sighup("TLS certificate reload failed", "E-TLS")
     shutil.copy(second[1], key)
     chain.write_text("this is no certificate\n")
-    hang_up("TLS certificate reload failed", "E-TLS")
+    send_sighup("TLS certificate reload failed", "E-TLS")
     chain.unlink()
-    hang_up("TLS certificate reload failed", "E-TLS")
-    last = Secure(node.port)
-    assert last.certificate == expected, "a refused certificate took the place of the good one"
+    send_sighup("TLS certificate reload failed", "E-TLS")
+    last = TLSConnection(node.port)
+    assert last.certificate == expected, "a rejected certificate replaced the valid one"
     assert last.get("/readyz") == 200 and old.get("/readyz") == 200
     install(first)
-    hang_up("TLS certificate reloaded")
-    assert Secure(node.port).certificate == old.certificate
+    send_sighup("TLS certificate reloaded")
+    assert TLSConnection(node.port).certificate == old.certificate
     for connection in (old, new, last):
         connection.close()
     node.stop()
@@ -144,17 +144,17 @@ def test_sighup_loads_a_valid_certificate_and_keeps_open_connections(context):
 def test_sighup_changes_the_log_level_and_rejects_an_invalid_configuration(context):
     node = context.node(settings={"logging": {"level": "info"}}).start()
 
-    def hang_up(*words):
+    def send_sighup(*words):
         length = len(node.log_text())
         node.process.send_signal(signal.SIGHUP)
         return length, _wait_log(node, words, length)
 
     good = node.config.read_text()
     node.config.write_text(good.replace('"level": "info"', '"level": "loud"'))
-    before, after = hang_up("configuration reload failed", "E-CONFIG")
-    assert "loud" in node.log_text()[before:after], "it does not say what is wrong"
+    before, after = send_sighup("configuration reload failed", "E-CONFIG")
+    assert "loud" in node.log_text()[before:after], "the log does not name the invalid value"
     node.config.write_text(good.replace('"level": "info"', '"level": "notice"'))
-    hang_up("logging settings reloaded", "level=notice")
+    send_sighup("logging settings reloaded", "level=notice")
     length = len(node.log_text())
     node.stop()
     assert "stopping" not in node.log_text()[length:], "lines below the new level are written"

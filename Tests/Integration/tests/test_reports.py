@@ -1,4 +1,4 @@
-"""What users report reaches the person who runs the server, and nobody else reads it."""
+"""Abuse reports, which only the server's administrators can read."""
 
 import json
 from urllib.parse import quote
@@ -23,34 +23,34 @@ def test_reports_are_listed_until_closed_and_survive_a_kill(context):
     event = anna.send(room, "m0", "unkind words")
     anna.post(anna.room_path(room, "report"), {"reason": ""})
     ben.post(ben.room_path(room, f"report/{quote(event)}"), {"reason": "these words hurt"})
-    person = f"/_matrix/client/v3/users/{quote(ben.user)}/report"
-    anna.post(person, {"reason": "he wrote them"})
+    path = f"/_matrix/client/v3/users/{quote(ben.user)}/report"
+    anna.post(path, {"reason": "he wrote them"})
     node.kill()
     node.start()
 
     # The oldest report comes first, but reports in different partitions can have the same millisecond.
     listed = _reports(node)
-    whole, one, person = sorted(listed, key=lambda report: report["user_id"] is not None)
-    times = [report["reported_at"] for report in (whole, one, person)]
+    room_report, event_report, user_report = sorted(listed, key=lambda report: report["user_id"] is not None)
+    times = [report["reported_at"] for report in (room_report, event_report, user_report)]
     assert [report["reported_at"] for report in listed] == times == sorted(times), listed
-    assert (whole["reported_by"], whole["room_id"], whole["event_id"]) == ("@anna:warbler.test", room, None)
-    assert whole["reason"] is None, whole
-    assert (one["reported_by"], one["event_id"], one["sender"]) == (
+    assert (room_report["reported_by"], room_report["room_id"], room_report["event_id"]) == ("@anna:warbler.test", room, None)
+    assert room_report["reason"] is None, room_report
+    assert (event_report["reported_by"], event_report["event_id"], event_report["sender"]) == (
         "@ben:warbler.test",
         event,
         "@anna:warbler.test",
-    ), one
-    assert one["reason"] == "these words hurt", one
+    ), event_report
+    assert event_report["reason"] == "these words hurt", event_report
     assert "these words hurt" in node.cli("report", "list").stdout
 
-    assert (person["user_id"], person["room_id"]) == ("@ben:warbler.test", None), person
-    assert person["reason"] == "he wrote them", person
+    assert (user_report["user_id"], user_report["room_id"]) == ("@ben:warbler.test", None), user_report
+    assert user_report["reason"] == "he wrote them", user_report
 
-    node.cli("report", "close", person["id"])
-    node.cli("report", "close", whole["id"])
-    assert _reports(node) == [one]
+    node.cli("report", "close", user_report["id"])
+    node.cli("report", "close", room_report["id"])
+    assert _reports(node) == [event_report]
     node.cli("user", "deactivate", "ben", "--erase", "--yes", timeout=90)
-    assert _reports(node) == [one | {"reason": None}], "what he wrote outlives him"
-    node.cli("report", "close", one["id"])
+    assert _reports(node) == [event_report | {"reason": None}], "the report's reason survived the erasure of its author"
+    node.cli("report", "close", event_report["id"])
     assert _reports(node) == []
     node.stop()

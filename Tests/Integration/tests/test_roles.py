@@ -1,4 +1,4 @@
-"""Roles in the life of a server: second people, a day's wait, a directory's groups, and a restore."""
+"""Roles: two-person approval, the 24-hour delay, LDAP groups and restores."""
 
 import json
 import subprocess
@@ -9,14 +9,14 @@ import pytest
 from harness import clock
 from harness.browser import Browser
 from harness.cluster import Cluster
-from harness.desk import PASSWORD, PREFIX, PUBLIC, Desk
-from harness.directory import Directory
+from harness.remote_cli import PASSWORD, PREFIX, PUBLIC, RemoteUser
+from harness.ldap_server import LDAPServer
 from harness.eventually import eventually
 from harness.matrix import Client
 from harness.node import binary
 
 from .test_backups import _shipped
-from .test_directory import ADA, BOB
+from .test_ldap import ADA, BOB
 from .test_notices import notices
 from .test_snapshots import FEW, restore
 
@@ -31,20 +31,20 @@ def _roles(node):
     return {one["user_id"][1:].split(":")[0]: one["role"] for one in _json(node, "role", "list")["roles"]}
 
 
-def _refused(who, *words, saying):
-    done = who.cli(*words, check=False)
-    assert done.returncode == 1 and saying in done.stderr, (words, done.stdout, done.stderr)
+def _assert_refused(remote_user, *words, message):
+    done = remote_user.cli(*words, check=False)
+    assert done.returncode == 1 and message in done.stderr, (words, done.stdout, done.stderr)
 
 
-def _recorded(node, **wanted):
-    """Waits for such a line: the outbox brings it."""
+def _wait_for_audit_entry(node, **wanted):
+    """Waits for a matching audit entry, which the outbox delivers asynchronously."""
     eventually(
-        lambda: any(wanted.items() <= line.items() for line in _json(node, "audit", "list", "--count", "500")["entries"]),
+        lambda: any(wanted.items() <= entry.items() for entry in _json(node, "audit", "list", "--count", "500")["entries"]),
         f"the audit log contains {wanted}", 90,
     )  # fmt: skip
 
 
-def _told(client, words):
+def _wait_for_notice(client, words):
     eventually(
         lambda: notices(client.sync()), f"a notice contains {words!r}", 90,
         until=lambda rooms: any(words in text for texts in rooms.values() for text in texts),
@@ -67,40 +67,40 @@ def test_erasure_needs_approval_by_an_independent_administrator(context):
     node = context.node(settings={**FEW, "server": {**PUBLIC, "notices": True}}).start()
     phone, anna, ben = (Client.register(node.port, name) for name in ("olga", "anna", "ben"))
     node.cli("role", "assign", "olga", "owner")
-    olga = Desk(context, node, "olga").log_in()
-    adam = Desk(context, node, "adam").hire("administrator").log_in()
-    _told(phone, "run locally on a server node: “user.create (")
-    # One whose role is from her, and one whose password is.
-    puppet = Desk(context, node, "puppet").hire("user")
+    olga = RemoteUser(context, node, "olga").log_in()
+    adam = RemoteUser(context, node, "adam").create_with_role("administrator").log_in()
+    _wait_for_notice(phone, "run locally on a server node: “user.create (")
+    # Olga assigned the role of one administrator and reset the password of the other.
+    puppet = RemoteUser(context, node, "puppet").create_with_role("user")
     olga.cli("role", "assign", "puppet", "administrator")
-    victim = Desk(context, node, "victim").hire("administrator")
+    victim = RemoteUser(context, node, "victim").create_with_role("administrator")
     victim.password = olga.json("user", "reset-password", "victim", "--generate-password")["password"]
 
-    asked, other = (olga.json("user", "deactivate", name, "--erase", "--yes") for name in ("anna", "ben"))
-    assert asked["approvers"] == [adam.user], asked
-    _told(phone, f"approval show {asked['id']}")
-    approve = ("approval", "approve", asked["id"], anna.user)
-    _refused(olga, *approve, saying="cannot approve your own request")
-    assert olga.json("user", "deactivate", "anna", "--erase", "--yes")["id"] == asked["id"], "twice is once"
+    request, other = (olga.json("user", "deactivate", name, "--erase", "--yes") for name in ("anna", "ben"))
+    assert request["approvers"] == [adam.user], request
+    _wait_for_notice(phone, f"approval show {request['id']}")
+    approve = ("approval", "approve", request["id"], anna.user)
+    _assert_refused(olga, *approve, message="cannot approve your own request")
+    assert olga.json("user", "deactivate", "anna", "--erase", "--yes")["id"] == request["id"], "repeating the request created a second one"
     for account in (puppet, victim):
-        _refused(account.log_in(), *approve, saying="not an independent approver")
-    _refused(adam, "approval", "approve", other["id"], anna.user, saying="does not match the request")
+        _assert_refused(account.log_in(), *approve, message="not an independent approver")
+    _assert_refused(adam, "approval", "approve", other["id"], anna.user, message="does not match the request")
     adam.cli("approval", "cancel", other["id"])
-    _refused(adam, "approval", "approve", other["id"], ben.user, saying="no pending request")
+    _assert_refused(adam, "approval", "approve", other["id"], ben.user, message="no pending request")
     anna.sync()
     assert adam.json(*approve)["erasure"] == "unrecoverable"
     assert _json(node, "user", "show", "anna")["deactivated"]
-    _recorded(node, action="user.deactivate", outcome="succeeded", actor=olga.user, approver=adam.user)
-    _recorded(node, action="approval.approve", outcome="denied", actor=puppet.user)
+    _wait_for_audit_entry(node, action="user.deactivate", outcome="succeeded", actor=olga.user, approver=adam.user)
+    _wait_for_audit_entry(node, action="approval.approve", outcome="denied", actor=puppet.user)
     assert olga.json("approval", "list")["approvals"] == []
 
-    parting = adam.json("user", "deactivate", "ben", "--erase", "--yes")
+    adams_request = adam.json("user", "deactivate", "ben", "--erase", "--yes")
     olga.cli("role", "assign", "adam", "support")
-    _refused(olga, "approval", "approve", parting["id"], ben.user, saying="no longer has permission")
+    _assert_refused(olga, "approval", "approve", adams_request["id"], ben.user, message="no longer has permission")
     ben.sync()
-    _recorded(node, action="role.assign", actor=olga.user, subject=adam.user, before="administrator", after="support")
-    why = olga.json("access", "explain", "adam", "user", "unlock", "--target", "olga")
-    assert why["allowed"] == "no" and "role owner" in why["reason"], why
+    _wait_for_audit_entry(node, action="role.assign", actor=olga.user, subject=adam.user, before="administrator", after="support")
+    explanation = olga.json("access", "explain", "adam", "user", "unlock", "--target", "olga")
+    assert explanation["allowed"] == "no" and "role owner" in explanation["reason"], explanation
     assert olga.json("access", "explain", "adam", "users.support", "--target", "ben")["allowed"] == "yes"
 
 
@@ -110,24 +110,24 @@ def test_erasure_without_a_second_administrator_waits_a_day(context):
     anna = Client.register(node.port, "anna")
     room = anna.create_room()
     anna.send(room, "1", "a secret")
-    mona = Desk(context, node, "mona").hire("moderator").log_in()
+    mona = RemoteUser(context, node, "mona").create_with_role("moderator").log_in()
     approve = ("approval", "approve", mona.json("keys", "shred-room", room, "--yes")["id"], room)
     for hours in (23, 24):
         node.stop()
         node.wrapper = clock.ahead(context, hours * 3600)
         node.start()
         mona.log_in()
-        assert "a secret" in json.dumps(anna.twin().sync())
+        assert "a secret" in json.dumps(anna.clone().sync())
         if hours < 24:
-            _refused(mona, *approve, saying="only after 24 hours")
+            _assert_refused(mona, *approve, message="only after 24 hours")
     mona.cli(*approve)
-    assert "a secret" not in json.dumps(anna.twin().sync())
+    assert "a secret" not in json.dumps(anna.clone().sync())
 
 
 @pytest.mark.timeout(120)
 def test_ldap_groups_assign_roles_but_neither_make_an_owner_nor_lock_the_last(context):
-    people = [ADA, BOB, {"uid": "eve", "password": "e"}]
-    with Directory(context.scratch / "directory", people) as directory:
+    users = [ADA, BOB, {"uid": "eve", "password": "e"}]
+    with LDAPServer(context.scratch / "directory", users) as directory:
         node = context.node(settings={**FEW, "ldap": directory.settings(roles=["owner=(uid=ada)"])})
         done = subprocess.run([binary("warbler"), "config", "check", str(node.config)], capture_output=True, text=True)
         assert done.returncode == 78 and "A group cannot grant the owner role" in done.stdout + done.stderr, done
@@ -144,36 +144,36 @@ def test_ldap_groups_assign_roles_but_neither_make_an_owner_nor_lock_the_last(co
             "bob is locked and has no role", 90,
         )  # fmt: skip
         ada.sync()
-        _recorded(node, action="role.sync", subject=bob.user, before="support", after="user")
+        _wait_for_audit_entry(node, action="role.sync", subject=bob.user, before="support", after="user")
 
 
 @pytest.mark.timeout(120)
 def test_password_reset_does_not_allow_erasing_the_account_as_its_user(context):
     node = context.node(settings=SETTINGS).start()
-    olga = Desk(context, node, "olga").hire("owner").log_in()
-    sam = Desk(context, node, "sam").hire("support").log_in()
-    anna, ben, carl = (Desk(context, node, name).hire("user") for name in ("anna", "ben", "carl"))
-    otto = Desk(context, node, "otto").hire("owner")
-    for desk, victim in [(sam, anna), (sam, ben), (olga, otto)]:
-        victim.password = desk.json("user", "reset-password", victim.name, "--generate-password")["password"]
+    olga = RemoteUser(context, node, "olga").create_with_role("owner").log_in()
+    sam = RemoteUser(context, node, "sam").create_with_role("support").log_in()
+    anna, ben, carl = (RemoteUser(context, node, name).create_with_role("user") for name in ("anna", "ben", "carl"))
+    otto = RemoteUser(context, node, "otto").create_with_role("owner")
+    for administrator, victim in [(sam, anna), (sam, ben), (olga, otto)]:
+        victim.password = administrator.json("user", "reset-password", victim.name, "--generate-password")["password"]
     for one in (anna, carl):
         body = {"erase": True, "auth": {"type": "m.login.password", "user": one.name, "password": one.password}}
         with Client.login(node.port, one.name, one.password) as app:
             app.connection.request("POST", "/_matrix/client/v3/account/deactivate", body)
     page = _my_account(node, "ben", ben.password).send(do="close", sure=ben.user, erase="on")
-    asked = otto.log_in().ask("user.deactivate", {"name": "otto", "erase": True})[1]
-    gone = [one["user_id"] for one in _json(node, "user", "list")["users"] if one["deactivated"]]
-    assert gone == [carl.user], gone
-    assert b"cannot be erased yet" in page.body and asked["result"]["state"] == "pending", (page.body, asked)
+    request = otto.log_in().ask("user.deactivate", {"name": "otto", "erase": True})[1]
+    deactivated = [one["user_id"] for one in _json(node, "user", "list")["users"] if one["deactivated"]]
+    assert deactivated == [carl.user], deactivated
+    assert b"cannot be erased yet" in page.body and request["result"]["state"] == "pending", (page.body, request)
 
 
 @pytest.mark.timeout(120)
 def test_ldap_group_role_is_neither_duplicated_nor_made_permanent_by_relinking(context):
-    with Directory(context.scratch / "directory", [BOB]) as directory:
+    with LDAPServer(context.scratch / "directory", [BOB]) as directory:
         ldap = directory.settings(roles=["administrator=(uid=bob)"])
         node = context.node(settings={**SETTINGS, "ldap": ldap}).start()
         room = Client.register(node.port, "anna").create_room()
-        bob, puppet, again = (Desk(context, node, name) for name in ("bob", "puppet", "again"))
+        bob, puppet, again = (RemoteUser(context, node, name) for name in ("bob", "puppet", "again"))
         for one in (puppet, again):
             node.create_account(one.name, PASSWORD)
         bob.password = again.password = BOB["password"]
@@ -184,11 +184,11 @@ def test_ldap_group_role_is_neither_duplicated_nor_made_permanent_by_relinking(c
         again.name = "bob"
         again.log_in()
         assert _roles(node) == {"again": "administrator", "puppet": "moderator"}
-        asked = puppet.log_in().json("keys", "shred-room", room, "--yes")
-        doubled = again.ask("approval.approve", {"id": asked["id"], "target": room})[1]
-        lasting = again.ask("role.assign", {"name": "again", "role": "support"})[1]
-        assert "not an independent approver" in doubled.get("error", ""), (doubled, lasting)
-        assert "cannot replace it with a permanent role" in lasting.get("error", ""), lasting
+        request = puppet.log_in().json("keys", "shred-room", room, "--yes")
+        second_approval = again.ask("approval.approve", {"id": request["id"], "target": room})[1]
+        permanent_role = again.ask("role.assign", {"name": "again", "role": "support"})[1]
+        assert "not an independent approver" in second_approval.get("error", ""), (second_approval, permanent_role)
+        assert "cannot replace it with a permanent role" in permanent_role.get("error", ""), permanent_role
 
 
 @pytest.mark.timeout(240)
@@ -197,18 +197,18 @@ def test_restore_keeps_later_role_revocations_and_is_audited(context):
     node = three.nodes["a"]
     key = context.scratch / "recovery"
     node.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
-    olga = Desk(context, node, "olga").hire("owner").log_in()
-    adam = Desk(context, three.nodes["b"], "adam").hire("administrator").log_in()
+    olga = RemoteUser(context, node, "olga").create_with_role("owner").log_in()
+    adam = RemoteUser(context, three.nodes["b"], "adam").create_with_role("administrator").log_in()
     for name in ("founder", "stays"):
         node.cli("user", "create", name, "--admin", "--generate-password")
     Client.register(node.port, "anna")
     olga.cli("user", "deactivate", "anna", "--erase", "--yes")
     moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
-    # Moments are told by the second.
+    # Restore points have a resolution of one second.
     time.sleep(1.1 - time.time() % 1)
     for name, role in [("adam", "user"), ("founder", "support"), ("anna", "auditor")]:
         olga.cli("role", "assign", name, role)
-    _recorded(node, action="role.assign", after="auditor")
+    _wait_for_audit_entry(node, action="role.assign", after="auditor")
     _shipped(node)
     for one in three.running():
         one.kill()
@@ -221,5 +221,5 @@ def test_restore_keeps_later_role_revocations_and_is_audited(context):
     assert adam.ask("status")[0] == 401
     assert olga.json("access", "explain", "adam", "status")["allowed"] == "no"
     assert olga.json("approval", "list")["approvals"] == []
-    _recorded(olga, action="cluster.restore", outcome="succeeded")
-    _recorded(olga, action="role.assign", subject=adam.user, after="user")
+    _wait_for_audit_entry(olga, action="cluster.restore", outcome="succeeded")
+    _wait_for_audit_entry(olga, action="role.assign", subject=adam.user, after="user")

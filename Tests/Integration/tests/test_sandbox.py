@@ -39,9 +39,9 @@ def _start_with_probe(context):
     return probe, *_start(context, ["env", f"PATH={probe.parent}:{os.environ['PATH']}"])
 
 
-def _refusal(client, place):
+def _error_status(client, media):
     try:
-        thumbnail(client, place, 32, 32)
+        thumbnail(client, media, 32, 32)
     except Refused as refused:
         return refused.status
     raise AssertionError("the server returned a thumbnail")
@@ -75,7 +75,7 @@ def test_image_with_too_many_pixels_never_reaches_the_decoder(context):
     # The probe returns a thumbnail for any image that reaches it.
     targets = f"PROBE none none none 1 {node.pid} none".encode()
     thumbnail(anna, upload(anna, png_of(8_192, 8_192, b"\0") + targets), 32, 32)
-    assert _refusal(anna, upload(anna, png_of(8_192, 8_193, b"\0") + targets)) == 413
+    assert _error_status(anna, upload(anna, png_of(8_192, 8_193, b"\0") + targets)) == 413
 
 
 @pytest.mark.timeout(60)
@@ -92,8 +92,8 @@ def test_jpeg_webp_and_gif_thumbnails_work_in_the_sandbox(context):
 @pytest.mark.timeout(60)
 def test_node_without_a_sandbox_serves_no_thumbnails_and_reports_why(context):
     node, anna = _start(context, [compile_c(context, "without-landlock", _WITHOUT_LANDLOCK, "-lseccomp")])
-    place = upload(anna, png(64, 64))
-    assert _refusal(anna, place) == 404
-    assert download(anna, place) == png(64, 64)
+    media = upload(anna, png(64, 64))
+    assert _error_status(anna, media) == 404
+    assert download(anna, media) == png(64, 64)
     assert node.status()["security"]["thumbnails"] == "disabled"
     assert "Landlock" in node.cli("status").stdout and "Landlock" in node.log_text()

@@ -1,4 +1,4 @@
-"""schemathesis: requests made up from the specification's OpenAPI, and answers held against it."""
+"""Schemathesis tests: requests generated from the Matrix OpenAPI definitions, and responses validated against them."""
 
 import json
 import os
@@ -21,12 +21,12 @@ CHECKS = (
     "content_type_conformance",
     "response_schema_conformance",
 )
-#: What any endpoint may answer, by the specification's list of common errors.
+#: Statuses that any endpoint may return, according to the specification's list of common errors.
 COMMON = ("400", "401", "403", "404", "405", "413", "429")
-#: Each in a process of its own: Python's parser, which the generator calls, fails at random where threads share it.
+#: The number of processes. The generator calls Python's parser, which fails randomly if threads share it.
 PARTS = 2
-#: They end the session or the account that asks: each has a token that nobody else needs.
-ENDING = (
+#: Operations that end the caller's session or account. Each one gets its own token.
+SESSION_ENDING = (
     "POST /_matrix/client/v3/logout",
     "POST /_matrix/client/v3/logout/all",
     "POST /_matrix/client/v3/account/deactivate",
@@ -35,7 +35,7 @@ ENDING = (
 
 
 def served_only(document):
-    """Leaves of the specification what the gateway has."""
+    """Removes the operations that the gateway does not implement."""
     served = {
         (endpoint.method.lower(), re.sub(r"\{\w+\}", "{}", template))
         for endpoint in coverage.served()
@@ -50,19 +50,19 @@ def served_only(document):
 
 
 def loosen(document):
-    """Where clients want another answer than the schemas have."""
+    """Relaxes the schemas where clients need a response that the specification does not allow."""
     # matrix-nio refuses a list of devices in which one of these is left out.
     device = document["components"]["x-parts"]["definitions_client_device"]["properties"]
     for name in ("display_name", "last_seen_ip", "last_seen_ts"):
         device[name]["type"] = [device[name]["type"], "null"]
-    # No relay is told as Synapse does: browsers take no empty list of addresses.
+    # Like Synapse, Warbler omits the fields if there is no TURN server: browsers reject an empty URI list.
     relay = document["paths"]["/_matrix/client/v3/voip/turnServer"]["get"]["responses"]["200"]
     del relay["content"]["application/json"]["schema"]["required"]
-    # What a backup of keys is encrypted with is between a person's devices: they get back what they said.
+    # The key backup algorithm concerns only the user's devices. The server returns the value that they sent.
     for path in ("/_matrix/client/v3/room_keys/version", "/_matrix/client/v3/room_keys/version/{version}"):
         backup = document["paths"][path]["get"]["responses"]["200"]["content"]["application/json"]["schema"]
         del backup["properties"]["algorithm"]["enum"]
-    # Some endpoints have stages of authentication in their 401, and none of them the missing token.
+    # Some 401 schemas describe interactive authentication, and none describes a missing token.
     for _, _, operation in operations(document):
         for kind in operation["responses"]["401"].get("content", {}).values():
             kind["schema"] = {"anyOf": [kind["schema"], {"required": ["errcode", "error"]}]}
@@ -97,27 +97,27 @@ def test_responses_conform_to_the_matrix_openapi_schemas(context):
         for status in COMMON:
             operation["responses"].setdefault(status, {"description": "an error that is common"})
         for parameter in (*methods.get("parameters", ()), *operation.get("parameters", ())):
-            # Made up, they name nothing, and the answer would be 404 for ever.
+            # Generated IDs refer to nothing, so the response would always be 404.
             if parameter.get("in") == "path" and parameter["name"] in values:
                 parameter["schema"] = {"type": "string", "enum": [values[parameter["name"]], "x"]}
     loosen(document)
     settings = [f'headers = {{ Authorization = "Bearer {anna.token}" }}']
-    for number, name in enumerate(ENDING):
+    for number, name in enumerate(SESSION_ENDING):
         token = Client.register(node.port, f"leaving{number}").token
         settings += [
             "[[operations]]", f'include-name = "{name}"',
             f'headers = {{ Authorization = "Bearer {token}" }}',
         ]  # fmt: skip
-    # The short run asks the same each time, so that it judges a change by what that changes.
+    # The short run uses a fixed seed, so that its result depends only on the code under test.
     seed = int(os.environ.get("WARBLER_SEED") or context.pick(1, random.randrange(1 << 31)))
     seconds = context.pick(SECONDS, SECONDS_LONG)
     runs = []
     for part in range(PARTS):
-        folder = context.scratch / f"part{part}"
-        folder.mkdir()
-        (folder / "schemathesis.toml").write_text("\n".join(settings) + "\n")
+        directory = context.scratch / f"part{part}"
+        directory.mkdir()
+        (directory / "schemathesis.toml").write_text("\n".join(settings) + "\n")
         paths = dict(list(document["paths"].items())[part::PARTS])
-        (folder / "openapi.json").write_text(json.dumps(document | {"paths": paths}))
+        (directory / "openapi.json").write_text(json.dumps(document | {"paths": paths}))
         runs.append(
             subprocess.Popen(
                 [
@@ -126,23 +126,23 @@ def test_responses_conform_to_the_matrix_openapi_schemas(context):
                     "--phases", "examples,coverage,fuzzing", "--continue-on-failure", "--no-shrink",
                     "--generation-database", "none", "--request-timeout", "20", "--warnings", "off",
                 ],
-                cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                cwd=directory, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
             )
         )  # fmt: skip
     try:
-        said = [run.communicate()[0] for run in runs]
+        outputs = [run.communicate()[0] for run in runs]
     finally:
         for run in runs:
             run.kill()
     assert node.is_running(), node.log_tail()
-    sent = sum(int(number) for text in said for number in re.findall(r"(\d+) generated", text))
+    sent = sum(int(number) for text in outputs for number in re.findall(r"(\d+) generated", text))
     context.note(f"{sent} requests to {count} operations; WARBLER_SEED={seed}")
-    # What it found stands behind a long list of what it did.
+    # The failures follow a long progress report.
     found = "\n".join(
         text[max(text.find("= ERRORS ="), text.find("= FAILURES =")) :]
-        for run, text in zip(runs, said)
+        for run, text in zip(runs, outputs)
         if run.returncode
     )
-    assert not found, f"WARBLER_SEED={seed} makes the same requests again\n{found}"
-    assert sent > count, f"it asked next to nothing:\n{said[0]}"
+    assert not found, f"WARBLER_SEED={seed} reproduces these requests\n{found}"
+    assert sent > count, f"too few requests were generated:\n{outputs[0]}"
     node.stop()

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.desk import PUBLIC
+from harness.remote_cli import PUBLIC
 from harness.node import NotReady
 
 

@@ -1,4 +1,4 @@
-"""One encrypted file holds the whole cluster, and an empty machine goes on with it."""
+"""Snapshots: exporting a cluster to one encrypted file and restoring it on an empty machine."""
 
 import json
 import random
@@ -11,13 +11,13 @@ from harness.cluster import Cluster
 from harness.history import History, check_room, page_to_start
 from harness.matrix import Client
 from harness.node import binary
-from harness.people import talk
+from harness.cluster_chat import start_chat
 
 FEW = {"partitions": {"count": 8}}
 
 
 def _export(node, file, key, *more):
-    """What the command says, and what was acknowledged before it was given."""
+    """Exports a snapshot and returns the command's JSON output."""
     done = node.cli("snapshot", "export", str(file), "--recovery-file", str(key), "--json", *more)
     return json.loads(done.stdout)
 
@@ -36,7 +36,7 @@ def restore(node, key, place=None, moment=None, keys_of=None):
     )  # fmt: skip
 
 
-def told(client, room):
+def read_messages(client, room):
     return [(event["event_id"], event.get("content")) for event in page_to_start(client, room)]
 
 
@@ -52,47 +52,47 @@ def test_snapshot_restores_a_server_with_its_sessions(context):
     for number in range(300):
         (anna, ben)[number % 2].send(room, f"t{number}", f"{secret} {number}")
     since = anna.sync()["next_batch"]
-    said = told(anna, room)
+    messages = read_messages(anna, room)
     key, file = context.scratch / "recovery", context.scratch / "snapshot"
-    made = _export(node, file, key)
+    exported = _export(node, file, key)
     assert key.stat().st_mode & 0o777 == 0o600 and file.stat().st_mode & 0o777 == 0o600
     assert secret.encode() not in file.read_bytes()
     again = node.cli("snapshot", "export", str(file), "--recovery-file", str(key), check=False)
     assert again.returncode == 1 and "E-SNAPSHOT-WRITE" in again.stderr, again
-    # What comes later is not in it.
+    # Later writes are not in the snapshot.
     time.sleep(1.1 - time.time() % 1)
     anna.send(room, "late", "too late")
     Client.register(node.port, "carol")
-    # Nor in one of that moment which is made now.
-    moment = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(made["timestamp"] // 1000))
+    # They are not in a snapshot that is exported now for the same point in time either.
+    moment = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(exported["timestamp"] // 1000))
     earlier = _export(node, context.scratch / "earlier", key, "--to", moment)
-    assert earlier["entries"] - made["entries"] in range(5), (earlier, made)
+    assert earlier["entries"] - exported["entries"] in range(5), (earlier, exported)
     node.stop()
     # The displayed end of a snapshot is a valid restore point.
     at_end = restore(context.node("at-end", settings=FEW), key, file, moment)
     assert at_end.returncode == 0, at_end.stderr
-    assert json.loads(at_end.stdout)["result"]["timestamp"] == made["timestamp"]
+    assert json.loads(at_end.stdout)["result"]["timestamp"] == exported["timestamp"]
 
     checked = subprocess.run(
         [binary("warbler"), "snapshot", "check", str(file), "--recovery-file", str(key), "--json"],
         capture_output=True, text=True, check=True,
     )  # fmt: skip
-    assert json.loads(checked.stdout)["entries"] == made["entries"]
+    assert json.loads(checked.stdout)["entries"] == exported["entries"]
 
     new = context.node("new", settings=FEW)
     _check_refusals(context, new, node, file, key)
-    # From paper, by somebody in a hurry.
-    paper = context.scratch / "paper"
+    # The recovery key is accepted with typical transcription errors.
+    transcribed = context.scratch / "paper"
     (words,) = (line for line in key.read_text().splitlines() if line.count("-") == 13)
-    paper.write_text(words.upper().replace("-", " ").replace("0", "O").replace("1", "l"))
-    done = restore(new, paper, file)
+    transcribed.write_text(words.upper().replace("-", " ").replace("0", "O").replace("1", "l"))
+    done = restore(new, transcribed, file)
     assert done.returncode == 0, done.stderr
     new.start()
-    anna, ben = anna.twin(new.port), ben.twin(new.port)
-    assert told(anna, room) == said
-    assert told(ben, room) == said
+    anna, ben = anna.clone(new.port), ben.clone(new.port)
+    assert read_messages(anna, room) == messages
+    assert read_messages(ben, room) == messages
     assert anna.state(room, "m.room.name")["name"] == "Where it was"
-    # Their clients go on by themselves, from a token of the server that is gone.
+    # Clients continue with a sync token that the old server issued.
     assert room in anna.sync(since=since)["rooms"]["join"]
     assert "carol" not in new.cli("user", "list").stdout
     Client.login(new.port, ben.user).send(room, "t1", "from a new device")
@@ -101,17 +101,17 @@ def test_snapshot_restores_a_server_with_its_sessions(context):
     anna.join(other)
     anna.send(other, "n1", "and on we go")
     Client.register(new.port, "dora").create_room()
-    assert len(told(anna, room)) == len(said) + 1
+    assert len(read_messages(anna, room)) == len(messages) + 1
     new.stop()
     new.start()
-    assert len(told(anna.twin(new.port), room)) == len(said) + 1
-    # It can be written down like any other server.
+    assert len(read_messages(anna.clone(new.port), room)) == len(messages) + 1
+    # The restored server can export a snapshot too.
     file.unlink()
-    assert _export(new, file, key)["entries"] > made["entries"]
+    assert _export(new, file, key)["entries"] > exported["entries"]
 
 
 def _check_refusals(context, new, old, file, key):
-    """Nothing is restored from what is not whole, or over what is there."""
+    """Checks that a restore rejects corrupt or incomplete input and does not overwrite existing data."""
 
     def refused(code, snapshot=file, recovery=key, node=new):
         done = restore(node, recovery, snapshot)
@@ -127,7 +127,7 @@ def _check_refusals(context, new, old, file, key):
         refused("E-SNAPSHOT-READ", other)
     other.write_bytes(good + b"x")
     refused("E-SNAPSHOT-READ", other)
-    # One that was cut off does not start, and the same line again ends it.
+    # A node does not start after an interrupted restore. Repeating the command completes the restore.
     (new.data / "restoring").touch()
     new.launch()
     assert new.wait_exit() == 78 and "E-RESTORE-INTERRUPTED" in new.log_tail(3), new.log_tail()
@@ -136,7 +136,7 @@ def _check_refusals(context, new, old, file, key):
     (words,) = (line for line in lines if "-" in line and not line.startswith("#"))
     wrong.write_text(words.replace(words[5:9], "0000"))
     refused("E-SNAPSHOT-KEY", recovery=wrong)
-    # Somebody who has seen a snapshot being made could close another one for the same key.
+    # An attacker who observed an export could encrypt another snapshot for the same key, so the signer must match.
     signer = "signer " + "5a" * 32
     wrong.write_text("\n".join([*lines[:-1], signer]))
     refused("E-SNAPSHOT-READ", recovery=wrong)
@@ -147,13 +147,13 @@ def _check_refusals(context, new, old, file, key):
 def test_snapshot_of_a_busy_cluster_restores_to_one_node_that_grows_again(context):
     three = Cluster(context, 3, FEW)
     history = History()
-    room, accounts, talkers = talk(three, history)
-    assert history.wait_for(200, 60), "nobody is answered"
+    room, accounts, senders = start_chat(three, history)
+    assert history.wait_for(200, 60), "too few sends were acknowledged"
     acknowledged = history.snapshot()
     key, file = context.scratch / "recovery", context.scratch / "snapshot"
     _export(three.nodes["b"], file, key)
-    for talker in talkers:
-        talker.end()
+    for sender in senders:
+        sender.end()
     for node in three.running():
         node.kill()
 
@@ -161,31 +161,31 @@ def test_snapshot_of_a_busy_cluster_restores_to_one_node_that_grows_again(contex
     done = restore(new, key, file)
     assert done.returncode == 0, done.stderr
     new.start()
-    with accounts[0].twin(new.port) as client:
+    with accounts[0].clone(new.port) as client:
         events = page_to_start(client, room)
-        # Whoever was answered before is in it; nobody is half in it.
+        # Every send acknowledged before the export is present, and no send is partially present.
         check_room(events, acknowledged, complete=False)
         client.send(room, "after", "we are back")
     one = Cluster(context, 1, FEW, founder=new)
     for name in "ef":
         one.add(name)
-    one.wait_until(lambda seen: seen["failure_tolerance"] == 1)
+    one.wait_until(lambda status: status["failure_tolerance"] == 1)
     new.kill()
-    with accounts[1].twin(one.nodes["e"].port) as client:
+    with accounts[1].clone(one.nodes["e"].port) as client:
         client.send(room, "on three nodes", "and nobody noticed")
     new.start()
-    shown = [told(accounts[0].twin(node.port), room) for node in one.running()]
+    shown = [read_messages(accounts[0].clone(node.port), room) for node in one.running()]
     assert shown[0] == shown[1] == shown[2] and len(shown[0]) == len(events) + 2
 
 
-def _cut_off(cluster, node, token, file, key):
-    """Joining is killed before all of the snapshot is there."""
+def _interrupt_join(cluster, node, token, file, key):
+    """Kills the join before the whole snapshot has been imported."""
     words = cluster.join_words(node, "--from", str(file), "--recovery-file", str(key))
     joining = subprocess.Popen(words, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
     joining.stdin.write(token + "\n")
     joining.stdin.close()
     while not (node.data / "joining").exists():
-        assert joining.poll() is None, "it has joined, or failed"
+        assert joining.poll() is None, "the join finished or failed before it could be interrupted"
     joining.kill()
     joining.wait()
     node.launch()
@@ -207,21 +207,21 @@ def test_node_seeded_from_a_snapshot_receives_only_the_missing_data(context):
     token = one.token("b")
     refused = one.join(new, token, "--from", str(key), "--recovery-file", str(key))
     assert refused.returncode == 78 and "E-SNAPSHOT-READ" in refused.stderr, refused.stderr
-    _cut_off(one, new, token, file, key)
+    _interrupt_join(one, new, token, file, key)
     done = one.join(new, token, "--from", str(file), "--recovery-file", str(key))
     assert done.returncode == 0 and "log entries from" in done.stderr, done.stderr
     one.nodes["b"] = new.start()
-    said = told(anna, room)
-    assert len(said) > 2_000 and told(anna.twin(new.port), room) == said
+    messages = read_messages(anna, room)
+    assert len(messages) > 2_000 and read_messages(anna.clone(new.port), room) == messages
     sent = node.metric("warbler_peer_sent_bytes_total")
     context.note(f"{file.stat().st_size} bytes in the snapshot, {sent:.0f} sent")
-    assert sent < file.stat().st_size / 4, "everything came over the line"
+    assert sent < file.stat().st_size / 4, "the data was sent over the network instead of read from the snapshot"
     assert new.cli("rebuild").returncode == 0
-    anna.twin(new.port).send(room, "new", "and on we go")
+    anna.clone(new.port).send(room, "new", "and on we go")
     node.stop()
     node.start()
-    assert len(told(anna.twin(node.port), room)) == len(said) + 1
-    # The cluster is restored: the old snapshot has other records under the same numbers.
+    assert len(read_messages(anna.clone(node.port), room)) == len(messages) + 1
+    # After a restore, the old snapshot has different log entries at the same indexes.
     node.stop()
     new.stop()
     restored = context.node("restored", settings=FEW)
@@ -231,4 +231,4 @@ def test_node_seeded_from_a_snapshot_receives_only_the_missing_data(context):
     done = again.join(late, again.token("c"), "--from", str(file), "--recovery-file", str(key))
     assert done.returncode == 0 and "predates a restore" in done.stderr, done.stderr
     late.start()
-    assert told(anna.twin(late.port), room) == told(anna.twin(restored.port), room)
+    assert read_messages(anna.clone(late.port), room) == read_messages(anna.clone(restored.port), room)

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from harness.desk import PUBLIC
+from harness.remote_cli import PUBLIC
 from harness.node import binary
 
 pytestmark = [pytest.mark.ci, pytest.mark.timeout(60)]

@@ -1,4 +1,4 @@
-"""The log is the truth: without the `state` database, and after restarts, answers are the same."""
+"""The log is the source of truth: responses are the same after restarts and after deleting the `state` database."""
 
 import json
 import shutil
@@ -6,59 +6,59 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness import answers
+from harness import api_snapshot
 from harness.matrix import Client
-from harness.scene import DATA_TYPES, Scene
+from harness.sample_data import DATA_TYPES, SampleData
 
 
 @pytest.mark.timeout(90)
 def test_rebuilt_state_database_returns_identical_responses(context):
     node = context.node().start()
-    scene = Scene(node)
-    before = answers.record(scene.clients, scene.rooms, DATA_TYPES)
+    sample = SampleData(node)
+    before = api_snapshot.capture(sample.clients, sample.rooms, DATA_TYPES)
     failed = [(key, value[0]) for key, value in before.items() if value[0] >= 500]
     assert not failed, failed[:3]
-    again = answers.record(scene.clients, scene.rooms, DATA_TYPES)
-    assert not answers.differences(before, again), "two askings differ without anything between"
+    again = api_snapshot.capture(sample.clients, sample.rooms, DATA_TYPES)
+    assert not api_snapshot.differences(before, again), "two consecutive captures differ"
 
     node.stop()
     node.start()
-    _same(before, scene, "after a clean restart")
+    _assert_same_responses(before, sample, "after a clean restart")
     node.kill()
     node.start()
-    _same(before, scene, "after a kill")
+    _assert_same_responses(before, sample, "after a kill")
 
     node.stop()
     state = node.data / "state"
     assert any(state.iterdir()), "there is no state database to delete"
     shutil.rmtree(state)
     node.start()
-    _same(before, scene, "rebuilt from the log")
-    assert any(state.iterdir()), "no state database was made"
-    # What is rebuilt can be written to.
-    anna = scene.clients[0]
-    anna.send(scene.rooms[0], "after", "after the rebuild")
+    _assert_same_responses(before, sample, "rebuilt from the log")
+    assert any(state.iterdir()), "no state database was created"
+    # The rebuilt state store accepts writes.
+    anna = sample.clients[0]
+    anna.send(sample.rooms[0], "after", "after the rebuild")
     node.stop()
-    scene.close()
-    context.note(f"{len(before)} answers of {len(scene.clients)} users")
+    sample.close()
+    context.note(f"{len(before)} responses for {len(sample.clients)} users")
 
 
-def _same(before, scene, when):
-    after = answers.record(scene.clients, scene.rooms, DATA_TYPES)
-    found = answers.differences(before, after)
-    assert not found, f"{len(found)} answers differ {when}:\n" + "\n".join(found[:5])
+def _assert_same_responses(before, sample, when):
+    after = api_snapshot.capture(sample.clients, sample.rooms, DATA_TYPES)
+    found = api_snapshot.differences(before, after)
+    assert not found, f"{len(found)} responses differ {when}:\n" + "\n".join(found[:5])
 
 
 @pytest.mark.ci
 @pytest.mark.timeout(60)
 def test_rebuild_command_finds_no_difference_in_intact_projections(context):
     node = context.node().start()
-    scene = Scene(node)
-    before = answers.record(scene.clients, scene.rooms, DATA_TYPES)
+    sample = SampleData(node)
+    before = api_snapshot.capture(sample.clients, sample.rooms, DATA_TYPES)
     compared = node.cli("rebuild", "--json", check=False)
-    assert compared.returncode == 0, f"it finds differences: {compared.stdout}{compared.stderr}"
-    _same(before, scene, "after `warbler rebuild`")
-    # A start folds the beginning of its terms into rows too: they must say the same.
+    assert compared.returncode == 0, f"the rebuild found differences: {compared.stdout}{compared.stderr}"
+    _assert_same_responses(before, sample, "after `warbler rebuild`")
+    # A start also applies the first entry of each new term. The resulting rows must match too.
     node.kill()
     node.start()
     compared = node.cli("rebuild", "--json", check=False)
@@ -66,14 +66,14 @@ def test_rebuild_command_finds_no_difference_in_intact_projections(context):
     node.stop()
     compared = node.cli("rebuild", "--json", "--config", str(node.config), check=False)
     assert compared.returncode == 0, f"stopped: {compared.stdout}{compared.stderr}"
-    scene.close()
+    sample.close()
 
 
 @pytest.mark.timeout(90)
 def test_concurrent_rebuilds_during_key_destruction_find_no_difference(context):
     node = context.node().start()
-    scene = Scene(node)
-    anna = scene.clients[0]
+    sample = SampleData(node)
+    anna = sample.clients[0]
     rooms = [anna.create_room(name=f"room {number}") for number in range(4)]
 
     def rebuild(_):
@@ -92,14 +92,14 @@ def test_concurrent_rebuilds_during_key_destruction_find_no_difference(context):
                 refused += 1
     assert compared >= len(rooms) and refused, f"{compared} compared, {refused} refused"
     node.kill()
-    # What a run leaves that is killed goes at the next start.
-    left = node.data / "rebuild-1"
-    left.mkdir()
-    (left / "000001.sst").write_bytes(b"x")
+    # The next start removes the files that a killed rebuild left behind.
+    leftover = node.data / "rebuild-1"
+    leftover.mkdir()
+    (leftover / "000001.sst").write_bytes(b"x")
     node.start()
     assert not list(node.data.glob("rebuild-*")), list(node.data.iterdir())
     node.stop()
-    scene.close()
+    sample.close()
     context.note(f"{compared} compared, {refused} refused")
 
 
@@ -114,7 +114,7 @@ def test_rebuild_command_reports_the_first_row_that_differs_from_the_log(context
     anna = Client.register(node.port, "anna")
     room = anna.create_room()
     node.stop()
-    # Two nodes go on from the same data, each its own way; then one gets the other's rows.
+    # Two nodes diverge from the same data. Then one receives the other's state store.
     other = context.node("other", settings=node.settings, config=node.config_folder)
     shutil.rmtree(other.data)
     shutil.copytree(node.data, other.data)
@@ -122,10 +122,10 @@ def test_rebuild_command_reports_the_first_row_that_differs_from_the_log(context
     for each, words in ((other, ("uno", "due")), (node, ("one", "two", "three"))):
         each.write_config()
         each.start()
-        with anna.twin(each.port) as client:
+        with anna.clone(each.port) as client:
             for word in words:
                 client.send(room, word, word)
-        # No log may end before the other's rows do, and reading the record adds to it.
+        # No log may be shorter than the other node's applied state. Reading the audit log appends to it.
         while len(_audit_log(each)) < len(recorded):
             each.cli("audit", "list")
         each.stop()
@@ -136,14 +136,14 @@ def test_rebuild_command_reports_the_first_row_that_differs_from_the_log(context
     words = ("rebuild", "--config", str(node.config))
     done = node.cli(*words, "--json", check=False)
     assert done.returncode == 2, f"{done.returncode}\n{done.stdout}{done.stderr}"
-    said = json.loads(done.stdout)
-    first = said["first_difference"]
-    assert said["equal"] is False and first == said["differences"][0], said
-    tables = {row["table"] for row in said["differences"]}
+    result = json.loads(done.stdout)
+    first = result["first_difference"]
+    assert result["equal"] is False and first == result["differences"][0], result
+    tables = {row["table"] for row in result["differences"]}
     assert {"timeline", "eventByID"} <= tables, tables
     assert first["key"] and first["problem"] and first["partition"], first
     assert f"table {first['table']}, partition {first['partition']}, key {first['key']}" in done.stderr, done.stderr
-    # On a terminal or in a pipe, people see it move.
+    # Progress is shown both on a terminal and in a pipe.
     done = node.cli(*words, check=False)
     assert done.returncode == 2 and "replaying" in done.stderr, done.stderr
     anna.close()

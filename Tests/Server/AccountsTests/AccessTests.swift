@@ -4,9 +4,13 @@ import GatewayTestSupport
 import MatrixModel
 import Testing
 
-@Suite("Who gets in, and how")
+/// Tests of account locking, invitation and recovery links, legacy SSO login and registration on
+/// the login page.
+@Suite("Account access")
 struct AccessTests {
-    @Test("A locked person stays logged in, is told late, and goes on when they are let in again")
+    @Test(
+        "A locked user keeps their session, receives M_USER_LOCKED, and can continue once unlocked"
+    )
     func locked() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -38,7 +42,7 @@ struct AccessTests {
         }
     }
 
-    @Test("An invitation makes the account that it names, once")
+    @Test("An invitation link creates the named account and works only once")
     func invited() async throws {
         try await TestServer.run { server in
             let accounts = AccountAdministration(server.accounts)
@@ -62,17 +66,18 @@ struct AccessTests {
         }
     }
 
-    @Test("Who lost everything chooses a new password by a link that works once")
-    func rescued() async throws {
+    @Test("A user who lost all credentials sets a new password with a single-use recovery link")
+    func recovered() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             let accounts = AccountAdministration(server.accounts)
             var links: [String] = []
             for _ in 0..<2 {
-                let link = try #require(try await accounts.rescue("alice"))
+                let link = try #require(try await accounts.recover("alice"))
                 links.append(String(link.drop { $0 != "=" }.dropFirst()))
             }
-            // Whoever has stolen the password does not get in by it without a second factor.
+            // Recovery removes the second factor, so it must also invalidate a password that may
+            // have been stolen.
             let login = #"{"type":"m.login.password","user":"alice","password":"secret-alice"}"#
             try await server.ask("POST", "/_matrix/client/v3/login", login).expect(403)
             var browser = Browser(server)
@@ -92,14 +97,14 @@ struct AccessTests {
         }
     }
 
-    @Test("A client from before OAuth gets a login token, where its user lets it in")
+    @Test("A legacy SSO client receives a single-use login token after the user consents")
     func olderClient() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             let path = "/_matrix/client/v3/login/sso/redirect?redirectUrl="
-            let away = try await server.ask("GET", path + "http%3A%2F%2Flocalhost%3A9%2Fsso")
-            away.expect(303)
-            #expect(away.head.contains("warbler/sso?redirectUrl=http%3A%2F%2Flocalhost"))
+            let redirect = try await server.ask("GET", path + "http%3A%2F%2Flocalhost%3A9%2Fsso")
+            redirect.expect(303)
+            #expect(redirect.head.contains("warbler/sso?redirectUrl=http%3A%2F%2Flocalhost"))
             var browser = Browser(server)
             for bad in ["javascript:alert(1)", "http://evil.org/", "data:text/html,x", ""] {
                 try await browser.open(["redirectUrl": bad], at: "sso")
@@ -110,13 +115,16 @@ struct AccessTests {
             try await browser.send(["answer": "allow"])
             let token = try #require(browser.answer("loginToken"))
             let login = #"{"type":"m.login.token","token":"\#(token)"}"#
-            let told = try await server.ask("POST", "/_matrix/client/v3/login", login).expect(200)
-            #expect(told["user_id"]?.string == alice.id)
+            let loginResponse = try await server.ask("POST", "/_matrix/client/v3/login", login)
+                .expect(200)
+            #expect(loginResponse["user_id"]?.string == alice.id)
             try await server.ask("POST", "/_matrix/client/v3/login", login).expect(403)
         }
     }
 
-    @Test("What a password does not confirm any more is confirmed on a page, by its owner")
+    @Test(
+        "When a password is not sufficient, only the account's owner can confirm a request in the browser"
+    )
     func confirmed() async throws {
         try await TestServer.run {
             $0.secondFactorFor = .everybody
@@ -148,7 +156,7 @@ struct AccessTests {
         }
     }
 
-    @Test("Who has no account makes one on the way in, where people may")
+    @Test("A new user can register during an OAuth login if registration is enabled")
     func registered() async throws {
         try await TestServer.run {
             $0.registration = .token("let me in")

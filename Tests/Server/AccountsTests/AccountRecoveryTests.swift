@@ -9,10 +9,10 @@ import Logging
 import MatrixModel
 import MultiRaft
 import Providers
-import Reading
+import Queries
 import Testing
 
-/// Every kind of credential that opens an account or acts for it.
+/// Every kind of credential that grants access to an account or acts on its behalf.
 private enum Credential: CaseIterable {
     case password, callingDevice, accessToken, refreshToken, dehydratedDevice, pusher
     case appPassword, appPasswordDevice, browserSession, cliLogin
@@ -45,12 +45,13 @@ enum RecoveryAction: CaseIterable {
     }
 }
 
+/// Tests of which credentials each password change, logout and recovery action revokes.
 @Suite("Account recovery", .timeLimit(.minutes(5)))
 struct AccountRecoveryTests: ProviderVisiting {
     private let pages = "/_matrix/client/unstable/warbler/"
     private let newPassword = "horse battery staple"
 
-    /// An account with one credential of every kind, and a way to try each of them.
+    /// An account with one credential of every kind, and a probe that tests each credential.
     private struct Account {
         let user: TestUser
         var browser: Browser
@@ -123,7 +124,7 @@ struct AccountRecoveryTests: ProviderVisiting {
         }
     }
 
-    @Test("A rescue withdraws the role that a removed provider link had granted")
+    @Test("Account recovery withdraws the role that a removed provider link had granted")
     func roleOfRemovedLink() async throws {
         try await IdentityProvider.with { company in
             let provider = company.settings { $0.roles = [.init(role: "auditor", group: "audit")] }
@@ -141,8 +142,8 @@ struct AccountRecoveryTests: ProviderVisiting {
                 await #expect(throws: MatrixError.self, "a mistyped subject unlinks nothing") {
                     try await accounts.link("alice", company.id, "2", false)
                 }
-                _ = try await accounts.rescue("alice")
-                #expect(try await roles.holder(named: "alice").role == .person)
+                _ = try await accounts.recover("alice")
+                #expect(try await roles.holder(named: "alice").role == .user)
             }
         }
     }
@@ -171,11 +172,11 @@ struct AccountRecoveryTests: ProviderVisiting {
             try await account.browser.send(["do": "leaveEverywhere"], to: "account")
         case .administratorReset:
             _ = try await administration.resetPassword(of: "alice", to: newPassword)
-        case .administratorRescue: _ = try await administration.rescue("alice")
+        case .administratorRescue: _ = try await administration.recover("alice")
         }
     }
 
-    // MARK: Creating the credentials
+    // MARK: =
 
     private func withAccount(_ body: (inout Account) async throws -> Void) async throws {
         try await IdentityProvider.with { company in
@@ -265,7 +266,7 @@ struct AccountRecoveryTests: ProviderVisiting {
         }
         let app = try await OAuthApp(at: server)
         var browser = Browser(server)
-        let code = try await browser.letIn(app, "alice")
+        let code = try await browser.authorize(app, "alice")
         account.works[.authorizationCode] = { try await app.tokens(for: code).status == 200 }
     }
 
@@ -333,7 +334,10 @@ struct AccountRecoveryTests: ProviderVisiting {
         with phone: Phone
     ) async throws -> HTTPServer {
         let server = account.user.server
-        _ = try await RoleAdministration(server.accounts, by: nil).give(.administrator, to: "alice")
+        _ = try await RoleAdministration(server.accounts, by: nil).assign(
+            .administrator,
+            to: "alice"
+        )
         let invitation = try await AccountAdministration(server.accounts)
             .invite("accomplice", isAdministrator: false, by: UserID(trusted: account.user.id))
         account.works[.invitationLink] = {
@@ -357,7 +361,7 @@ struct AccountRecoveryTests: ProviderVisiting {
         ]
         let granted = try await server.ask("POST", pages + "token", form(fields)).expect(200)
         var router = Router<HTTPRoute>()
-        DeskCommands(server.accounts) { _, user, _, _ in user.raw }.add(to: &router)
+        RemoteAdminAPI(server.accounts) { _, user, _, _ in user.raw }.add(to: &router)
         let http = try HTTPServer(
             listeners: [HTTPListener(host: "127.0.0.1", port: 0)],
             router: router,

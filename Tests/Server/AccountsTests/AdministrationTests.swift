@@ -4,13 +4,14 @@ import GatewayTestSupport
 import Homeserver
 import MatrixModel
 import Platform
-import Reading
+import Queries
 import TestLiterals
 import Testing
 
+/// Tests of the administrative operations on accounts and rooms.
 @Suite("Administration")
 struct AdministrationTests {
-    @Test("An operator makes accounts while registration is closed, and ends them")
+    @Test("An administrator can create, reset and deactivate accounts while registration is closed")
     func accounts() async throws {
         try await TestServer.run {
             $0.registration = .closed
@@ -57,7 +58,7 @@ struct AdministrationTests {
         }
     }
 
-    @Test("A room's key is destroyed from a thread that blocks, and what was said is gone")
+    @Test("Destroying a room's key from a blocking thread makes the room's messages unreadable")
     func shred() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -66,7 +67,7 @@ struct AdministrationTests {
             let gateway = server.gateway
             try await withCheckedThrowingContinuation {
                 (continuation: CheckedContinuation<Void, any Error>) in
-                let thread = OwnThread {
+                let thread = DedicatedThread {
                     continuation.resume(
                         with: Result {
                             try gateway.waiting {
@@ -78,8 +79,8 @@ struct AdministrationTests {
                 thread.start()
                 thread.detach()
             }
-            let answer = try await alice.get("/rooms/\(room)/event/\(event)")
-            #expect(answer["content"]?["body"] == nil)
+            let response = try await alice.get("/rooms/\(room)/event/\(event)")
+            #expect(response["content"]?["body"] == nil)
             await #expect(throws: MatrixError.self) {
                 try await RoomAdministration(gateway).shred("!none:test.example")
             }

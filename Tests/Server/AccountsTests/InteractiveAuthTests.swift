@@ -3,15 +3,17 @@ import GatewayTestSupport
 import MatrixModel
 import Testing
 
+/// Tests of user-interactive authentication sessions and of retries within a session.
 @Suite("Interactive authentication")
 struct InteractiveAuthTests {
-    private let wanted = #""username":"Alice","password":"long-enough","device_id":"POT""#
+    private let registrationFields =
+        #""username":"Alice","password":"long-enough","device_id":"POT""#
 
     private func register(_ server: TestServer, _ body: String) async throws -> TestResponse {
         try await server.ask("POST", "/_matrix/client/v3/register", body)
     }
 
-    /// A session of a first request that said this.
+    /// Sends an initial registration request with `body` and returns the session ID.
     private func session(_ server: TestServer, _ body: String) async throws -> String {
         try #require(try await register(server, body).expect(401)["session"]?.string)
     }
@@ -20,35 +22,39 @@ struct InteractiveAuthTests {
         #""auth":{"type":"m.login.dummy","session":"\#(session)"}"#
     }
 
-    @Test("Who did not hear that they are registered asks again, and is told the same")
-    func lostAnswer() async throws {
+    @Test("Retrying a completed registration in the same session returns the same response")
+    func lostResponse() async throws {
         try await TestServer.run { server in
-            let session = try await session(server, "{\(wanted)}")
-            let other = try await self.session(server, "{\(wanted)}")
-            let request = "{\(wanted),\(auth(session))}"
-            let answers = try await withThrowingTaskGroup(of: TestResponse.self) { group in
+            let session = try await session(server, "{\(registrationFields)}")
+            let other = try await self.session(server, "{\(registrationFields)}")
+            let request = "{\(registrationFields),\(auth(session))}"
+            let responses = try await withThrowingTaskGroup(of: TestResponse.self) { group in
                 for _ in 0..<20 { group.addTask { try await register(server, request) } }
                 return try await group.reduce(into: []) { $0.append($1) }
             }
-            let first = answers[0].expect(200)
+            let first = responses[0].expect(200)
             #expect(first["user_id"] == "@alice:test.example")
             #expect(first["device_id"] == "POT")
-            for answer in answers { #expect(answer.expect(200) == first) }
+            for response in responses { #expect(response.expect(200) == first) }
             let alice = TestUser(
                 server: server,
                 id: "@alice:test.example",
                 token: try #require(first["access_token"]?.string)
             )
             #expect(try await alice.get("/devices")["devices"]?.elements?.count == 1)
-            try await register(server, "{\(wanted),\(auth(other))}").expect(400, "M_USER_IN_USE")
-            // It tells what happened, and lets nobody in anew.
+            try await register(server, "{\(registrationFields),\(auth(other))}").expect(
+                400,
+                "M_USER_IN_USE"
+            )
+            // A retry only repeats the earlier result. It must not create a new login after the
+            // password was reset.
             _ = try await AccountAdministration(server.accounts)
                 .resetPassword(of: "alice", to: "another-one")
             try await register(server, request).expect(400, "M_USER_IN_USE")
         }
     }
 
-    @Test("Registering without a name gives one, and the same one again")
+    @Test("Registering without a username generates one, and a retry returns the same one")
     func nameless() async throws {
         try await TestServer.run { server in
             let session = try await session(server, #"{"password":"long-enough"}"#)
@@ -58,12 +64,12 @@ struct InteractiveAuthTests {
         }
     }
 
-    @Test("A session holds at every node, and remembers what its first request said")
+    @Test("A session is valid on every node and retains the parameters of its first request")
     func nodes() async throws {
         try await TestCluster.run { cluster in
             let session = try await session(
                 cluster.servers[0],
-                #"{\#(wanted),"initial_device_display_name":"Kettle"}"#
+                #"{\#(registrationFields),"initial_device_display_name":"Kettle"}"#
             )
             let first = try await register(cluster.servers[1], "{\(auth(session))}").expect(200)
             #expect(first["device_id"] == "POT")
@@ -76,7 +82,7 @@ struct InteractiveAuthTests {
                 token: try #require(first["access_token"]?.string)
             )
             #expect(try await alice.get("/devices/POT")["display_name"] == "Kettle")
-            // However it was written when the account was made.
+            // Login ignores the case in which the username was registered.
             for name in ["alice", "Alice", "@ALICE:test.example"] {
                 try await cluster.servers[0].ask(
                     "POST",
@@ -87,13 +93,13 @@ struct InteractiveAuthTests {
         }
     }
 
-    @Test("A session is good for the request and the person that it was begun for")
+    @Test("A session is valid only for the request and the user that started it")
     func another() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             let bob = try await server.user("bob")
-            let asked = try await alice.ask("DELETE", "/devices/A", "{}").expect(401)
-            let session = try #require(asked["session"]?.string)
+            let challenge = try await alice.ask("DELETE", "/devices/A", "{}").expect(401)
+            let session = try #require(challenge["session"]?.string)
             func auth(_ name: String) -> String {
                 let login = #""type":"m.login.password","user":"\#(name)""#
                 return #"{"auth":{\#(login),"password":"secret-\#(name)","session":"\#(session)"}}"#
@@ -108,7 +114,9 @@ struct InteractiveAuthTests {
         }
     }
 
-    @Test("Who did not hear that they have a new password asks again, with the old one")
+    @Test(
+        "A completed password change can be retried with the old password only in the same session"
+    )
     func password() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -121,8 +129,8 @@ struct InteractiveAuthTests {
                 )
             }
             func begin() async throws -> String {
-                let asked = try await alice.ask("POST", "/account/password", "{}").expect(401)
-                return try #require(asked["session"]?.string)
+                let challenge = try await alice.ask("POST", "/account/password", "{}").expect(401)
+                return try #require(challenge["session"]?.string)
             }
             let session = try await begin()
             for _ in 0..<3 { try await change(session).expect(200) }

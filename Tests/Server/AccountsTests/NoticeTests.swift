@@ -5,38 +5,38 @@ import Homeserver
 import Identity
 import MatrixModel
 import MultiRaft
-import Reading
+import Queries
 import Testing
 
-/// What one device sees of the server's notices.
-private struct Reader {
+/// A test client that collects the server notices that one device receives.
+private struct NoticeReader {
     var user: TestUser
-    /// Where it began.
+    /// The sync token at which the reader started.
     let start: String
     private var since: String
-    private var heard = 0
+    private var consumed = 0
     private var known: Set<String> = []
     private(set) var rooms: Set<String> = []
-    /// Of all syncs, in their order.
+    /// The bodies of the notices from all syncs, in order.
     private(set) var texts: [String] = []
 
-    /// Begins now.
+    /// Creates a reader that starts at the user's current sync position.
     init(_ user: TestUser) async throws {
         self.user = user
         start = try #require(try await user.get("/sync")["next_batch"]?.string)
         since = start
     }
 
-    /// The next notice, whenever it comes.
+    /// Waits for the next notice and returns its body.
     mutating func next(_ sourceLocation: SourceLocation = #_sourceLocation) async throws -> String {
-        for _ in 0..<20 where texts.count == heard {
-            let answer = try await user.get("/sync?since=\(since)&timeout=5000")
-            since = answer["next_batch"]?.string ?? since
-            for room in answer["rooms"]?["join"]?.members ?? [] {
+        for _ in 0..<20 where texts.count == consumed {
+            let response = try await user.get("/sync?since=\(since)&timeout=5000")
+            since = response["next_batch"]?.string ?? since
+            for room in response["rooms"]?["join"]?.members ?? [] {
                 for event in room.value["timeline"]?["events"]?.elements ?? []
                 where event["sender"] == "@Notices:test.example"
                     && event["type"] == "m.room.message"
-                    // Whoever comes back to the room is told again what was said there.
+                    // A user who rejoins the room receives its earlier messages again.
                     && known.insert(event["event_id"]?.string ?? "").inserted
                 {
                     texts.append(event["content"]?["body"]?.string ?? "")
@@ -44,18 +44,19 @@ private struct Reader {
                 }
             }
         }
-        let text = texts.count > heard ? texts[heard] : nil
-        heard += 1
+        let text = texts.count > consumed ? texts[consumed] : nil
+        consumed += 1
         return try #require(text, sourceLocation: sourceLocation)
     }
 
-    /// What the room's state says, as the device may read it at any time.
+    /// Requests a state event of the notice room.
     func state(_ type: String) async throws -> TestResponse {
         try await user.ask("GET", "/rooms/\(try #require(rooms.first))/state/\(type)")
     }
 }
 
-@Suite("Notices of the server", .timeLimit(.minutes(5)))
+/// Tests of the notices that the server sends to users about new devices and credential changes.
+@Suite("Server notices", .timeLimit(.minutes(5)))
 struct NoticeTests {
     private func login(
         _ name: String,
@@ -63,7 +64,7 @@ struct NoticeTests {
         _ more: String = "",
         fields: [String] = []
     ) async throws -> TestUser {
-        let answer = try await server.ask(
+        let response = try await server.ask(
             "POST",
             "/_matrix/client/v3/login",
             #"{"type":"m.login.password","user":"\#(name)","password":"secret-\#(name)"\#(more)}"#,
@@ -72,23 +73,23 @@ struct NoticeTests {
         return TestUser(
             server: server,
             id: "@\(name):test.example",
-            token: try #require(answer["access_token"]?.string)
+            token: try #require(response["access_token"]?.string)
         )
     }
 
     private func run(_ body: (TestServer) async throws -> Void) async throws {
-        try await TestServer.run({ $0.tellsPeople = true }, body)
+        try await TestServer.run({ $0.sendsServerNotices = true }, body)
     }
 
-    @Test("Whoever is logged in hears of a new device, in a room where only the server speaks")
+    @Test("A login from a new device sends a notice to a room in which only the server can post")
     func device() async throws {
         try await TestServer.run {
-            $0.tellsPeople = true
+            $0.sendsServerNotices = true
             $0.newRoomEncryption = .all
         } _: { server in
             let alice = try await server.user("alice")
             let bob = try await server.user("bob")
-            var reader = try await Reader(alice)
+            var reader = try await NoticeReader(alice)
             let name = #","initial_device_display_name":"Phone\nof \u202ealice""#
             _ = try await login("alice", at: server, name)
             let text = try await reader.next()
@@ -98,12 +99,12 @@ struct NoticeTests {
             #expect(
                 text.hasSuffix(": http://localhost:8008/_matrix/client/unstable/warbler/account")
             )
-            // What somebody sees who was away meanwhile.
+            // This is the sync response of a device that was offline in the meantime.
             let all = try await alice.get("/sync?since=\(reader.start)")["rooms"]?["join"]?.members
             #expect(all?.count == 1)
-            let news = try #require(all?.first?.value)
-            #expect(news["unread_notifications"]?["highlight_count"] == 1)
-            let tags = news["account_data"]?["events"]?.elements?.first {
+            let roomUpdate = try #require(all?.first?.value)
+            #expect(roomUpdate["unread_notifications"]?["highlight_count"] == 1)
+            let tags = roomUpdate["account_data"]?["events"]?.elements?.first {
                 $0["type"] == "m.tag"
             }
             #expect(tags?["content"]?["tags"] == ["m.server_notice": [:]])
@@ -125,18 +126,18 @@ struct NoticeTests {
     }
 
     @Test(
-        "Who leaves the room is back with the next notice, which all logins bring but those of known devices"
+        "A notice rejoins a user who left the notice room, and logins from known devices send no notice"
     )
     func again() async throws {
         try await run { server in
             let alice = try await server.user("alice")
-            // Nobody else is there to be told.
+            // The user has no other device to notify.
             try await alice.post(
                 "/account/password",
                 #"{"auth":{"type":"m.login.password","user":"alice","password":"secret-alice"},"#
                     + #""new_password":"secret-alice","logout_devices":false}"#
             )
-            var reader = try await Reader(alice)
+            var reader = try await NoticeReader(alice)
             _ = try await login("alice", at: server, #","device_id":"PHONE""#)
             _ = try await login("alice", at: server, #","device_id":"PHONE""#)
             #expect(try await reader.next().hasPrefix("A new device"))
@@ -153,33 +154,35 @@ struct NoticeTests {
             )
             #expect(reader.rooms == [room])
             #expect(try await alice.get("/joined_rooms")["joined_rooms"] == [.string(room)])
-            let told = try await alice.get("/rooms/\(room)/messages?dir=b&limit=100")["chunk"]?
+            let messages = try await alice.get("/rooms/\(room)/messages?dir=b&limit=100")["chunk"]?
                 .elements?.filter { $0["type"] == "m.room.message" }
-            #expect(told?.count == 2)
+            #expect(messages?.count == 2)
         }
     }
 
-    @Test("An app that logs in by the login page is a new device as well")
+    @Test("An OAuth login sends a new-device notice")
     func oauth() async throws {
         try await run { server in
             let alice = try await server.user("alice")
-            var reader = try await Reader(alice)
+            var reader = try await NoticeReader(alice)
             let app = try await OAuthApp(at: server)
             var browser = Browser(server)
-            let code = try await browser.letIn(app, "alice")
+            let code = try await browser.authorize(app, "alice")
             try await app.tokens(for: code).expect(200)
             #expect(try await reader.next().contains(": “Pigeon”.\n"))
         }
     }
 
-    @Test("People read it in the language of their apps, else in that of the login")
+    @Test(
+        "A notice uses the language of the user's pushers, or else the language of the login request"
+    )
     func languages() async throws {
         try await run { server in
-            var reader = try await Reader(try await server.user("alice"))
+            var reader = try await NoticeReader(try await server.user("alice"))
             let chinese = ["Accept-Language: zh-CN,en;q=0.5"]
             _ = try await login("alice", at: server, fields: chinese)
             #expect(try await reader.next().hasPrefix("有新设备登录了您的账户。\n时间："))
-            reader = try await Reader(try await server.user("bob"))
+            reader = try await NoticeReader(try await server.user("bob"))
             try await reader.user.post(
                 "/pushers/set",
                 #"{"kind":"http","app_id":"a","pushkey":"k","app_display_name":"A","lang":"de-CH","#
@@ -192,13 +195,13 @@ struct NoticeTests {
         }
     }
 
-    @Test("A bot that logs in again and again is told of it once in a while, with how often")
+    @Test("Repeated logins are coalesced into fewer notices that state the number of logins")
     func bot() async throws {
         try await TestServer.run {
-            $0.tellsPeople = true
-            $0.noticesApartMilliseconds = 2_000
+            $0.sendsServerNotices = true
+            $0.noticeIntervalMilliseconds = 2_000
         } _: { server in
-            var reader = try await Reader(try await server.user("alice"))
+            var reader = try await NoticeReader(try await server.user("alice"))
             for _ in 0..<10 { _ = try await login("alice", at: server) }
             var count = 0
             while count < 10 {
@@ -210,12 +213,12 @@ struct NoticeTests {
         }
     }
 
-    @Test("The server's account is nobody's: it is not found, invited, logged in to or closed")
-    func speaker() async throws {
+    @Test("The notice account cannot be found in searches, invited, reset, deactivated or created")
+    func noticeAccount() async throws {
         try await run { server in
             var alice = try await server.user("alice")
             let accounts = AccountAdministration(server.accounts)
-            var reader = try await Reader(alice)
+            var reader = try await NoticeReader(alice)
             _ = try await accounts.resetPassword(of: "alice", to: "secret-alice")
             alice = try await login("alice", at: server)
             reader.user = alice
@@ -225,9 +228,9 @@ struct NoticeTests {
             #expect(text.hasPrefix(headline + " methods.\n"))
             #expect(!text.contains("IP address"))
 
-            let speaker = "@Notices:test.example"
-            #expect(try await accounts.list().map(\.isSpeaker) == [true, false])
-            for name in [speaker, "notices"] {
+            let noticeAccount = "@Notices:test.example"
+            #expect(try await accounts.list().map(\.isServerNoticesUser) == [true, false])
+            for name in [noticeAccount, "notices"] {
                 let found = try await alice.post(
                     "/user_directory/search",
                     #"{"search_term":"\#(name)"}"#
@@ -235,34 +238,36 @@ struct NoticeTests {
                 #expect(found["results"] == [])
             }
             let room = try await alice.createRoom()
-            let invitation = #"{"user_id":"\#(speaker)"}"#
+            let invitation = #"{"user_id":"\#(noticeAccount)"}"#
             try await alice.ask("POST", "/rooms/\(room)/invite", invitation).expect(404)
-            try await alice.ask("POST", "/createRoom", #"{"invite":["\#(speaker)"]}"#).expect(404)
+            try await alice.ask("POST", "/createRoom", #"{"invite":["\#(noticeAccount)"]}"#).expect(
+                404
+            )
             try await alice.ask(
                 "PUT",
-                "/rooms/\(room)/state/m.room.member/\(speaker)",
+                "/rooms/\(room)/state/m.room.member/\(noticeAccount)",
                 #"{"membership":"invite"}"#
             ).expect(404)
             await #expect(throws: MatrixError.self) {
-                try await accounts.resetPassword(of: speaker, to: "another secret")
+                try await accounts.resetPassword(of: noticeAccount, to: "another secret")
             }
             await #expect(throws: MatrixError.self) {
-                try await accounts.deactivate(speaker, erase: true)
+                try await accounts.deactivate(noticeAccount, erase: true)
             }
             await #expect(throws: MatrixError.self) {
-                try await accounts.create(speaker, password: "another secret")
+                try await accounts.create(noticeAccount, password: "another secret")
             }
-            // That name is free, and somebody else's.
+            // The lower-case name is still available and belongs to a different account.
             let other = try await server.user("Notices")
             #expect(other.id == "@notices:test.example")
         }
     }
 
-    @Test("Where an operator destroyed what was said there, the server goes on in another room")
+    @Test("After an administrator erases the notice room, the server sends notices to a new room")
     func shredded() async throws {
         try await run { server in
             let alice = try await server.user("alice")
-            var reader = try await Reader(alice)
+            var reader = try await NoticeReader(alice)
             _ = try await login("alice", at: server)
             _ = try await reader.next()
             let room = try #require(reader.rooms.first)
@@ -275,11 +280,11 @@ struct NoticeTests {
         }
     }
 
-    @Test("With an account, what the server told it is erased")
+    @Test("Erasing an account also erases its notice room")
     func erased() async throws {
         try await run { server in
             let alice = try await server.user("alice")
-            var reader = try await Reader(alice)
+            var reader = try await NoticeReader(alice)
             _ = try await login("alice", at: server)
             _ = try await reader.next()
             let room = RoomID(trusted: try #require(reader.rooms.first))
@@ -295,11 +300,11 @@ struct NoticeTests {
         if case .destroyed = server.node.keys.key(key) { true } else { false }
     }
 
-    @Test("Three nodes that have something to say at once say it in one room")
+    @Test("Notices that three nodes send concurrently arrive in one room")
     func cluster() async throws {
-        try await TestCluster.run({ $0.tellsPeople = true }) { cluster in
+        try await TestCluster.run({ $0.sendsServerNotices = true }) { cluster in
             let alice = try await cluster.servers[0].user("alice")
-            var reader = try await Reader(alice)
+            var reader = try await NoticeReader(alice)
             try await withThrowingTaskGroup(of: Void.self) { group in
                 for server in cluster.servers {
                     group.addTask { _ = try await login("alice", at: server) }
@@ -313,15 +318,15 @@ struct NoticeTests {
         }
     }
 
-    @Test("A node that loses the others after a login tells of it when they are back")
-    func outOfTouch() async throws {
+    @Test("A node that is partitioned after a login sends the notice once it reconnects")
+    func partitionedNode() async throws {
         try await TestCluster.run {
-            $0.tellsPeople = true
-            // By then its first attempt is given up.
+            $0.sendsServerNotices = true
+            // The node's first attempt has timed out by then.
             $0.accountContact.lostMilliseconds = $0.deadlineMilliseconds + 1_000
         } _: { cluster in
             let alice = try await cluster.servers[1].user("alice")
-            var reader = try await Reader(alice)
+            var reader = try await NoticeReader(alice)
             let phone = try await login("alice", at: cluster.servers[0])
             cluster.cutOff(0)
             while try await phone.ask("GET", "/account/whoami").status != 503 {}

@@ -5,25 +5,26 @@ import Homeserver
 import MatrixModel
 import Testing
 
+/// Tests of the rules that protect owners and of how roles affect logins and links.
 @Suite("Roles")
 struct RoleTests {
-    @Test("The last owner is not removed, locked, closed or erased, by whatever way")
+    @Test("The last owner cannot be demoted, locked, deactivated or erased by any route")
     func lastOwner() async throws {
         try await TestServer.run({ $0.secondFactorFor = .nobody }) { server in
             let olga = try await server.user("olga", as: .owner)
             _ = try await server.user("otto", as: .owner)
             let accounts = AccountAdministration(server.accounts)
-            // Who is locked is no help.
+            // A locked owner does not count as a remaining owner.
             _ = try await accounts.lock("otto", true)
             await #expect(throws: MatrixError.self) {
-                try await RoleAdministration(server.accounts, by: nil).give(.auditor, to: "olga")
+                try await RoleAdministration(server.accounts, by: nil).assign(.auditor, to: "olga")
             }
             await #expect(throws: MatrixError.self) { try await accounts.lock("olga", true) }
             await #expect(throws: MatrixError.self) {
                 try await accounts.deactivate("olga", erase: true)
             }
             await #expect(throws: MatrixError.self) {
-                try await accounts.lock(UserID(trusted: olga.id), byDirectory: true)
+                try await accounts.lock(UserID(trusted: olga.id), byLDAP: true)
             }
             let close =
                 #"{"auth":{"type":"m.login.password","user":"olga","password":"secret-olga"}}"#
@@ -33,13 +34,13 @@ struct RoleTests {
             try await browser.send(["do": "close", "sure": olga.id], to: "account")
             #expect(browser.text.contains("last owner"))
             let still = try await server.gateway.holder(UserID(trusted: olga.id))
-            #expect(still.role == .owner && still.obstacle == nil)
+            #expect(still.role == .owner && still.restriction == nil)
             _ = try await accounts.lock("otto", false)
             try await olga.ask("POST", "/account/deactivate", close).expect(200)
         }
     }
 
-    @Test("Of two owners who are locked at once on two nodes, one stays")
+    @Test("When two nodes concurrently lock the two owners, at least one owner stays unlocked")
     func race() async throws {
         try await TestCluster.run { cluster in
             let accounts = cluster.servers.map { AccountAdministration($0.accounts) }
@@ -56,21 +57,21 @@ struct RoleTests {
         }
     }
 
-    @Test("A password alone lets in people and bots, and no other role")
+    @Test("A password alone is sufficient to log in only for the roles user and bot")
     func secondFactor() async throws {
         try await TestServer.run { server in
             _ = try await server.user("olga", as: .owner)
             _ = try await server.user("sam")
             let login = #"{"type":"m.login.password","user":"sam","password":"secret-sam"}"#
             for role in Role.allCases {
-                _ = try await RoleAdministration(server.accounts, by: nil).give(role, to: "sam")
+                _ = try await RoleAdministration(server.accounts, by: nil).assign(role, to: "sam")
                 try await server.ask("POST", "/_matrix/client/v3/login", login)
-                    .expect([.person, .bot].contains(role) ? 200 : 403)
+                    .expect([.user, .bot].contains(role) ? 200 : 403)
             }
         }
     }
 
-    @Test("In a chat app, an owner deletes nobody else's alias")
+    @Test("An owner cannot delete another user's alias through a Matrix session")
     func chatSession() async throws {
         try await TestServer.run({ $0.secondFactorFor = .nobody }) { server in
             _ = try await AccountAdministration(server.accounts).create(
@@ -89,7 +90,7 @@ struct RoleTests {
         }
     }
 
-    @Test("A link works no longer than who made it could make it again")
+    @Test("A link stops working when its creator no longer has permission to create it")
     func links() async throws {
         try await TestServer.run { server in
             _ = try await server.user("olga", as: .owner)
@@ -103,14 +104,14 @@ struct RoleTests {
                 by: UserID(trusted: otto.id)
             )
             let rescue = try #require(
-                try await accounts.rescue("alice", by: UserID(trusted: sam.id))
+                try await accounts.recover("alice", by: UserID(trusted: sam.id))
             )
             var browser = Browser(server)
             for (link, name) in [(invitation, "otto"), (rescue, "alice")] {
                 let fields = ["token": String(link.drop { $0 != "=" }.dropFirst())]
                 try await browser.open(fields, at: "link")
                 browser.page.expect(200)
-                _ = try await RoleAdministration(server.accounts, by: nil).give(
+                _ = try await RoleAdministration(server.accounts, by: nil).assign(
                     .administrator,
                     to: name
                 )

@@ -1,11 +1,10 @@
+import AdminAPI
 import AdminDefinitions
 import AdminProtocol
 import AuditLog
 import Homeserver
 import NodeRuntime
 import Testing
-
-@testable import AdminAPI
 
 @Suite("Admin command definitions")
 struct CommandDefinitionTests {
@@ -16,7 +15,7 @@ struct CommandDefinitionTests {
     @Test("Every defined command has a handler")
     func handlers() {
         #expect(CommandRule.all.count > 60)
-        #expect(Set(CommandHandlers.shared.byName.keys) == Set(CommandRule.all.keys))
+        #expect(CommandHandlers.shared.names == Set(CommandRule.all.keys))
     }
 
     @Test("An undefined command is rejected")
@@ -50,7 +49,7 @@ struct CommandDefinitionTests {
     @Test("An audit entry contains the listed arguments and no secret")
     func auditedArguments() {
         let request = UserCreateRequest(name: "alice", admin: true, password: "secret")
-        let act = AuditAct(AdminRequest(\.userCreate, request), on: "example.org", role: "owner")
+        let act = AuditEvent(AdminRequest(\.userCreate, request), on: "example.org", role: "owner")
         #expect(act.details == [AuditDetail("arg_admin", "true")])
         #expect(act.personal.isEmpty)
         let audited = Set(CommandRule.all.values.flatMap(\.auditedArguments))

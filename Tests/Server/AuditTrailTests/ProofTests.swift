@@ -7,43 +7,49 @@ import KeyFiles
 import Testing
 
 /// Exports and witnesses as real files, of a server that has its keys and says what it likes. That others' programs
-/// read them is seen in `Tests/Integration/tests/test_record.py`.
-@Suite("What proves a record")
+/// read them is seen in `Tests/Integration/tests/test_audit_log.py`.
+@Suite("Audit log verification")
 final class ProofTests {
-    private let folder = "/tmp/warbler-proof-\(getpid())-\(Entropy.u64())"
+    private let directory = "/tmp/warbler-proof-\(getpid())-\(Entropy.u64())"
     private let honest = (1...600).map { Array("line \($0)".utf8) }
-    private var witness: Witness { Witness(in: folder + "/witness") }
+    private var witness: Witness { Witness(in: directory + "/witness") }
 
-    init() throws { try makeFolder(folder) }
-    deinit { try? removeTree(folder) }
+    init() throws { try ensureDirectory(directory) }
+    deinit { try? removeTree(directory) }
 
-    private func server(_ lines: [[UInt8]], hashes: Bool, key: UInt8 = 1) -> RecordPage.Fetch {
+    private func server(_ entries: [[UInt8]], hashes: Bool, key: UInt8 = 1) -> AuditPage.Fetch {
         let seed = SecretKey([UInt8](repeating: key, count: 32))
         let signer = CheckpointSigner(of: "t.example", seed: seed)
         var tree = MerkleTree()
-        let leaves = lines.map { MerkleTree.hash(ofLeaf: $0[...]) }
+        let leaves = entries.map { MerkleTree.hash(ofLeaf: $0[...]) }
         for leaf in leaves { tree.append(leaf) }
-        let items = hashes ? leaves.map(\.bytes) : lines
+        let items = hashes ? leaves.map(\.bytes) : entries
         return { index, _ in
-            var page = RecordPage(signer.sign(tree), by: signer.key)
+            var page = AuditPage(signer.sign(tree), by: signer.key)
             page.items = Array(items.dropFirst(Int(index)).prefix(100))
-            return try RecordPage(page.value)
+            return try AuditPage(page.value)
         }
     }
 
-    private func export(_ lines: [[UInt8]], _ name: String = "export") throws -> ExportFolder {
-        let path = "\(folder)/\(name)"
-        _ = try ExportFolder(writing: path, fetch: server(lines, hashes: false)) { _, _ in }
-        return try ExportFolder(path)
+    private func export(
+        _ entries: [[UInt8]],
+        _ name: String = "export"
+    ) throws -> AuditExportDirectory {
+        let path = "\(directory)/\(name)"
+        _ = try AuditExportDirectory(writing: path, fetch: server(entries, hashes: false)) { _, _ in
+        }
+        return try AuditExportDirectory(path)
     }
 
-    @Test("The root is that of RFC 6962, at every size")
+    @Test("The Merkle root matches RFC 6962 at every tree size")
     func roots() {
-        func root(_ lines: ArraySlice<[UInt8]>) -> [UInt8] {
-            guard lines.count > 1 else { return Cipher.sha256(lines.first.map { [0] + $0 } ?? []) }
+        func root(_ entries: ArraySlice<[UInt8]>) -> [UInt8] {
+            guard entries.count > 1 else {
+                return Cipher.sha256(entries.first.map { [0] + $0 } ?? [])
+            }
             var left = 1
-            while 2 * left < lines.count { left *= 2 }
-            return Cipher.sha256([1] + root(lines.prefix(left)) + root(lines.dropFirst(left)))
+            while 2 * left < entries.count { left *= 2 }
+            return Cipher.sha256([1] + root(entries.prefix(left)) + root(entries.dropFirst(left)))
         }
         var tree = MerkleTree()
         for size in 0..<70 {
@@ -53,44 +59,50 @@ final class ProofTests {
         #expect(Tiles.path(in: "tile/0", upTo: 1_234_067 * 256 + 8) == "tile/0/x001/x234/067.p/8")
     }
 
-    @Test("A record that grew is proven as far as it was seen", arguments: [0, 1, 256, 300, 600])
+    @Test(
+        "A grown audit log is verified up to the size that the witness has seen",
+        arguments: [0, 1, 256, 300, 600]
+    )
     func growth(seen: Int) throws {
         try witness.follow(server(Array(honest[..<(seen / 2)]), hashes: true))
-        try removeFile(witness.folder + "/edge")
+        try removeFile(witness.directory + "/edge")
         try witness.follow(server(Array(honest[..<seen]), hashes: true))
-        let verdict = try export(honest).verify(against: [], witness: witness)
-        #expect(verdict.problems == [] && verdict.lines == 600 && verdict.proven == seen)
+        let result = try export(honest).verify(against: [], witness: witness)
+        #expect(result.problems == [] && result.entryCount == 600 && result.verifiedCount == seen)
     }
 
     @Test(
-        "A record made anew fits no old checkpoint, and a witness names the line",
-        arguments: [Comparison.Difference.changed(257), .leftOut(1), .putIn(400), .cutOff(391)]
+        "A rewritten audit log matches no earlier checkpoint, and a witness identifies the entry",
+        arguments: [
+            EntryHashComparison.Difference.modified(257), .removed(1), .inserted(400),
+            .truncated(391),
+        ]
     )
-    func forgery(difference: Comparison.Difference) throws {
-        var lines = honest
+    func forgery(difference: EntryHashComparison.Difference) throws {
+        var entries = honest
         switch difference {
-        case .changed(let line): lines[Int(line) - 1] = [0]
-        case .leftOut(let line): lines.remove(at: Int(line) - 1)
-        case .putIn(let line): lines.insert([0], at: Int(line) - 1)
-        case .cutOff(let line): lines.removeSubrange((Int(line) - 1)...)
+        case .modified(let entry): entries[Int(entry) - 1] = [0]
+        case .removed(let entry): entries.remove(at: Int(entry) - 1)
+        case .inserted(let entry): entries.insert([0], at: Int(entry) - 1)
+        case .truncated(let entry): entries.removeSubrange((Int(entry) - 1)...)
         }
         try witness.follow(server(Array(honest[..<400]), hashes: true))
         let old = try #require(try witness.checkpoint())
         #expect(throws: AdminFailure.self) {
-            try self.witness.follow(self.server(lines, hashes: true))
+            try self.witness.follow(self.server(entries, hashes: true))
         }
         #expect(try witness.checkpoint() == old)
-        let forged = try export(lines)
+        let forged = try export(entries)
         let alone = try forged.verify(against: [], witness: nil)
-        #expect(alone.problems == [] && alone.proven == 0)
+        #expect(alone.problems == [] && alone.verifiedCount == 0)
         #expect(try forged.verify(against: [old], witness: nil).problems.count == 1)
         #expect(try forged.verify(against: [], witness: witness).problems.first == "\(difference)")
-        // It has taken nothing of the forgery for its own.
+        // The witness has not stored any part of the forgery.
         try witness.follow(server(honest, hashes: true))
         #expect(try export(honest, "true").verify(against: [], witness: witness).problems == [])
     }
 
-    @Test("A witness takes no checkpoint of another key")
+    @Test("A witness rejects a checkpoint signed with another key")
     func otherKey() throws {
         try witness.follow(server(Array(honest[..<9]), hashes: true))
         #expect(throws: AdminFailure.self) {
@@ -99,17 +111,18 @@ final class ProofTests {
     }
 
     @Test(
-        "A changed file of an export is found",
+        "Verification detects a modified file in an export",
         arguments: ["tile/0/001", "tile/1/000.p/2", "tile/entries/002.p/88", "checkpoint"]
     )
-    func damage(name: String) throws {
+    func corruption(name: String) throws {
         _ = try export(honest)
-        let path = "\(folder)/export/\(name)"
+        let path = "\(directory)/export/\(name)"
         var bytes = try #require(try readSmallFile(path))
         bytes[bytes.count - 9] ^= 1
         try replaceFile(bytes, at: path)
         #expect(
-            try ExportFolder(folder + "/export").verify(against: [], witness: nil).problems != []
+            try AuditExportDirectory(directory + "/export").verify(against: [], witness: nil)
+                .problems != []
         )
     }
 }

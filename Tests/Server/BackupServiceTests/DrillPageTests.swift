@@ -9,7 +9,7 @@ struct DrillPageTests {
     private let start = WallTime(milliseconds: 1_700_000_000_000)
 
     private func report(_ last: BackupDrill, withRecoveryKey: BackupDrill? = nil) -> String {
-        DrillPage(
+        DrillReport(
             serverName: "a.example",
             target: "/backups",
             last: last,
@@ -27,7 +27,7 @@ struct DrillPageTests {
     @Test("The report shows the server, the target, the times and the counts")
     func fields() {
         let text = report(
-            BackupDrill(beganAt: start, records: 1_234_567, rows: 1_000, messages: 64)
+            BackupDrill(beganAt: start, entries: 1_234_567, rows: 1_000, messages: 64)
         )
         #expect(field("Server", of: text) == "a.example")
         #expect(field("Backup target", of: text) == "/backups")
@@ -63,7 +63,7 @@ struct DrillPageTests {
 
     @Test("A drill that skipped partitions passes only partially")
     func partial() {
-        let text = report(BackupDrill(beganAt: start, partitions: 2, left: 3))
+        let text = report(BackupDrill(beganAt: start, partitions: 2, firstSkippedPartition: 3))
         #expect(field("Result", of: text)?.hasPrefix("PARTIALLY PASSED") == true)
         #expect(text.contains("not enough disk space"))
     }
@@ -71,7 +71,7 @@ struct DrillPageTests {
     @Test("The report fails and shows the error if the drill or the recovery key test failed")
     func failed() {
         let good = BackupDrill(beganAt: start)
-        let bad = BackupDrill(beganAt: start, trouble: "a segment is missing")
+        let bad = BackupDrill(beganAt: start, errorMessage: "a segment is missing")
         for text in [report(bad, withRecoveryKey: good), report(good, withRecoveryKey: bad)] {
             #expect(field("Result", of: text)?.hasPrefix("FAILED") == true)
             #expect(text.contains("failed: a segment is missing"))

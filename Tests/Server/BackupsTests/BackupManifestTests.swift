@@ -5,7 +5,7 @@ import Primitives
 import TestLiterals
 import Testing
 
-@Suite("What a backup says of itself")
+@Suite("Backup manifests")
 struct BackupManifestTests {
     private let signer = BackupSigner(SecretKey([UInt8](repeating: 2, count: 32)))
 
@@ -35,11 +35,11 @@ struct BackupManifestTests {
         return manifest
     }
 
-    @Test("It comes back as it was written, with what the cluster had")
-    func whole() throws {
+    @Test("A signed manifest survives a round trip with the cluster's state")
+    func roundTrip() throws {
         var written = try manifest()
-        written.proof.keys = 59
-        written.proof.clocks = [PartitionID(1): HybridTimestamp(milliseconds: 4_000)]
+        written.writerSummary.keys = 59
+        written.writerSummary.clocks = [PartitionID(1): HybridTimestamp(milliseconds: 4_000)]
         written.files = .init(waiting: 3, since: 9_000)
         written.checkpoint = "a signed note"
         let bytes = try written.signed(by: signer)

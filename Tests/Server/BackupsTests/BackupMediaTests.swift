@@ -6,13 +6,13 @@ import Testing
 
 @Suite("Uploaded files in a backup")
 struct BackupMediaTests {
-    @Test("They lie there as they are on a node, and what is damaged does not come back")
-    func thereAndBack() throws {
+    @Test("Blobs are backed up unchanged, and a corrupt copy is not restored")
+    func roundTrip() throws {
         let path = NSTemporaryDirectory() + "/media-\(UUID().uuidString)"
         defer { try? FileManager.default.removeItem(atPath: path) }
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
-        let node = try BlobFolder(path + "/node")
-        let target = BackupTarget(FolderStorage(path + "/target"))
+        let node = try BlobDirectory(path + "/node")
+        let target = BackupTarget(DirectoryStorage(path + "/target"))
         _ = try target.prepare(id: [1])
         var names: [Digest] = []
         for size in [0, 3_000_000] {
@@ -20,30 +20,30 @@ struct BackupMediaTests {
             try writer.append([UInt8](repeating: 1, count: size))
             let name = try writer.finish()
             try target.put(name, from: node)
-            #expect(try target.media()[name] == BlobFolder.fileSize(of: size))
+            #expect(try target.media()[name] == BlobDirectory.fileSize(of: size))
             names.append(name)
         }
-        let restored = try BlobFolder(path + "/restored")
+        let restored = try BlobDirectory(path + "/restored")
         for name in names { try target.copy(name, to: restored) }
         #expect(names.allSatisfy { restored.has($0) })
         try target.remove(names[0])
         try target.remove(names[0])
         #expect(try Array(target.media().keys) == [names[1]])
-        #expect(try target.isWhole(names[1]))
+        #expect(try target.isIntact(names[1]))
         try Data([1]).write(to: URL(fileURLWithPath: "\(path)/target/media/\(names[1])"))
-        #expect(try !target.isWhole(names[1]))
-        let other = try BlobFolder(path + "/other")
+        #expect(try !target.isIntact(names[1]))
+        let other = try BlobDirectory(path + "/other")
         #expect(throws: BlobError.self) { try target.copy(names[1], to: other) }
         #expect(!other.has(names[1]))
     }
 
-    @Test("A damaged file is not taken for a good one, and takes no other's place")
-    func damaged() throws {
+    @Test("A corrupt blob is not backed up and does not overwrite a good copy")
+    func corruptBlob() throws {
         let path = NSTemporaryDirectory() + "/media-\(UUID().uuidString)"
         defer { try? FileManager.default.removeItem(atPath: path) }
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
-        let node = try BlobFolder(path + "/node")
-        let target = BackupTarget(FolderStorage(path + "/target"))
+        let node = try BlobDirectory(path + "/node")
+        let target = BackupTarget(DirectoryStorage(path + "/target"))
         _ = try target.prepare(id: [1])
         var writer = try node.begin(under: SecretKey([UInt8](repeating: 7, count: 32)))
         try writer.append([UInt8](repeating: 1, count: 3_000_000))
@@ -59,8 +59,8 @@ struct BackupMediaTests {
         try bytes.write(to: file)
         #expect(try node.file(name).digest() != name)
         let error = #expect(throws: BlobError.self) { try target.put(name, from: node) }
-        #expect(error?.cause == .damaged)
-        #expect(try target.isWhole(name))
+        #expect(error?.cause == .corrupt)
+        #expect(try target.isIntact(name))
         try target.remove(name)
         #expect(throws: BlobError.self) { try target.put(name, from: node) }
         #expect(try target.media().isEmpty)

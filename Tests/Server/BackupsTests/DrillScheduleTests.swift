@@ -2,7 +2,7 @@ import Backups
 import Primitives
 import Testing
 
-@Suite("When a backup is restored for practice")
+@Suite("The restore drill schedule")
 struct DrillScheduleTests {
     private static let hour: UInt64 = 3_600_000
     private static let day = 24 * hour
@@ -23,13 +23,13 @@ struct DrillScheduleTests {
         )
     }
 
-    @Test("At once for a new one, but not before it is there")
+    @Test("The first drill is due a minute after a backup starts, not immediately")
     func first() {
         #expect(!isDue(after: 1_000, last: nil))
         #expect(isDue(after: 60_000, last: nil))
     }
 
-    @Test("Every week at night, and a day later by day")
+    @Test("A drill is due weekly at night, or at any hour once it is a day late")
     func weekly() {
         #expect(!isDue(after: 6 * Self.day, hour: 3))
         #expect(isDue(after: 7 * Self.day - Self.hour, hour: 3))
@@ -37,14 +37,14 @@ struct DrillScheduleTests {
         #expect(isDue(after: 8 * Self.day))
     }
 
-    @Test("The next night where something was wrong, or had no room")
+    @Test("A drill that failed or lacked space is retried the next night")
     func again() {
         #expect(!isDue(after: Self.hour, isDone: false, hour: 3))
         #expect(isDue(after: Self.day, isDone: false, hour: 3))
         #expect(isDue(after: 2 * Self.day, isDone: false))
     }
 
-    @Test("A clock that was wrong holds nothing up for long")
+    @Test("A last drill time far in the future does not postpone drills")
     func wrongClock() {
         #expect(!isDue(after: 0, last: Self.start + Self.hour))
         #expect(isDue(after: 0, last: Self.start + 400 * Self.day))

@@ -2,9 +2,9 @@ import Backups
 import Primitives
 import Testing
 
-@Suite("What two clusters have in common that were restored")
+@Suite("The common history of restored clusters")
 struct LineageTests {
-    private func restored(_ history: UInt64, at end: UInt64) -> BackupManifest.Restored {
+    private func restored(_ history: UInt64, at end: UInt64) -> BackupManifest.RestorePoint {
         .init(
             history: history,
             moment: WallTime(milliseconds: end),
@@ -13,13 +13,15 @@ struct LineageTests {
     }
 
     private func common(
-        _ own: [BackupManifest.Restored],
-        _ other: [BackupManifest.Restored]
+        _ own: [BackupManifest.RestorePoint],
+        _ other: [BackupManifest.RestorePoint]
     ) -> UInt64? {
         BackupManifest.common(own, other).map { $0.ends[PartitionID(1)]?.raw ?? .max }
     }
 
-    @Test("All of it with itself, and with what it was up to the restore")
+    @Test(
+        "A cluster shares its whole history with itself, and with an ancestor up to the restore point"
+    )
     func descendants() {
         let first = restored(7, at: 50)
         #expect(common([first], [first]) == .max)
@@ -28,13 +30,13 @@ struct LineageTests {
         #expect(common([first, restored(8, at: 40)], []) == 40)
     }
 
-    @Test("Up to where the first of them left, for two that were restored from the same")
+    @Test("Two clusters restored from one ancestor share history up to the earlier restore point")
     func siblings() {
         #expect(common([restored(7, at: 50)], [restored(8, at: 30)]) == 30)
         #expect(common([restored(7, at: 20)], [restored(8, at: 30)]) == 20)
     }
 
-    @Test("Nothing counts for what goes on as another one")
+    @Test("A cluster has no common history with a backup of its own descendant")
     func ancestor() {
         #expect(common([], [restored(7, at: 50)]) == nil)
         #expect(common([restored(7, at: 50)], [restored(7, at: 50), restored(8, at: 60)]) == nil)

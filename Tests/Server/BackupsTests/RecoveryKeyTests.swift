@@ -2,28 +2,28 @@ import Backups
 import Encryption
 import Testing
 
-@Suite("The recovery key as people keep it")
+@Suite("The written form of the recovery key")
 struct RecoveryKeyTests {
-    @Test("What was written down is read again, also by somebody in a hurry")
+    @Test("A written recovery key is parsed regardless of case, spacing and look-alike characters")
     func words() throws {
         let key = try RecoveryKey()
         let words = key.words
         #expect(words.utf8.count == 69 && words.split(separator: "-").count == 14)
-        let hasty = words.uppercased().replacing("-", with: " ").replacing("0", with: "O")
+        let sloppy = words.uppercased().replacing("-", with: " ").replacing("0", with: "O")
             .replacing("1", with: "l")
         let fingerprint = try key.recipient.fingerprint
-        for text in [words, hasty, "\n" + words + "\n"] {
+        for text in [words, sloppy, "\n" + words + "\n"] {
             #expect(try RecoveryKey(text)?.recipient.fingerprint == fingerprint)
         }
     }
 
-    @Test("A slip of the pen is noticed")
-    func slips() throws {
+    @Test("A recovery key with one wrong character or the wrong length is rejected")
+    func typos() throws {
         let words = Array(try RecoveryKey().words)
-        for place in words.indices where words[place] != "-" {
+        for position in words.indices where words[position] != "-" {
             var other = words
-            other[place] = words[place] == "7" ? "8" : "7"
-            #expect(RecoveryKey(String(other)) == nil, "place \(place)")
+            other[position] = words[position] == "7" ? "8" : "7"
+            #expect(RecoveryKey(String(other)) == nil, "place \(position)")
         }
         for text in [
             "", "u", String(words.dropLast()), String(words + ["2"]), String(words + words),
@@ -33,7 +33,7 @@ struct RecoveryKeyTests {
     }
 
     @Test(
-        "Where backups are is added to a file, and a store's newer key takes the place of the old one"
+        "Backup targets are added to the recovery file, and new credentials replace the old ones"
     )
     func targets() throws {
         let words = try RecoveryKey().words
@@ -48,7 +48,9 @@ struct RecoveryKeyTests {
         #expect(file.targets == ["/mnt/x", "s3:b/c"] && file.key.words == words)
     }
 
-    @Test("The file names who signs, and is read without what is for people")
+    @Test(
+        "The recovery file stores the signer's key, and its explanatory text is ignored when parsing"
+    )
     func file() throws {
         let signer = try BackupSigner(SecretKey([UInt8](repeating: 7, count: 32))).publicKey
         let file = RecoveryFile(try RecoveryKey(), signer: signer)

@@ -3,7 +3,7 @@ import Encryption
 import Glibc
 import Testing
 
-@Suite("Who can open an archive")
+@Suite("Archive encryption")
 struct SealedArchiveTests {
     private static let servers = SecretKey([UInt8](repeating: 1, count: 32))
     private let signer = BackupSigner(SecretKey([UInt8](repeating: 2, count: 32)))
@@ -26,19 +26,24 @@ struct SealedArchiveTests {
         try body(path)
     }
 
-    private func frames(_ path: String, _ key: ArchiveOpener.Key) throws -> [[UInt8]] {
-        var reader = try ArchiveReader(path, with: ArchiveOpener(key, signer: signer.publicKey))
+    private func frames(_ path: String, _ key: ArchiveCredentials.Key) throws -> [[UInt8]] {
+        var reader = try ArchiveReader(
+            path,
+            with: ArchiveCredentials(key, signer: signer.publicKey)
+        )
         var found: [[UInt8]] = []
         while let frame = try reader.next() { found.append(frame) }
         return found
     }
 
-    private func expect(_ path: String, _ key: ArchiveOpener.Key, _ wanted: [[UInt8]]) throws {
+    private func expect(_ path: String, _ key: ArchiveCredentials.Key, _ wanted: [[UInt8]]) throws {
         let found = try frames(path, key)
         #expect(found == wanted)
     }
 
-    @Test("The recovery key always, the servers where they were meant to, nobody else")
+    @Test(
+        "An archive decrypts with the recovery key, with the server key if included, and with no other key"
+    )
     func openers() throws {
         let recovery = try RecoveryKey()
         try write(for: recovery, and: Self.servers) { path in
@@ -52,7 +57,7 @@ struct SealedArchiveTests {
         }
     }
 
-    @Test("What only the recovery key opens, the servers hold against its signature")
+    @Test("Servers verify the signature of an archive that only the recovery key can decrypt")
     func sealed() throws {
         let recovery = try RecoveryKey()
         try write(for: recovery, and: nil) { path in
@@ -69,16 +74,16 @@ struct SealedArchiveTests {
     }
 }
 
-@Suite("A page that servers sign")
+@Suite("Signed reports")
 struct SignedPageTests {
-    @Test("Genuine whatever its line ends, and not with another word")
+    @Test("A signed report verifies with any line ending and fails if its text changes")
     func genuine() throws {
         let signer = BackupSigner(SecretKey([UInt8](repeating: 2, count: 32)))
-        let page = try SignedPage.sign("All is well.\nSignature: none yet\n", by: signer)
+        let page = try SignedReport.sign("All is well.\nSignature: none yet\n", by: signer)
         let key = try signer.publicKey
-        #expect(SignedPage.isGenuine(page, of: key))
-        #expect(SignedPage.isGenuine(page.replacing("\n", with: "\r\n"), of: key))
-        #expect(!SignedPage.isGenuine(page.replacing("well", with: "bad"), of: key))
-        #expect(!SignedPage.isGenuine("All is well.\n", of: key))
+        #expect(SignedReport.isGenuine(page, of: key))
+        #expect(SignedReport.isGenuine(page.replacing("\n", with: "\r\n"), of: key))
+        #expect(!SignedReport.isGenuine(page.replacing("well", with: "bad"), of: key))
+        #expect(!SignedReport.isGenuine("All is well.\n", of: key))
     }
 }

@@ -4,7 +4,7 @@ import MessageLog
 import Primitives
 import Testing
 
-@Suite("What stands in a snapshot")
+@Suite("Snapshot items")
 struct SnapshotItemTests {
     private static let manifest = SnapshotManifest(
         serverName: "example.org",
@@ -24,13 +24,13 @@ struct SnapshotItemTests {
         LogEntry(
             term: Term(2),
             index: LogIndex(index),
-            retention: .passing,
+            retention: .compactable,
             clock: HybridTimestamp(index),
             body: [1, 2, 3]
         )
     }
 
-    @Test("Every item is read as it was written, and cut off it is refused")
+    @Test("Every snapshot item survives a round trip and is rejected when truncated")
     func items() throws {
         let secret = SecretKey([UInt8](repeating: 9, count: 32))
         let live = SnapshotKey.Live(kind: .user, epoch: 1, secret: secret)

@@ -5,10 +5,11 @@ import Primitives
 import Synchronization
 import Testing
 
-@Suite("Calls to web servers that users name", .timeLimit(.minutes(5)))
+/// Tests of `EgressClient`, including its SSRF protection.
+@Suite("Outbound requests to user-supplied URLs", .timeLimit(.minutes(5)))
 struct EgressTests {
     @Test(
-        "What is on the Internet may be called",
+        "Internet addresses are classified as public",
         arguments: [
             "1.1.1.1", "8.8.8.8", "172.15.0.1", "172.32.0.1", "100.63.0.1", "192.0.1.1",
             "198.20.0.1",
@@ -16,12 +17,12 @@ struct EgressTests {
             "64:ff9b::808:808", "::ffff:8.8.8.8",
         ]
     )
-    func outside(text: String) throws {
+    func publicAddresses(text: String) throws {
         #expect(try #require(IPAddress(text)).isPublic)
     }
 
     @Test(
-        "What is inside may not, however it is written",
+        "Private and reserved addresses are not public in any notation",
         arguments: [
             "0.0.0.0", "10.1.2.3", "100.64.0.1", "100.127.255.255", "127.0.0.1", "127.9.9.9",
             "169.254.169.254", "172.16.0.1", "172.31.255.255", "192.0.0.1", "192.0.2.1",
@@ -32,11 +33,11 @@ struct EgressTests {
             "3fff::1", "fc00::1", "fd12:3456::1", "fe80::1", "fec0::1", "ff02::1",
         ]
     )
-    func inside(text: String) throws {
+    func privateAddresses(text: String) throws {
         #expect(try !#require(IPAddress(text)).isPublic)
     }
 
-    @Test("A URL names a web server by host, port and path, and nothing else")
+    @Test("An egress URL accepts only a scheme, a host, a port and a path with a query")
     func urls() throws {
         let plain = try #require(EgressURL("https://push.example.org/_matrix/push/v1/notify"))
         #expect(plain.isSecure && plain.host == "push.example.org" && plain.port == 443)
@@ -55,9 +56,9 @@ struct EgressTests {
         }
     }
 
-    // MARK: Calling
+    // MARK: Requests
 
-    /// A web server on this machine that answers as its path says.
+    /// Runs `body` with a local web server whose response depends on the request path.
     private func withServer(
         _ body: (_ port: Int, _ seen: Seen) async throws -> Void
     ) async throws {
@@ -120,7 +121,7 @@ struct EgressTests {
         _ adjust: (inout EgressClient.Settings) -> Void = { _ in }
     ) -> EgressClient {
         var settings = EgressClient.Settings()
-        settings.isAllowedInside = { $0 == IPAddress("127.0.0.1") }
+        settings.isAllowedPrivateAddress = { $0 == IPAddress("127.0.0.1") }
         adjust(&settings)
         return EgressClient(settings)
     }
@@ -128,21 +129,21 @@ struct EgressTests {
     private func post(
         _ client: EgressClient,
         _ url: String
-    ) async throws -> Result<EgressAnswer, EgressFailure> {
+    ) async throws -> Result<EgressResponse, EgressFailure> {
         let url = try #require(EgressURL(url))
         return await withCheckedContinuation { continuation in
             client.post(Array("{}".utf8), to: url) { continuation.resume(returning: $0) }
         }
     }
 
-    @Test("An answer comes back as it is, a redirect too, but nothing that never ends")
-    func answers() async throws {
+    @Test("Responses and redirects are returned unchanged, and oversized or stalled responses fail")
+    func responses() async throws {
         try await withServer { port, seen in
             let client = client { $0.timeoutMilliseconds = 1_500 }
             defer { client.stop() }
             let base = "http://127.0.0.1:\(port)/"
-            let answer = try await post(client, base + "x").get()
-            #expect(answer.status == 200 && answer.body == Array(#"{"rejected":[]}"#.utf8))
+            let received = try await post(client, base + "x").get()
+            #expect(received.status == 200 && received.body == Array(#"{"rejected":[]}"#.utf8))
             #expect(seen.requests.withLock { $0[0].body } == Array("{}".utf8))
             #expect(try await post(client, base + "away").get().status == 302)
             #expect(seen.count == 2, "nobody follows a redirect")
@@ -151,12 +152,12 @@ struct EgressTests {
         }
     }
 
-    @Test("A name that stands for this machine leads nobody here, whatever it stood for before")
+    @Test("A host name that resolves to loopback is rejected, which prevents DNS rebinding")
     func rebinding() async throws {
         try await withServer { port, seen in
             let addresses = Mutex([IPAddress("8.8.8.8"), IPAddress("127.0.0.1")])
             let client = client {
-                $0.isAllowedInside = { _ in false }
+                $0.isAllowedPrivateAddress = { _ in false }
                 $0.resolve = { _ in [addresses.withLock { $0.removeLast() }].compactMap(\.self) }
             }
             defer { client.stop() }
@@ -168,23 +169,25 @@ struct EgressTests {
         }
     }
 
-    @Test("Where nobody listens at a name's first address, the next is asked")
+    @Test("The next address of a host is tried if the first refuses the connection")
     func nextAddress() async throws {
         try await withServer { port, seen in
             let client = client {
-                $0.isAllowedInside = { _ in true }
+                $0.isAllowedPrivateAddress = { _ in true }
                 $0.resolve = { _ in ["127.0.0.9", "127.0.0.1"].compactMap { IPAddress($0) } }
             }
             defer { client.stop() }
-            let answer = try await post(client, "http://push.example.org:\(port)/x").get()
-            #expect(answer.status == 200 && seen.count == 1)
+            let received = try await post(client, "http://push.example.org:\(port)/x").get()
+            #expect(received.status == 200 && seen.count == 1)
         }
     }
 
-    @Test("Only a call whose host the administrator named goes inside, and a form goes as it is")
-    func insideByName() async throws {
+    @Test(
+        "Only a request that allows private addresses reaches one, and a form body is sent unchanged"
+    )
+    func privateAddressOptIn() async throws {
         try await withServer { port, seen in
-            let client = client { $0.isAllowedInside = { _ in false } }
+            let client = client { $0.isAllowedPrivateAddress = { _ in false } }
             defer { client.stop() }
             let url = try #require(EgressURL("http://127.0.0.1:\(port)/x"))
             var request = EgressRequest(
@@ -194,19 +197,19 @@ struct EgressTests {
             request.headers = [("Authorization", "Basic eDp5")]
             await #expect(throws: EgressFailure.notAllowed) { try await client.call(request) }
             #expect(seen.count == 0)
-            request.mayBeInside = true
+            request.allowsPrivateAddress = true
             #expect(try await client.call(request).status == 200)
             #expect(seen.requests.withLock { $0[0].body } == Array("a=b".utf8))
             #expect(
                 seen.headers.withLock { $0 } == ["Basic eDp5 application/x-www-form-urlencoded"]
             )
             var read = EgressRequest(.get, url)
-            read.mayBeInside = true
+            read.allowsPrivateAddress = true
             #expect(try await client.call(read).body == Array("read".utf8))
         }
     }
 
-    @Test("A name that nobody knows is said to be unknown")
+    @Test("A host name that does not resolve fails as an unknown host")
     func unknown() async throws {
         let client = client { $0.resolve = { _ in [] } }
         defer { client.stop() }

@@ -4,23 +4,24 @@ import Identity
 import MatrixModel
 import Testing
 
-@Suite("Tokens at several nodes")
+/// Tests of token validation and revocation across nodes.
+@Suite("Access tokens in a cluster")
 struct ClusterTokenTests {
-    /// Asks until the answer is the one that has to come.
+    /// Repeats a request until it returns `status`, and records an issue if it never does.
     private func until(
         _ status: Int,
         _ user: TestUser,
         _ sourceLocation: SourceLocation = #_sourceLocation
     ) async throws -> TestResponse? {
         for _ in 0..<20_000 {
-            let answer = try await user.ask("GET", "/account/whoami")
-            if answer.status == status { return answer }
+            let response = try await user.ask("GET", "/account/whoami")
+            if response.status == status { return response }
         }
         Issue.record("\(status) never came", sourceLocation: sourceLocation)
         return nil
     }
 
-    @Test("A token holds at every node, and ends at all of them where it is revoked at one")
+    @Test("A token is valid on every node, and revoking it on one node revokes it on all")
     func revoked() async throws {
         try await TestCluster.run { cluster in
             let alice = try await cluster.servers[0].user("alice")
@@ -30,15 +31,16 @@ struct ClusterTokenTests {
         }
     }
 
-    @Test("A node that has lost touch lets nobody in, whether it remembers the token or not")
-    func outOfTouch() async throws {
+    @Test("A partitioned node returns 503 for every token, whether or not it is cached")
+    func partitionedNode() async throws {
         try await TestCluster.run({ $0.accountContact.lostMilliseconds = 2_000 }) { cluster in
             let alone = cluster.servers[2]
             let alice = try await cluster.servers[0].user("alice")
             let phone = try await alice.secondDevice()
             try await alice.at(alone).get("/account/whoami")
             cluster.cutOff(2)
-            // That node never saw the phone's token, and does not hear that it is revoked.
+            // The partitioned node has never seen the phone's token and does not receive its
+            // revocation.
             try await phone.post("/logout")
             let refused = try await until(503, alice.at(alone))
             #expect(

@@ -3,9 +3,12 @@ import Primitives
 import TestLiterals
 import Testing
 
-@Suite("Failed logins")
+/// Tests of the aggregation of failed logins for the audit log.
+@Suite("Failed login counts")
 struct FailedLoginsTests {
-    @Test("Strangers from everywhere, for hours that nobody records, are all counted in few lines")
+    @Test(
+        "Failures from many sources over several hours are all counted in a bounded number of entries"
+    )
     func bounded() {
         var failures = FailedLogins()
         for one in 0..<5_000 as Range<UInt64> {

@@ -7,15 +7,16 @@ import Testing
 
 private let principal: ByteString = "a"
 
+/// Tests of the token bucket rate limiter and of the limits on some endpoints.
 @Suite("Rate limits")
 struct RateLimiterTests {
     private func limiter(_ perSecond: Double, _ burst: Double, buckets: Int = 100) -> RateLimiter {
-        var rates = GatewaySettings.Rates.lifted
+        var rates = GatewaySettings.Rates.unlimited
         rates[.message] = GatewaySettings.Rate(perSecond: perSecond, burst: burst)
         return RateLimiter(rates, bucketsMax: buckets)
     }
 
-    @Test("A bucket gives its burst, then says how long to wait, and fills again")
+    @Test("A bucket grants its burst, then returns the time to wait, and refills over time")
     func bucket() {
         let limiter = limiter(2, 3)
         for _ in 0..<3 {
@@ -28,27 +29,29 @@ struct RateLimiterTests {
         #expect(limiter.take(.message, principal, now: .init(milliseconds: 1_000_000)) == nil)
     }
 
-    @Test("What is given back can be taken again, and never more than the burst")
+    @Test("Refunded tokens can be taken again, but never more than the burst")
     func givingBack() {
         let limiter = limiter(0.001, 2)
-        limiter.giveBack(.message, principal)
+        limiter.refund(.message, principal)
         for _ in 0..<2 { #expect(limiter.take(.message, principal, now: .zero) == nil) }
         #expect(limiter.take(.message, principal, now: .zero) != nil)
-        limiter.giveBack(.message, principal)
+        limiter.refund(.message, principal)
         #expect(limiter.take(.message, principal, now: .zero) == nil)
-        for _ in 0..<5 { limiter.giveBack(.message, principal) }
+        for _ in 0..<5 { limiter.refund(.message, principal) }
         for _ in 0..<2 { #expect(limiter.take(.message, principal, now: .zero) == nil) }
         #expect(limiter.take(.message, principal, now: .zero) != nil)
     }
 
-    /// Two nodes that tell each other what they let pass.
+    /// The rate limiters of two nodes, which send each other the usage that they granted.
     private final class Pair: Sendable {
-        private let told = Mutex<[SpentLimit]>([])
+        private let broadcasts = Mutex<[SpentLimit]>([])
         private let limiters = Mutex<[RateLimiter]>([])
 
         init(_ rates: GatewaySettings.Rates) {
             let made = (0..<2).map { _ in
-                RateLimiter(rates) { [weak self] spent in self?.told.withLock { $0.append(spent) } }
+                RateLimiter(rates) { [weak self] spent in
+                    self?.broadcasts.withLock { $0.append(spent) }
+                }
             }
             limiters.withLock { $0 = made }
         }
@@ -60,34 +63,36 @@ struct RateLimiterTests {
         }
 
         func giveBack(_ kind: RateKind, at node: Int) {
-            limiters.withLock { $0[node] }.giveBack(kind, principal)
+            limiters.withLock { $0[node] }.refund(kind, principal)
             pass(from: node)
         }
 
         private func pass(from node: Int) {
-            let letters = told.withLock { told in
-                defer { told = [] }
-                return told
+            let messages = broadcasts.withLock { broadcasts in
+                defer { broadcasts = [] }
+                return broadcasts
             }
-            for letter in letters { limiters.withLock { $0[1 - node] }.hear(letter, now: .zero) }
+            for message in messages {
+                limiters.withLock { $0[1 - node] }.applyPeerUsage(message, now: .zero)
+            }
         }
     }
 
-    @Test("Bytes count at all nodes together, and are told by the mebibyte")
+    @Test("Byte quotas are counted across nodes, and usage is broadcast once per mebibyte")
     func bytes() {
-        var rates = GatewaySettings.Rates.lifted
+        var rates = GatewaySettings.Rates.unlimited
         rates[.bytesPerDay] = .init(perDay: 4 << 20)
-        let told = Mutex<[UInt64]>([])
-        let limiter = RateLimiter(rates) { spent in told.withLock { $0.append(spent.cost) } }
+        let broadcasts = Mutex<[UInt64]>([])
+        let limiter = RateLimiter(rates) { spent in broadcasts.withLock { $0.append(spent.cost) } }
         var granted = 0
         while limiter.take(.bytesPerDay, principal, cost: 300_000, now: .zero) == nil {
             granted += 1
         }
         #expect(granted == 13)
-        #expect(told.withLock { $0 } == [1_200_000, 1_200_000, 1_200_000])
+        #expect(broadcasts.withLock { $0 } == [1_200_000, 1_200_000, 1_200_000])
     }
 
-    @Test("Guesses count at all nodes together, messages at each")
+    @Test("Failed logins are counted across all nodes, and messages per node")
     func cluster() {
         let pair = Pair(GatewaySettings.Rates { _ in .init(perSecond: 0.001, burst: 3) })
         #expect(
@@ -98,7 +103,7 @@ struct RateLimiterTests {
         #expect((0..<6).map { pair.take(.message, at: $0 % 2) } == Array(repeating: true, count: 6))
     }
 
-    @Test("What is given back at one node can be taken at another")
+    @Test("A token that is refunded on one node can be taken on another")
     func givingBackElsewhere() {
         let pair = Pair(GatewaySettings.Rates { _ in .init(perSecond: 0.001, burst: 1) })
         #expect(pair.take(.failedLogin, at: 0) && !pair.take(.failedLogin, at: 1))
@@ -106,7 +111,7 @@ struct RateLimiterTests {
         #expect(pair.take(.failedLogin, at: 1))
     }
 
-    @Test("A clock that goes back gives nothing away and breaks nothing")
+    @Test("A clock that goes backwards grants no extra tokens and does not break refilling")
     func clock() {
         let limiter = limiter(1, 1)
         #expect(limiter.take(.message, principal, now: .init(milliseconds: 10_000)) == nil)
@@ -114,14 +119,14 @@ struct RateLimiterTests {
         #expect(limiter.take(.message, principal, now: .init(milliseconds: 11_000)) == nil)
     }
 
-    @Test("A cost above the burst is granted by a full bucket and paid back")
+    @Test("A full bucket grants a cost above its burst, and the debt delays later requests")
     func cost() {
         let limiter = limiter(1, 10)
         #expect(limiter.take(.message, principal, cost: 30, now: .zero) == nil)
         #expect(limiter.take(.message, principal, now: .zero) == 21_000)
     }
 
-    @Test("Nothing comes of a burst of zero, and no wait is too long to tell")
+    @Test("A burst of zero grants nothing, and very long waiting times do not overflow")
     func never() {
         let none = limiter(0, 0)
         for now: UInt64 in [0, 1_000, 1_000_000_000] {
@@ -139,7 +144,7 @@ struct RateLimiterTests {
         }
     }
 
-    @Test("Lifted limits limit nothing, and full buckets are forgotten")
+    @Test("Disabled limits grant every request, and full buckets are evicted")
     func lifted() {
         let limiter = limiter(1_000, 1, buckets: 10)
         for round in 0..<1_000 {
@@ -154,16 +159,16 @@ struct RateLimiterTests {
         }
     }
 
-    @Test("Names and avatars have a limit of their own, for each is an event in every room")
+    @Test("Profile changes have their own limit, because each one sends an event to every room")
     func profiles() async throws {
         try await TestServer.run {
             $0.rates[.profile] = GatewaySettings.Rate(perSecond: 0.001, burst: 4)
         } _: { server in
             let alice = try await server.user("alice")
-            var answers: [Int] = []
+            var statuses: [Int] = []
             for number in 0..<6 {
                 let path = number % 2 == 0 ? "displayname" : "avatar_url"
-                answers.append(
+                statuses.append(
                     try await alice.ask(
                         "PUT",
                         "/profile/\(alice.id)/\(path)",
@@ -171,12 +176,12 @@ struct RateLimiterTests {
                     ).status
                 )
             }
-            #expect(answers == [200, 200, 200, 200, 429, 429])
+            #expect(statuses == [200, 200, 200, 200, 429, 429])
             _ = try await alice.get("/profile/\(alice.id)")
         }
     }
 
-    @Test("Who is refused and asks on at once is answered later")
+    @Test("A client that keeps sending after a rejection receives delayed responses")
     func refusals() async throws {
         try await TestServer.run {
             $0.rates[.profile] = GatewaySettings.Rate(perSecond: 0.001, burst: 1)
@@ -189,12 +194,15 @@ struct RateLimiterTests {
                 try await alice.ask("PUT", "/profile/\(alice.id)/displayname", name)
                     .expect(number == 0 ? 200 : 429)
             }
-            // Two at once; of the others each second one waits for its turn.
+            // The first two rejections are immediate. After that, every second one is delayed.
             #expect(ContinuousClock.now - begun > .milliseconds(600))
         }
     }
 
-    @Test("Joining and inviting cost the same by a state event", arguments: ["join", "invite"])
+    @Test(
+        "Joining and inviting through a state event count against the same rate limits",
+        arguments: ["join", "invite"]
+    )
     func memberEvents(membership: String) async throws {
         try await TestServer.run {
             let rate = GatewaySettings.Rate(perSecond: 0.001, burst: 4)
@@ -203,18 +211,18 @@ struct RateLimiterTests {
             let alice = try await server.user("alice")
             let bob = try await server.user("bob")
             let room = try await alice.createRoom(#"{"preset":"public_chat"}"#)
-            let (who, target) = membership == "join" ? (bob, bob) : (alice, bob)
-            var answers: [Int] = []
+            let (sender, target) = membership == "join" ? (bob, bob) : (alice, bob)
+            var statuses: [Int] = []
             for _ in 0..<6 {
-                answers.append(
-                    try await who.ask(
+                statuses.append(
+                    try await sender.ask(
                         "PUT",
                         "/rooms/\(room)/state/m.room.member/\(target.id)",
                         #"{"membership":"\#(membership)"}"#
                     ).status
                 )
             }
-            #expect(answers == [200, 200, 200, 200, 429, 429])
+            #expect(statuses == [200, 200, 200, 200, 429, 429])
             try await bob.post("/rooms/\(room)/leave")
         }
     }

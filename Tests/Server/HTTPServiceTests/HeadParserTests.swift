@@ -2,13 +2,14 @@ import Testing
 
 import HTTPService
 
-@Suite("HTTP/1 heads")
+/// Tests of parsing the request line and header fields of HTTP/1 requests (RFC 9112).
+@Suite("Parsing HTTP/1 request heads")
 struct HeadParserTests {
     private func parse(_ text: String) throws(HTTPFault) -> ParsedHead {
         try HeadParser.parse(Array(text.utf8), from: .none, isTLS: false)
     }
 
-    @Test("A head gives method, path, query and fields")
+    @Test("A parsed head has the method, path, query and header fields")
     func wholeHead() throws {
         let head = try parse(
             "PUT /a/%20b?x=1&y HTTP/1.1\r\nHost: h\r\nX-One:  two \r\nx-one:three\r\n\r\n"
@@ -25,7 +26,7 @@ struct HeadParserTests {
     }
 
     @Test(
-        "Whatever two parsers could read in two ways is refused",
+        "A malformed or ambiguous head is rejected with 400",
         arguments: [
             "GET / HTTP/1.1\r\n\r\n",
             "GET / HTTP/1.1\r\nHost: a\r\nHost: a\r\n\r\n",
@@ -77,7 +78,7 @@ struct HeadParserTests {
         #expect(try parse(start + "Transfer-Encoding: Chunked\r\n\r\n").framing == .chunked)
     }
 
-    @Test("The absolute form counts by its path, and HTTP/1.0 needs no host")
+    @Test("An absolute-form target is reduced to its path, and HTTP/1.0 needs no Host header")
     func targets() throws {
         let absolute = try parse("GET http://h:1/p?q HTTP/1.1\r\nHost: a\r\n\r\n")
         #expect(absolute.request.path == "/p")
@@ -88,7 +89,7 @@ struct HeadParserTests {
         #expect(star.request.path == "*")
     }
 
-    @Test("Connection: close is understood in any case and company")
+    @Test("Connection: close is recognised in any letter case and among other options")
     func connectionClose() throws {
         for value in ["close", "Close", "keep-alive, close", "x ,\tCLOSE"] {
             let head = try parse("GET / HTTP/1.1\r\nHost: a\r\nConnection: \(value)\r\n\r\n")
@@ -96,7 +97,7 @@ struct HeadParserTests {
         }
     }
 
-    @Test("Only 100-continue can be expected")
+    @Test("The only supported Expect value is 100-continue")
     func expectations() throws {
         let start = "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n"
         #expect(try parse(start + "Expect: 100-Continue\r\n\r\n").expectsContinue)
@@ -105,7 +106,7 @@ struct HeadParserTests {
         }
     }
 
-    @Test("The bearer token is found whatever the case of its scheme")
+    @Test("The bearer token is found regardless of the letter case of its scheme")
     func bearerToken() throws {
         for (value, token) in [
             ("Bearer abc", "abc"), ("bearer  abc", "abc"), ("BEARER a b", "a b"),
@@ -127,7 +128,8 @@ struct HeadScannerTests {
         return settings
     }
 
-    /// Feeds the text in pieces of every size: the outcome must not depend on them.
+    /// Scans the text in chunks of several sizes and checks that the outcome is the same for all of
+    /// them.
     private func scan(_ text: String) -> HeadScanner.Outcome {
         let bytes = Array(text.utf8)
         var outcomes: [HeadScanner.Outcome] = []
@@ -145,7 +147,7 @@ struct HeadScannerTests {
         return outcomes[0]
     }
 
-    @Test("A request line is taken up to its limit", arguments: [39, 40, 41])
+    @Test("A request line is accepted up to its size limit", arguments: [39, 40, 41])
     func requestLine(bytes: Int) {
         let line = "GET /" + String(repeating: "a", count: bytes - 14) + " HTTP/1.1"
         #expect(line.utf8.count == bytes)
@@ -155,7 +157,7 @@ struct HeadScannerTests {
         #expect(scan(text) == expected)
     }
 
-    @Test("Fields are taken up to their limit", arguments: [59, 60, 61])
+    @Test("Header fields are accepted up to their size limit", arguments: [59, 60, 61])
     func headerBytes(bytes: Int) {
         let field = "A: " + String(repeating: "b", count: bytes - 5) + "\r\n"
         #expect(field.utf8.count == bytes)
@@ -165,7 +167,7 @@ struct HeadScannerTests {
         #expect(scan(text) == expected)
     }
 
-    @Test("Fields are counted", arguments: [2, 3, 4])
+    @Test("Header fields are accepted up to their count limit", arguments: [2, 3, 4])
     func headerCount(count: Int) {
         let text = "GET / HTTP/1.1\r\n" + String(repeating: "A: b\r\n", count: count) + "\r\n"
         let expected: HeadScanner.Outcome =
@@ -173,13 +175,16 @@ struct HeadScannerTests {
         #expect(scan(text) == expected)
     }
 
-    @Test("Bytes without any line end are refused as soon as they cannot fit")
+    @Test("Input without a line ending is rejected as soon as it exceeds the limit")
     func endless() {
         #expect(scan(String(repeating: "a", count: 41)) == .incomplete)
         #expect(scan(String(repeating: "a", count: 42)) == .failed(.requestLineTooLong))
     }
 
-    @Test("A bare line feed is refused", arguments: ["GET / HTTP/1.1\n", "a\r\nB: c\n", "\n"])
+    @Test(
+        "A bare line feed in a head is rejected",
+        arguments: ["GET / HTTP/1.1\n", "a\r\nB: c\n", "\n"]
+    )
     func bareLineFeed(text: String) {
         guard case .failed(.malformed) = scan(text) else {
             Issue.record("taken: \(text)")
@@ -210,14 +215,17 @@ struct ChunkedDecoderTests {
         return decoder.isDone && inbox.isEmpty ? body : nil
     }
 
-    @Test("Chunks, extensions and trailers come apart in pieces of any size", arguments: 1...9)
+    @Test(
+        "Chunks, extensions and trailers are decoded from input split at any size",
+        arguments: 1...9
+    )
     func whole(step: Int) throws {
         let text = "5\r\nhello\r\n0006;a=b;c\r\n world\r\n0\r\nX-Sum: 1\r\n\r\n"
         #expect(try decode(text, step: step) == Array("hello world".utf8))
     }
 
     @Test(
-        "Bad chunking is refused",
+        "Malformed chunked encoding is rejected",
         arguments: [
             "\r\n", "g\r\n", "-1\r\n", "+1\r\n", "0x1\r\n", " 1\r\n", "1 \r\n", "1\nA",
             "123456789\r\n",
@@ -232,7 +240,7 @@ struct ChunkedDecoderTests {
         }
     }
 
-    @Test("A body is taken up to its limit", arguments: [19, 20, 21])
+    @Test("A chunked body is accepted up to its size limit", arguments: [19, 20, 21])
     func limit(bytes: Int) throws {
         let size = String(bytes - 1, radix: 16)
         let data = String(repeating: "a", count: bytes - 1)

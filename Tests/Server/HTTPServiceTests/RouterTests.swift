@@ -2,7 +2,8 @@ import Testing
 
 import HTTPService
 
-@Suite("Routes")
+/// Tests of matching request methods and paths to routes.
+@Suite("Route matching")
 struct RouterTests {
     private static let router: Router<String> = {
         var router = Router<String>()
@@ -30,7 +31,7 @@ struct RouterTests {
     }
 
     @Test(
-        "A path finds its route",
+        "A path matches the expected route and parameters",
         arguments: [
             ("/", "root"), ("/a/b", "literal"), ("/a/%62", "literal"), ("/a/z", "place [\"z\"]"),
             ("/a/b/c", "deep [\"b\"]"), ("/a/z/c", "deep [\"z\"]"), ("/a/z/d", "404"),
@@ -52,7 +53,7 @@ struct RouterTests {
         #expect(match(.get, path) == expected)
     }
 
-    @Test("A known path with another method says which it takes")
+    @Test("A known path with the wrong method reports the allowed methods")
     func wrongMethod() {
         #expect(match(.post, "/a/b") == "405 [\"GET\", \"PUT\", \"DELETE\"]")
         #expect(match(.post, "/a/z") == "405 [\"GET\", \"DELETE\"]")
@@ -60,12 +61,12 @@ struct RouterTests {
         #expect(match(.other, "/nope") == "404")
     }
 
-    @Test("HEAD takes the route of GET")
+    @Test("A HEAD request uses the GET route")
     func head() {
         #expect(match(.head, "/a/b") == "literal")
     }
 
-    @Test("A path of ten thousand slashes is no work")
+    @Test("A path with ten thousand segments is rejected as unknown")
     func slashes() {
         #expect(match(.get, String(repeating: "/", count: 10_000)) == "404")
         #expect(match(.get, "/rooms" + String(repeating: "/a", count: 10_000)) == "404")
@@ -74,7 +75,7 @@ struct RouterTests {
 
 @Suite("Queries and percent-encoding")
 struct PercentCodingTests {
-    @Test("Items are decoded, a plus is a blank, and broken ones are absent")
+    @Test("Query items are decoded, a plus becomes a space, and malformed items are omitted")
     func query() throws {
         let line = "GET /?a=1&b=x%20y+z&a=2&c&%64=%C3%A4&bad=%ff&&=e HTTP/1.1"
         let head = Array("\(line)\r\nHost: h\r\n\r\n".utf8)
@@ -90,7 +91,7 @@ struct PercentCodingTests {
     }
 
     @Test(
-        "What is no UTF-8 is refused, not replaced",
+        "Malformed percent-encoding and invalid UTF-8 are rejected, not replaced",
         arguments: ["%", "%4", "%g0", "%ff", "%c3", "%ed%a0%80", "%c0%80"]
     )
     func strict(text: String) {

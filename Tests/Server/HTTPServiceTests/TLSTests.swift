@@ -3,67 +3,68 @@ import Testing
 
 import HTTPService
 
+/// Tests of certificate loading and reloading, TLS versions and handshakes.
 @Suite(
-    "Certificates",
+    "TLS certificates and handshakes",
     .serialized,
     .timeLimit(.minutes(5)),
     .enabled(if: Certificate.hasOpenSSL, Certificate.missingOpenSSL)
 )
 struct TLSTests {
-    /// The common name that a new connection is shown.
-    private func shown(_ test: TestServer, _ certificate: Certificate) throws -> String {
+    /// Returns the subject of the certificate that the server presents to a new connection.
+    private func presentedSubject(_ test: TestServer, _ certificate: Certificate) throws -> String {
         let port = try #require(test.tlsPort)
         let command = "openssl s_client -connect 127.0.0.1:\(port) </dev/null 2>/dev/null"
         return try certificate.run("sh", "-c", "\(command) | openssl x509 -noout -subject")
     }
 
-    @Test("A reload shows the new certificate to new connections and leaves the open ones")
+    @Test("A reloaded certificate is used for new connections, and open connections are unaffected")
     func reload() async throws {
         let certificate = try Certificate(name: "first")
         try await TestServer.with(tls: certificate.settings) { test in
-            #expect(try shown(test, certificate).contains("first"))
+            #expect(try presentedSubject(test, certificate).contains("first"))
             let client = try await HTTP2Client(port: try #require(test.tlsPort))
-            client.ask("GET", "/hello", 1)
-            #expect(await client.answer(1)?.text == "hello")
+            client.request("GET", "/hello", 1)
+            #expect(await client.response(1)?.text == "hello")
             try certificate.make("second")
-            #expect(try shown(test, certificate).contains("first"))
+            #expect(try presentedSubject(test, certificate).contains("first"))
             try test.server.reloadTLS()
-            #expect(try shown(test, certificate).contains("second"))
-            client.ask("GET", "/hello", 3)
-            #expect(await client.answer(3)?.text == "hello")
+            #expect(try presentedSubject(test, certificate).contains("second"))
+            client.request("GET", "/hello", 3)
+            #expect(await client.response(3)?.text == "hello")
             client.close()
         }
     }
 
-    @Test("A certificate that cannot serve is refused, and the old one stays")
+    @Test("Reloading an invalid or expired certificate fails and keeps the old one")
     func badReload() async throws {
         let certificate = try Certificate(name: "good")
         let other = try Certificate(name: "other")
         try await TestServer.with(tls: certificate.settings) { test in
-            let chain = try other.run("cat", other.folder + "/chain.pem")
+            let chain = try other.run("cat", other.directory + "/chain.pem")
             for text in ["", "no certificate", chain] {
                 try certificate.write(text, to: "chain.pem")
                 #expect(throws: (any Error).self) { try test.server.reloadTLS() }
-                #expect(try shown(test, certificate).contains("good"))
+                #expect(try presentedSubject(test, certificate).contains("good"))
             }
             try certificate.makeExpired("expired")
             #expect(throws: (any Error).self) { try test.server.reloadTLS() }
-            #expect(try shown(test, certificate).contains("good"))
+            #expect(try presentedSubject(test, certificate).contains("good"))
         }
     }
 
-    @Test("A start does with a certificate that has expired, and says until when it was good")
+    @Test("The server starts with an expired certificate and reports its expiry date")
     func expiredAtStart() async throws {
         let certificate = try Certificate()
         try certificate.makeExpired("expired")
         try await TestServer.with(tls: certificate.settings) { test in
-            let subject = try shown(test, certificate)
+            let subject = try presentedSubject(test, certificate)
             #expect(subject.contains("expired"))
             #expect(test.server.certificateDates?.end == 1_577_923_200)
         }
     }
 
-    @Test("TLS below 1.3 is refused by default")
+    @Test("TLS versions below 1.3 are rejected by default")
     func oldVersions() async throws {
         let certificate = try Certificate()
         try await TestServer.with(tls: certificate.settings) { test in
@@ -77,7 +78,7 @@ struct TLSTests {
         }
     }
 
-    @Test("A handshake that takes too long is closed")
+    @Test("A connection whose TLS handshake takes too long is closed")
     func slowHandshake() async throws {
         let certificate = try Certificate()
         try await TestServer.with(
@@ -89,7 +90,10 @@ struct TLSTests {
         }
     }
 
-    @Test("curl speaks all three kinds", .enabled(if: Certificate.hasCurl, Certificate.missingCurl))
+    @Test(
+        "curl connects with HTTP/2 over TLS, HTTP/1.1 over TLS and plain HTTP/1.1",
+        .enabled(if: Certificate.hasCurl, Certificate.missingCurl)
+    )
     func curl() async throws {
         let certificate = try Certificate()
         try await TestServer.with(tls: certificate.settings) { test in
@@ -99,7 +103,7 @@ struct TLSTests {
                 ("--http1.1", "https://127.0.0.1:\(port)", "1.1"),
                 ("--http1.1", "http://127.0.0.1:\(test.port)", "1.1"),
             ] {
-                let said = try certificate.run(
+                let output = try certificate.run(
                     "curl",
                     "-sk",
                     option,
@@ -109,7 +113,7 @@ struct TLSTests {
                     " %{http_version}",
                     url + "/echo"
                 )
-                #expect(said == "x=\(version) \(version)")
+                #expect(output == "x=\(version) \(version)")
             }
         }
     }

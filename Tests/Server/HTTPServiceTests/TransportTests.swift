@@ -3,9 +3,10 @@ import Testing
 
 import HTTPService
 
-@Suite("Addresses")
+/// Tests of client address resolution and of per-address connection limits.
+@Suite("Client addresses and connection limits")
 struct AddressTests {
-    @Test("A network is a /64 and a site a /48; of IPv4, both are the address")
+    @Test("An IPv6 network is a /64 and a site is a /48, and for IPv4 both are the address")
     func networks() throws {
         let address = try #require(IPAddress("2001:db8:1:2:3:4:5:6"))
         #expect(address.network == IPAddress("2001:db8:1:2::"))
@@ -14,7 +15,7 @@ struct AddressTests {
         #expect(old.network == old && old.site == old)
     }
 
-    @Test("A forwarded link-local address with a zone is the client, without the zone")
+    @Test("A forwarded link-local address is used as the client address without its zone")
     func zone() throws {
         let client = ForwardedClient.address(
             peer: try #require(IPAddress("::1")),
@@ -24,7 +25,7 @@ struct AddressTests {
         #expect(client == IPAddress("fe80::1"))
     }
 
-    @Test("One customer's network is an IPv4 address or an IPv6 /64")
+    @Test("A client's network is one IPv4 address or one IPv6 /64")
     func network() throws {
         let one = try #require(IPAddress("2001:db8::1"))
         let two = try #require(IPAddress("2001:db8::ffff:2"))
@@ -34,7 +35,7 @@ struct AddressTests {
     }
 
     @Test(
-        "The client is the rightmost hop that no trusted proxy vouches for",
+        "The client address is the rightmost forwarded hop that is not a trusted proxy",
         arguments: [
             ("10.0.0.1", ["9.9.9.9"], "9.9.9.9"),
             ("10.0.0.1", ["8.8.8.8, 9.9.9.9"], "9.9.9.9"),
@@ -59,30 +60,30 @@ struct AddressTests {
         #expect(address.description == expected)
     }
 
-    @Test("Each address holds as many connections as it may, and gets them back")
+    @Test("Connections are limited per address and in total, and closing one frees its slot")
     func ledger() throws {
         var settings = HTTPSettings()
         settings.connectionsPerAddressMax = 2
         settings.connectionsPerTrustedAddressMax = 3
         settings.connectionsMax = 4
-        let ledger = ConnectionLedger(settings)
-        let stranger = try #require(IPAddress("1.2.3.4"))
+        let ledger = ConnectionLimiter(settings)
+        let untrusted = try #require(IPAddress("1.2.3.4"))
         let loopback = try #require(IPAddress("127.0.0.1"))
-        func answers(_ address: IPAddress, _ count: Int) -> [ConnectionLedger.Limit?] {
+        func results(_ address: IPAddress, _ count: Int) -> [ConnectionLimiter.Limit?] {
             (0..<count).map { _ in ledger.enter(address) }
         }
-        #expect(answers(stranger, 3) == [nil, nil, .address])
-        ledger.leave(stranger)
-        #expect(answers(loopback, 4) == [nil, nil, nil, .trustedAddress])
-        #expect(answers(stranger, 1) == [.total])
+        #expect(results(untrusted, 3) == [nil, nil, .address])
+        ledger.leave(untrusted)
+        #expect(results(loopback, 4) == [nil, nil, nil, .trustedAddress])
+        #expect(results(untrusted, 1) == [.total])
         #expect(ledger.refused == 3)
     }
 
-    @Test("A site holds as many connections as four of its networks may, however many it has")
+    @Test("A site is limited to the connections of four networks, however many it has")
     func sites() throws {
         var settings = HTTPSettings()
         settings.connectionsPerAddressMax = 2
-        let ledger = ConnectionLedger(settings)
+        let ledger = ConnectionLimiter(settings)
         let networks = try (1...9).map { try #require(IPAddress("2001:db8:1:\($0)::1")) }
         func enters(_ address: IPAddress) -> Bool { ledger.enter(address) == nil }
         for network in networks[..<4] { #expect(enters(network) && enters(network)) }
@@ -94,10 +95,10 @@ struct AddressTests {
     }
 }
 
-@Suite("Time")
+@Suite("HTTP dates and the timer wheel")
 struct TimeTests {
     @Test(
-        "Dates are those of RFC 9110",
+        "Dates are formatted as RFC 9110 specifies",
         arguments: [
             (0, "Thu, 01 Jan 1970 00:00:00 GMT"), (784_111_777, "Sun, 06 Nov 1994 08:49:37 GMT"),
             (951_782_400, "Tue, 29 Feb 2000 00:00:00 GMT"),
@@ -108,25 +109,25 @@ struct TimeTests {
         #expect(HTTPDate.text(second) == expected)
     }
 
-    private final class Alarm: WheelEntry {
-        var wakings: [Int] = []
+    private final class TestTimer: WheelEntry {
+        var wakeTicks: [Int] = []
         var next: Int?
-        var wheelPlace = WheelPlace()
+        var wheelPosition = WheelPosition()
 
         func wake(at tick: Int) -> Int? {
-            wakings.append(tick)
+            wakeTicks.append(tick)
             defer { next = nil }
             return next
         }
     }
 
-    @Test("An entry wakes at its tick, far ones in between, and sooner deadlines win")
+    @Test("A timer fires at its tick, a distant timer wakes early, and the earliest deadline wins")
     func wheel() {
         let wheel = TimerWheel()
-        let near = Alarm()
-        let far = Alarm()
-        let moved = Alarm()
-        let gone = Alarm()
+        let near = TestTimer()
+        let far = TestTimer()
+        let moved = TestTimer()
+        let gone = TestTimer()
         wheel.schedule(near, at: 3)
         wheel.schedule(far, at: 2_000)
         wheel.schedule(moved, at: 100)
@@ -136,20 +137,20 @@ struct TimeTests {
         wheel.remove(gone)
         near.next = 7
         for _ in 0..<600 { wheel.advance() }
-        #expect(near.wakings == [3, 7])
-        #expect(far.wakings == [511])
-        #expect(moved.wakings == [5])
-        #expect(gone.wakings.isEmpty)
+        #expect(near.wakeTicks == [3, 7])
+        #expect(far.wakeTicks == [511])
+        #expect(moved.wakeTicks == [5])
+        #expect(gone.wakeTicks.isEmpty)
         #expect(wheel.count == 0)
     }
 
-    @Test("An entry in the slot of the tick that just passed does not wait a whole round")
+    @Test("A timer scheduled for a past tick fires on the next tick, not a full rotation later")
     func sameSlot() {
         let wheel = TimerWheel()
-        let alarm = Alarm()
+        let timer = TestTimer()
         wheel.advance()
-        wheel.schedule(alarm, at: 0)
+        wheel.schedule(timer, at: 0)
         wheel.advance()
-        #expect(alarm.wakings == [2])
+        #expect(timer.wakeTicks == [2])
     }
 }

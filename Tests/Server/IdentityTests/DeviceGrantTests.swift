@@ -6,7 +6,8 @@ import Primitives
 import TestLiterals
 import Testing
 
-@Suite("Codes and tokens of the command line")
+/// Tests of the codes and tokens of the device authorisation grant, with which the CLI logs in.
+@Suite("CLI login codes and tokens")
 struct DeviceGrantTests {
     private static let key = SecretKey([UInt8](repeating: 7, count: 32))
     private let grant = DeviceGrant(key: key, incarnation: 1)
@@ -15,30 +16,34 @@ struct DeviceGrantTests {
 
     @Test("A typed code of more than 128 bytes is discarded")
     func typedLength() {
-        #expect(DeviceGrant.plain("ab" + String(repeating: "-", count: 126)) == "AB")
-        #expect(DeviceGrant.plain("ab" + String(repeating: "-", count: 127)) == "")
+        #expect(DeviceGrant.normalized("ab" + String(repeating: "-", count: 126)) == "AB")
+        #expect(DeviceGrant.normalized("ab" + String(repeating: "-", count: 127)) == "")
     }
 
-    @Test("A code holds for ten minutes, and not beyond a restore")
+    @Test("A code is valid for ten minutes and not after a restore")
     func codes() {
         let (user, device) = grant.codes(for: "here", now: now) {
             [UInt8](repeating: 0x73, count: $0)
         }
         #expect(
-            DeviceGrant.plain(Base32.grouped(user).lowercased().replacing("o", with: "0")) == user
+            DeviceGrant.normalized(Base32.grouped(user).lowercased().replacing("o", with: "0"))
+                == user
         )
-        #expect(grant.isAlive(user, now: now.adding(milliseconds: 600_000)))
-        #expect(!grant.isAlive(user, now: now.adding(milliseconds: 660_000)))
-        #expect(!grant.isAlive("A" + user.dropFirst(), now: now))
-        #expect(grant.wasAskedFor(user, from: "here") && !grant.wasAskedFor(user, from: "there"))
+        #expect(grant.isValid(user, now: now.adding(milliseconds: 600_000)))
+        #expect(!grant.isValid(user, now: now.adding(milliseconds: 660_000)))
+        #expect(!grant.isValid("A" + user.dropFirst(), now: now))
+        #expect(grant.wasRequested(user, from: "here") && !grant.wasRequested(user, from: "there"))
         #expect(grant.userCode(of: device, now: now.adding(milliseconds: 600_000)) == user)
         #expect(grant.userCode(of: device, now: now.adding(milliseconds: 600_001)) == nil)
         #expect(restored.userCode(of: device, now: now) == nil)
-        #expect(grant.answer(to: user, by: "@a:t") != grant.answer(to: user, by: "@b:t"))
+        #expect(
+            grant.confirmationCode(to: user, by: "@a:t")
+                != grant.confirmationCode(to: user, by: "@b:t")
+        )
         #expect(grant.holder(of: "wbd_" + device, now: now) == nil)
     }
 
-    @Test("A token holds for eight hours, and not beyond a restore")
+    @Test("A CLI token is valid for eight hours and not after a restore")
     func tokens() {
         let holder = DeviceGrant.Holder(userID: "@a:t", passwordVersion: 2, tenure: 3)
         let token = grant.token(

@@ -7,7 +7,7 @@ import Testing
 
 private let key = SecretKey([UInt8](repeating: 7, count: 32))
 
-/// What a client sends to register.
+/// Builds a client registration request and returns the parsed client.
 private func registration(
     _ redirect: String,
     website: String = "https://example.com/",
@@ -20,15 +20,16 @@ private func registration(
     return try OAuthClient(registering: try JSONDocument(parsing: Array(body.utf8)).root)
 }
 
+/// Tests of OAuth client registration and of redirect URI validation.
 @Suite("OAuth clients")
 struct OAuthClientTests {
     @Test(
-        "A native app is answered on this device, or on its own website",
+        "A native client may redirect to its own scheme, to loopback or to its own website",
         arguments: [
             "com.example.app:/callback", "com.example:/", "com.example:callback",
             "http://localhost/callback", "http://127.0.0.1/callback", "http://[::1]/callback",
             "https://example.com/callback", "https://app.example.com:5173/?query=value",
-            // FluffyChat names a port.
+            // FluffyChat registers a port.
             "http://localhost:3001/login",
         ]
     )
@@ -37,7 +38,7 @@ struct OAuthClientTests {
     }
 
     @Test(
-        "And nowhere else",
+        "A native client may not redirect to any other address",
         arguments: [
             "example:/callback", "com.example.app://callback", "https://localhost/callback",
             "org.example:/", "com.examples:/", "https://example.com.evil.org/",
@@ -50,25 +51,25 @@ struct OAuthClientTests {
         ]
     )
     func stray(redirect: String) throws {
-        #expect(throws: OAuthRefusal.self) { try registration(redirect) }
+        #expect(throws: OAuthError.self) { try registration(redirect) }
     }
 
-    @Test("A website is answered there alone, and never without TLS")
+    @Test("A web client may redirect only to its own website, and only over HTTPS")
     func web() throws {
         for redirect in ["https://example.com/", "https://app.example.com/?a=b"] {
             #expect(try registration(redirect, type: "web").redirects.count == 1)
         }
         for redirect in ["http://localhost/", "com.example:/", "http://example.com/"] {
-            #expect(throws: OAuthRefusal.self) { try registration(redirect, type: "web") }
+            #expect(throws: OAuthError.self) { try registration(redirect, type: "web") }
         }
         for website in ["http://example.com", "https://me:you@example.com", "com.example:/", ""] {
-            #expect(throws: OAuthRefusal.self) {
+            #expect(throws: OAuthError.self) {
                 try registration("https://example.com/", website: website, type: "web")
             }
         }
     }
 
-    @Test("An ID is what the client said of itself, the same at each node, and nobody makes one up")
+    @Test("A client ID encodes the registration, is the same on every node and cannot be forged")
     func identifier() throws {
         let clients = OAuthClients(key: key)
         let client = try registration("com.example.app:/")
@@ -79,7 +80,7 @@ struct OAuthClientTests {
         for place in id.indices {
             var other = id
             other.replaceSubrange(place...place, with: id[place] == "A" ? "B" : "A")
-            // The last letter has bits that say nothing.
+            // The last Base64 character has unused bits.
             if let found = clients.client(other) {
                 #expect(found == client && place == id.indices.last)
             }
@@ -87,7 +88,7 @@ struct OAuthClientTests {
         for text in ["", "wbc_", "wbc_AAAA", "Element"] { #expect(clients.client(text) == nil) }
     }
 
-    @Test("A name is one short line")
+    @Test("A client name is reduced to one line of limited length")
     func name() throws {
         let long = String(repeating: "é", count: 100)
         let client = try registration(
@@ -102,29 +103,30 @@ struct OAuthClientTests {
         #expect(other.name.hasPrefix("aé"))
     }
 
-    @Test("A program on this device takes whichever port is free, and no other path")
+    @Test("A loopback redirect may use any port but must match the registered host and path")
     func ports() throws {
         let client = try registration("http://localhost:3001/login")
         for port in ["", ":3001", ":49152"] {
-            #expect(try client.redirect("http://localhost\(port)/login").target == .program)
+            #expect(try client.redirect("http://localhost\(port)/login").target == .loopback)
         }
         for other in [
             "http://localhost:3001/", "http://127.0.0.1:3001/login", "https://localhost/login",
             "http://localhost:3001/login?x=y", "http://localhost:3001@evil.org/login",
         ] {
-            #expect(throws: OAuthRefusal.self) { try client.redirect(other) }
+            #expect(throws: OAuthError.self) { try client.redirect(other) }
         }
         let site = try registration("https://example.com/a", type: "web")
-        #expect(throws: OAuthRefusal.self) { try site.redirect("https://example.com:444/a") }
-        #expect(throws: OAuthRefusal.self) { try site.redirect("https://example.com/b") }
+        #expect(throws: OAuthError.self) { try site.redirect("https://example.com:444/a") }
+        #expect(throws: OAuthError.self) { try site.redirect("https://example.com/b") }
     }
 }
 
-@Suite("Authorization requests and codes")
+/// Tests of authorisation requests, authorisation codes, login form state and ID tokens.
+@Suite("Authorisation requests and codes")
 struct AuthorizationCodeTests {
-    /// Of RFC 7636, appendix B.
+    /// The PKCE code verifier from RFC 7636, appendix B.
     private let verifier = "dBjftJeZ4CVP-mB92K27uhbUJU1p1r_wW1gFWFOEjXk"
-    private let usual = [
+    private let defaultFields = [
         ("response_type", "code"), ("code_challenge_method", "S256"),
         ("code_challenge", "E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM"), ("state", "a b&c"),
         ("scope", "urn:matrix:client:api:* urn:matrix:client:device:ABC"),
@@ -134,8 +136,8 @@ struct AuthorizationCodeTests {
         _ changes: [String: String] = [:],
         to redirect: String = "com.example:/"
     ) throws -> AuthorizationRequest {
-        var items = usual.map { (name: $0.0, value: changes[$0.0] ?? $0.1) }
-        items += changes.filter { change in !usual.contains { $0.0 == change.key } }
+        var items = defaultFields.map { (name: $0.0, value: changes[$0.0] ?? $0.1) }
+        items += changes.filter { change in !defaultFields.contains { $0.0 == change.key } }
             .map { (name: $0.key, value: $0.value) }
         return try AuthorizationRequest(
             try OAuthFields(items),
@@ -144,25 +146,25 @@ struct AuthorizationCodeTests {
         )
     }
 
-    @Test("Both spellings of the scope are granted as they came, and what is not known is not")
+    @Test("Stable and unstable scope names are granted as requested, and unknown scopes are not")
     func scope() throws {
         let old = "urn:matrix:org.matrix.msc2967.client:"
         let granted = try OAuthScope("openid \(old)api:* email \(old)device:A-1")
         #expect(granted.text == "openid \(old)api:* \(old)device:A-1")
-        #expect(granted.device == "A-1" && granted.hasIdentity)
+        #expect(granted.device == "A-1" && granted.includesOpenID)
         let new = "urn:matrix:client:"
         let both = try OAuthScope("\(new)api:* \(old)api:* \(new)device:B \(old)device:B")
-        #expect(both.device == "B" && !both.hasIdentity)
+        #expect(both.device == "B" && !both.includesOpenID)
         for wrong in [
             "", "openid", "\(new)api:*", "\(new)device:A", "\(new)api:* \(new)device:",
             "\(new)api:* \(new)device:A \(new)device:B", "\(new)api:* \(new)device:\"",
             "\(new)api:* \(new)device:" + String(repeating: "A", count: 256),
         ] {
-            #expect(throws: OAuthRefusal.self) { try OAuthScope(wrong) }
+            #expect(throws: OAuthError.self) { try OAuthScope(wrong) }
         }
     }
 
-    @Test("Only codes with a hashed secret of the client's are given out")
+    @Test("Only valid authorisation code requests with an S256 PKCE challenge are accepted")
     func refused() throws {
         _ = try request()
         for (name, value) in [
@@ -171,44 +173,46 @@ struct AuthorizationCodeTests {
             ("code_challenge", ""), ("response_mode", "form_post"), ("scope", "openid"),
             ("state", String(repeating: "s", count: 5_000)),
         ] {
-            #expect(throws: OAuthRefusal.self, "\(name)=\(value)") { try request([name: value]) }
+            #expect(throws: OAuthError.self, "\(name)=\(value)") { try request([name: value]) }
         }
-        #expect(throws: OAuthRefusal.self) { try OAuthFields([("scope", "a"), ("scope", "b")]) }
+        #expect(throws: OAuthError.self) { try OAuthFields([("scope", "a"), ("scope", "b")]) }
     }
 
-    @Test("The answer goes where the client wants it, with what it gave along")
+    @Test(
+        "The authorisation response uses the requested redirect URI and mode and includes the state"
+    )
     func answer() throws {
         func address(_ request: AuthorizationRequest) -> String {
-            request.answer([("code", "x/y")], from: "https://t/")
+            request.response([("code", "x/y")], from: "https://t/")
         }
-        let words = "code=x%2Fy&state=a%20b%26c&iss=https%3A%2F%2Ft%2F"
-        #expect(address(try request()) == "com.example:/?" + words)
+        let query = "code=x%2Fy&state=a%20b%26c&iss=https%3A%2F%2Ft%2F"
+        #expect(address(try request()) == "com.example:/?" + query)
         #expect(
             address(try request(to: "https://example.com/?a=b"))
-                == "https://example.com/?a=b&" + words
+                == "https://example.com/?a=b&" + query
         )
         #expect(
             address(try request(["response_mode": "fragment"], to: "https://example.com/?a=b"))
-                == "https://example.com/?a=b#" + words
+                == "https://example.com/?a=b#" + query
         )
     }
 
-    @Test("A code is good for the client that asked, for one address, for five minutes")
+    @Test("A code is valid for five minutes, and only for its client, redirect URI and verifier")
     func codes() throws {
-        let notes = SealedNotes(key: key, for: .authorizationCode)
+        let notes = EncryptedTokenCodec(key: key, for: .authorizationCode)
         let nonce = [UInt8](repeating: 1, count: Cipher.nonceCount)
         let code = AuthorizationCode(
             id: [UInt8](repeating: 2, count: AuthorizationCode.idCount),
             for: try request(["nonce": "n"]),
             of: "Pigeon",
-            ProvenPerson(userID: "@a:t", passwordVersion: 3, provenAt: 9),
+            AuthenticatedUser(userID: "@a:t", passwordVersion: 3, authenticatedAt: 9),
             now: 1_000
         )
         let text = code.sealed(by: notes, nonce: nonce)
         let end = WallTime(milliseconds: 1_000 + AuthorizationCode.lifetime)
         #expect(AuthorizationCode.open(text, by: notes, now: end) == code)
         #expect(AuthorizationCode.open(text, by: notes, now: end.adding(milliseconds: 1)) == nil)
-        let others = SealedNotes(key: key, for: .loginForm)
+        let others = EncryptedTokenCodec(key: key, for: .loginForm)
         #expect(AuthorizationCode.open(text, by: others, now: 0) == nil)
         #expect(AuthorizationCode.open(String(text.dropLast(3)), by: notes, now: 0) == nil)
         func isFor(_ client: String, _ redirect: String, _ verifier: String) -> Bool {
@@ -221,21 +225,21 @@ struct AuthorizationCodeTests {
         #expect(!isFor("pigeon", "com.example:/", ""))
     }
 
-    @Test("A half-finished login goes on in the browser where it began")
+    @Test("A partly completed login can continue only in the browser in which it started")
     func logins() throws {
-        let notes = SealedNotes(key: key, for: .loginForm)
+        let notes = EncryptedTokenCodec(key: key, for: .loginForm)
         let nonce = [UInt8](repeating: 1, count: Cipher.nonceCount)
         let mine = Digest(of: [1])
-        let person = ProvenPerson(userID: "@a:t", passwordVersion: 3, provenAt: 9)
+        let user = AuthenticatedUser(userID: "@a:t", passwordVersion: 3, authenticatedAt: 9)
         let purposes: [PageLogin.Purpose] = [
             .client(name: "Pigeon", try request()),
-            .olderClient(try #require(RedirectAddress(olderClient: "element://vector/"))),
+            .legacyClient(try #require(RedirectAddress(legacyClient: "element://vector/"))),
             .account(.crossSigningReset),
             .confirmation(.init(userID: "@a:t", name: [1], action: "POST /a")),
         ]
-        for (purpose, person) in zip(purposes, [nil, person, nil, person]) {
+        for (purpose, user) in zip(purposes, [nil, user, nil, user]) {
             var login = PageLogin(in: mine, language: "zh", for: purpose)
-            login.person = person
+            login.user = user
             let text = login.sealed(by: notes, now: 0, nonce: nonce)
             let end = WallTime(milliseconds: PageLogin.lifetime)
             #expect(PageLogin.open(text, in: mine, by: notes, now: end) == login)
@@ -244,15 +248,15 @@ struct AuthorizationCodeTests {
             )
             #expect(PageLogin.open(text, in: Digest(of: [2]), by: notes, now: 0) == nil)
         }
-        let text = person.sealed(in: mine, until: 5, by: notes, nonce: nonce)
-        #expect(ProvenPerson.open(text, in: mine, by: notes, now: 5) == person)
-        #expect(ProvenPerson.open(text, in: mine, by: notes, now: 6) == nil)
-        #expect(ProvenPerson.open(text, in: Digest(of: [2]), by: notes, now: 0) == nil)
+        let text = user.sealed(in: mine, until: 5, by: notes, nonce: nonce)
+        #expect(AuthenticatedUser.open(text, in: mine, by: notes, now: 5) == user)
+        #expect(AuthenticatedUser.open(text, in: mine, by: notes, now: 6) == nil)
+        #expect(AuthenticatedUser.open(text, in: Digest(of: [2]), by: notes, now: 0) == nil)
     }
 
-    @Test("An ID token says who has logged in where, and the key set proves it")
+    @Test("An ID token names the user, issuer and client, and the published key set verifies it")
     func identity() throws {
-        let tokens = IdentityTokens(key: key)
+        let tokens = IDTokenIssuer(key: key)
         let text = try tokens.mint(
             from: "https://t/",
             of: "@a:t",

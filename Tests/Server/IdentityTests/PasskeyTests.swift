@@ -14,42 +14,52 @@ private let now: WallTime = 1_000_000
 private func nonce(_ byte: UInt8) -> [UInt8] { [UInt8](repeating: byte, count: 12) }
 private func base64(_ text: String) -> String { Base64.encode(Array(text.utf8), urlSafe: true) }
 
+/// Tests of WebAuthn registration and authentication.
 @Suite("Passkeys")
 struct PasskeyTests {
-    private let site: PasskeySite
+    private let site: RelyingParty
 
-    init() throws { site = try #require(PasskeySite(base: "http://localhost:8008")) }
+    init() throws { site = try #require(RelyingParty(base: "http://localhost:8008")) }
 
-    private func wishToAdd(besides known: [Passkeys.Known] = []) -> JSONValue {
-        passkeys.wishToAdd(for: alice, at: site, besides: known, now: now, nonce: nonce(1))
+    private func registrationOptions(besides known: [Passkeys.RegisteredPasskey] = []) -> JSONValue
+    {
+        passkeys.creationOptions(for: alice, at: site, excluding: known, now: now, nonce: nonce(1))
     }
 
-    private func wishToProve(by known: [Passkeys.Known]) -> JSONValue {
-        passkeys.wishToProve(for: alice, at: site, by: known, now: now, nonce: nonce(2))
+    private func authenticationOptions(by known: [Passkeys.RegisteredPasskey]) -> JSONValue {
+        passkeys.requestOptions(for: alice, at: site, by: known, now: now, nonce: nonce(2))
     }
 
-    private func add(_ passkey: SoftPasskey) throws(PasskeyRefusal) -> Passkeys.Known {
-        try passkeys.added(passkey.made(for: wishToAdd()), by: alice, at: site, now: now)
+    private func add(_ passkey: SoftPasskey) throws(PasskeyError) -> Passkeys.RegisteredPasskey {
+        try passkeys.verifyRegistration(
+            passkey.made(for: registrationOptions()),
+            by: alice,
+            at: site,
+            now: now
+        )
     }
 
-    // MARK: By another hand
+    // MARK: Independent test vectors
 
-    @Test("What others made counts, by each kind of key", arguments: PasskeyVector.all)
+    @Test(
+        "Responses from independent implementations are accepted for each key type",
+        arguments: PasskeyVector.all
+    )
     func golden(vector: PasskeyVector) throws {
-        let site = try #require(PasskeySite(base: "https://chat.example.org"))
-        let adding = passkeys.wishToAdd(
+        let site = try #require(RelyingParty(base: "https://chat.example.org"))
+        let adding = passkeys.creationOptions(
             for: alice,
             at: site,
-            besides: [],
+            excluding: [],
             now: now,
             nonce: nonce(1)
         )
-        #expect(adding["challenge"]?.string == PasskeyVector.questionToAdd)
-        func filled(_ data: String, _ question: String) -> String {
-            base64(data.split(separator: "%").joined(separator: question))
+        #expect(adding["challenge"]?.string == PasskeyVector.registrationChallenge)
+        func filled(_ data: String, _ challenge: String) -> String {
+            base64(data.split(separator: "%").joined(separator: challenge))
         }
-        let client = filled(vector.clientDataToAdd, PasskeyVector.questionToAdd)
-        let made = try passkeys.added(
+        let client = filled(vector.clientDataToAdd, PasskeyVector.registrationChallenge)
+        let made = try passkeys.verifyRegistration(
             client + "." + vector.dataToAdd,
             by: alice,
             at: site,
@@ -57,57 +67,60 @@ struct PasskeyTests {
         )
         #expect(Base64.encode(made.id, urlSafe: true) == vector.id)
 
-        let proving = passkeys.wishToProve(
+        let proving = passkeys.requestOptions(
             for: alice,
             at: site,
             by: [made],
             now: now,
             nonce: nonce(2)
         )
-        #expect(proving["challenge"]?.string == PasskeyVector.questionToProve)
+        #expect(proving["challenge"]?.string == PasskeyVector.authenticationChallenge)
         #expect(proving["allowCredentials"]?.elements?.first?["id"]?.string == vector.id)
         let parts = [
-            vector.id, filled(vector.clientDataToProve, PasskeyVector.questionToProve),
+            vector.id, filled(vector.clientDataToProve, PasskeyVector.authenticationChallenge),
             vector.dataToProve,
         ]
-        func prove(_ signature: String) throws -> Passkeys.Proof {
-            try passkeys.proved(
+        func prove(_ signature: String) throws -> Passkeys.Assertion {
+            try passkeys.verifyAssertion(
                 (parts + [signature]).joined(separator: "."),
                 by: alice,
                 at: site,
-                known: [made],
+                credentials: [made],
                 now: now
             )
         }
         let proof = try prove(vector.signature)
         #expect(proof.id == made.id && proof.signCount == vector.signCount)
-        #expect(proof.questionEndsAt == now.adding(milliseconds: 300_000))
-        // Another letter in its middle.
+        #expect(proof.challengeExpiresAt == now.adding(milliseconds: 300_000))
+        // Changing one character in the middle invalidates the signature.
         var forged = Array(vector.signature)
         forged[30] = forged[30] == "A" ? "B" : "A"
-        #expect(throws: PasskeyRefusal.wrongSignature) { try prove(String(forged)) }
+        #expect(throws: PasskeyError.wrongSignature) { try prove(String(forged)) }
     }
 
-    // MARK: What is refused
+    // MARK: Rejected responses
 
-    /// All is as it should be but for one thing, which the passkey signs.
-    @Test("An answer for another site or purpose, or that nobody gave, does not count")
+    /// Each response is correctly signed and has exactly one fault.
+    @Test(
+        "A response is rejected if it is malformed, is for another site or purpose, or lacks user presence"
+    )
     func wrong() throws {
         let good = try SoftPasskey()
         let known = try add(good)
-        let wrongs: [(PasskeyRefusal, (inout SoftPasskey) -> Void)] = [
-            (.otherSite, { $0.origin = "https://localhost:8008" }),
-            (.otherSite, { $0.origin = "http://localhost" }),
-            (.otherSite, { $0.origin = "http://localhost.evil.org:8008" }),
-            (.otherSite, { $0.host = "evil.org" }),
-            (.otherSite, { $0.more = #","crossOrigin":true"# }),
-            (.otherSite, { $0.more = #","crossOrigin":"false""# }),
-            (.otherSite, { $0.more = #","topOrigin":"http://localhost:8008""# }),
-            (.otherPurpose, { $0.type = "payment.get" }),
-            (.nobodyThere, { $0.flags = 0b100 }),
+        let faults: [(PasskeyError, (inout SoftPasskey) -> Void)] = [
+            (.wrongOrigin, { $0.origin = "https://localhost:8008" }),
+            (.wrongOrigin, { $0.origin = "http://localhost" }),
+            (.wrongOrigin, { $0.origin = "http://localhost.evil.org:8008" }),
+            (.wrongOrigin, { $0.host = "evil.org" }),
+            (.wrongOrigin, { $0.more = #","crossOrigin":true"# }),
+            (.wrongOrigin, { $0.more = #","crossOrigin":"false""# }),
+            (.wrongOrigin, { $0.more = #","topOrigin":"http://localhost:8008""# }),
+            (.wrongPurpose, { $0.type = "payment.get" }),
+            (.userNotPresent, { $0.flags = 0b100 }),
             (.malformed, { $0.flags |= 1 << 4 }),
             (.malformed, { $0.trailing = [0] }),
-            // Extensions that are cut, deeper than any, or longer than all there is.
+            // These extensions are truncated, nested too deeply, or declare a length beyond the
+            // input.
             (.malformed, { $0.flags |= 1 << 7 }),
             (
                 .malformed,
@@ -127,51 +140,63 @@ struct PasskeyTests {
             (.malformed, { $0.more = #","type":"webauthn.get""# }),
             (.malformed, { $0.more = #","x":"\#(String(repeating: "x", count: 5_000))""# }),
         ]
-        for (refusal, spoil) in wrongs {
+        for (refusal, corrupt) in faults {
             var bad = good
-            spoil(&bad)
+            corrupt(&bad)
             #expect(throws: refusal) { try add(bad) }
             #expect(throws: refusal) {
-                try passkeys.proved(
-                    try bad.answer(to: wishToProve(by: [known])),
+                try passkeys.verifyAssertion(
+                    try bad.assertion(to: authenticationOptions(by: [known])),
                     by: alice,
                     at: site,
-                    known: [known],
+                    credentials: [known],
                     now: now
                 )
             }
         }
-        // What browsers add now and then, and passkeys unasked.
+        // Browsers sometimes add fields, and authenticators add extensions that were not requested.
         var other = good
         other.more = #","crossOrigin":false,"other_keys_can_be_added_here":"do not compare""#
         other.flags = 0b1001_1001
         other.trailing = [0xA1, 0x61, 0x61, 0x81, 0x01]
         _ = try add(other)
-        _ = try passkeys.proved(
-            try other.answer(to: wishToProve(by: [known])),
+        _ = try passkeys.verifyAssertion(
+            try other.assertion(to: authenticationOptions(by: [known])),
             by: alice,
             at: site,
-            known: [known],
+            credentials: [known],
             now: now
         )
     }
 
-    @Test("A question holds for five minutes, for one person in one browser, and for one purpose")
-    func questions() throws {
+    @Test("A challenge is valid for five minutes, for one user in one browser, and for one purpose")
+    func challenges() throws {
         var passkey = try SoftPasskey()
         let known = try add(passkey)
-        let made = passkey.made(for: wishToAdd())
-        let answer = try passkey.answer(to: wishToProve(by: [known]))
+        let made = passkey.made(for: registrationOptions())
+        let assertion = try passkey.assertion(to: authenticationOptions(by: [known]))
         func count(_ holder: PasskeyHolder, at time: WallTime, by all: Passkeys = passkeys) throws {
-            _ = try all.added(made, by: holder, at: site, now: time)
-            _ = try all.proved(answer, by: holder, at: site, known: [known], now: time)
+            _ = try all.verifyRegistration(made, by: holder, at: site, now: time)
+            _ = try all.verifyAssertion(
+                assertion,
+                by: holder,
+                at: site,
+                credentials: [known],
+                now: time
+            )
         }
         func refuse(_ holder: PasskeyHolder, at time: WallTime, by all: Passkeys = passkeys) {
-            #expect(throws: PasskeyRefusal.stale) {
-                try all.added(made, by: holder, at: site, now: time)
+            #expect(throws: PasskeyError.stale) {
+                try all.verifyRegistration(made, by: holder, at: site, now: time)
             }
-            #expect(throws: PasskeyRefusal.stale) {
-                try all.proved(answer, by: holder, at: site, known: [known], now: time)
+            #expect(throws: PasskeyError.stale) {
+                try all.verifyAssertion(
+                    assertion,
+                    by: holder,
+                    at: site,
+                    credentials: [known],
+                    now: time
+                )
             }
         }
         try count(alice, at: now.adding(milliseconds: 300_000))
@@ -181,93 +206,137 @@ struct PasskeyTests {
         refuse(PasskeyHolder("@alice:t", generation: 5, in: .zero), at: now)
         refuse(alice, at: now, by: Passkeys(key: SecretKey([UInt8](repeating: 8, count: 32))))
 
-        // One that was put to make a passkey, answered to prove one; and the other way round.
-        let swapped = try passkey.answer(to: wishToAdd())
-        #expect(throws: PasskeyRefusal.stale) {
-            try passkeys.proved(swapped, by: alice, at: site, known: [known], now: now)
+        // A registration challenge cannot be used for authentication, nor the reverse.
+        let swapped = try passkey.assertion(to: registrationOptions())
+        #expect(throws: PasskeyError.stale) {
+            try passkeys.verifyAssertion(
+                swapped,
+                by: alice,
+                at: site,
+                credentials: [known],
+                now: now
+            )
         }
-        #expect(throws: PasskeyRefusal.stale) {
-            try passkeys.added(
-                passkey.made(for: wishToProve(by: [])),
+        #expect(throws: PasskeyError.stale) {
+            try passkeys.verifyRegistration(
+                passkey.made(for: authenticationOptions(by: [])),
                 by: alice,
                 at: site,
                 now: now
             )
         }
-        // What nobody asked.
+        // The server never issued this challenge.
         let made2 = passkey.made(for: ["challenge": "AAAA"])
-        #expect(throws: PasskeyRefusal.stale) {
-            try passkeys.added(made2, by: alice, at: site, now: now)
+        #expect(throws: PasskeyError.stale) {
+            try passkeys.verifyRegistration(made2, by: alice, at: site, now: now)
         }
     }
 
-    @Test("One question has one name, whichever passkey answers it: it is answered once")
+    @Test("A challenge has the same ID whichever passkey signs it, so it can be used only once")
     func names() throws {
         var (one, other) = (try SoftPasskey(1), try SoftPasskey(2))
         let known = [try add(one), try add(other)]
-        let wish = wishToProve(by: known)
-        func prove(_ answer: String) throws -> [UInt8] {
-            try passkeys.proved(answer, by: alice, at: site, known: known, now: now).question
+        let options = authenticationOptions(by: known)
+        func prove(_ assertion: String) throws -> [UInt8] {
+            try passkeys.verifyAssertion(
+                assertion,
+                by: alice,
+                at: site,
+                credentials: known,
+                now: now
+            ).challenge
         }
-        let name = try prove(try one.answer(to: wish))
-        #expect(try prove(try other.answer(to: wish)) == name)
-        let next = passkeys.wishToProve(for: alice, at: site, by: known, now: now, nonce: nonce(9))
-        #expect(try prove(try other.answer(to: next)) != name)
+        let name = try prove(try one.assertion(to: options))
+        #expect(try prove(try other.assertion(to: options)) == name)
+        let next = passkeys.requestOptions(
+            for: alice,
+            at: site,
+            by: known,
+            now: now,
+            nonce: nonce(9)
+        )
+        #expect(try prove(try other.assertion(to: next)) != name)
     }
 
-    @Test("A passkey that counts goes forward, and one that does not stays at 0")
+    @Test("A signature counter must increase, unless it always stays at 0")
     func counts() throws {
         var passkey = try SoftPasskey()
         let made = try add(passkey)
-        let wish = wishToProve(by: [made])
-        func prove(_ answer: String, after count: UInt32) throws -> UInt32 {
-            let known = Passkeys.Known(id: made.id, publicKey: made.publicKey, signCount: count)
-            return try passkeys.proved(answer, by: alice, at: site, known: [known], now: now)
-                .signCount
+        let options = authenticationOptions(by: [made])
+        func prove(_ assertion: String, after count: UInt32) throws -> UInt32 {
+            let known = Passkeys.RegisteredPasskey(
+                id: made.id,
+                publicKey: made.publicKey,
+                signCount: count
+            )
+            return try passkeys.verifyAssertion(
+                assertion,
+                by: alice,
+                at: site,
+                credentials: [known],
+                now: now
+            )
+            .signCount
         }
         passkey.signCount = 6
-        let seventh = try passkey.answer(to: wish)
+        let seventh = try passkey.assertion(to: options)
         #expect(try prove(seventh, after: 0) == 7)
         #expect(try prove(seventh, after: 6) == 7)
         for count: UInt32 in [7, 8] {
-            #expect(throws: PasskeyRefusal.copied) { try prove(seventh, after: count) }
+            #expect(throws: PasskeyError.cloned) { try prove(seventh, after: count) }
         }
         passkey.signCount = nil
-        let uncounted = try passkey.answer(to: wish)
+        let uncounted = try passkey.assertion(to: options)
         #expect(try prove(uncounted, after: 0) == 0)
-        #expect(throws: PasskeyRefusal.copied) { try prove(uncounted, after: 1) }
+        #expect(throws: PasskeyError.cloned) { try prove(uncounted, after: 1) }
     }
 
-    @Test("Somebody else's passkey opens nothing, also under the name of one that would")
+    @Test("Another user's passkey is rejected, even with the ID of a registered one")
     func foreign() throws {
         var (mine, foreign) = (try SoftPasskey(1), try SoftPasskey(2))
         let known = try add(mine)
-        let wish = wishToProve(by: [known])
-        func prove(_ answer: String) throws {
-            _ = try passkeys.proved(answer, by: alice, at: site, known: [known], now: now)
+        let options = authenticationOptions(by: [known])
+        func prove(_ assertion: String) throws {
+            _ = try passkeys.verifyAssertion(
+                assertion,
+                by: alice,
+                at: site,
+                credentials: [known],
+                now: now
+            )
         }
-        try prove(try mine.answer(to: wish))
-        #expect(throws: PasskeyRefusal.unknownPasskey) { try prove(try foreign.answer(to: wish)) }
+        try prove(try mine.assertion(to: options))
+        #expect(throws: PasskeyError.unknownPasskey) {
+            try prove(try foreign.assertion(to: options))
+        }
         foreign.id = mine.id
-        #expect(throws: PasskeyRefusal.wrongSignature) { try prove(try foreign.answer(to: wish)) }
+        #expect(throws: PasskeyError.wrongSignature) {
+            try prove(try foreign.assertion(to: options))
+        }
     }
 
-    @Test("Cut short anywhere, an answer is refused, and so is one with more in it")
+    @Test("A truncated response or a response with trailing data is rejected")
     func cut() throws {
         var passkey = try SoftPasskey()
         let known = try add(passkey)
-        let made = passkey.made(for: wishToAdd())
-        let answer = try passkey.answer(to: wishToProve(by: [known]))
+        let made = passkey.made(for: registrationOptions())
+        let assertion = try passkey.assertion(to: authenticationOptions(by: [known]))
         func refuse(_ text: String) {
-            #expect(throws: PasskeyRefusal.self) {
-                try passkeys.added(text, by: alice, at: site, now: now)
+            #expect(throws: PasskeyError.self) {
+                try passkeys.verifyRegistration(text, by: alice, at: site, now: now)
             }
-            #expect(throws: PasskeyRefusal.self) {
-                try passkeys.proved(text, by: alice, at: site, known: [known], now: now)
+            #expect(throws: PasskeyError.self) {
+                try passkeys.verifyAssertion(
+                    text,
+                    by: alice,
+                    at: site,
+                    credentials: [known],
+                    now: now
+                )
             }
         }
-        for text in [made, answer] {
-            // The last letter has bits that say nothing, so cut whole bytes.
+        for text in [made, assertion] {
+            // The last Base64 character has unused bits, so the test removes whole bytes.
             for count in stride(from: 0, to: text.count - 1, by: 3) {
                 refuse(String(text.prefix(count)))
             }
@@ -279,10 +348,11 @@ struct PasskeyTests {
         refuse(String(repeating: ".", count: 10_000))
     }
 
-    @Test("Only keys of the kinds that were asked for are taken, and only such that are keys")
+    @Test("Only valid public keys of the requested algorithms are accepted")
     func keys() throws {
-        func key(_ spoil: (inout [UInt8]) -> Void) throws -> [UInt8] {
-            // P-256 at its base point, which is nobody's key: 1 is no secret.
+        func key(_ corrupt: (inout [UInt8]) -> Void) throws -> [UInt8] {
+            // This is the P-256 base point, which is no real user's key because its private key is
+            // 1.
             let x = try #require(
                 hexadecimalBytes("6b17d1f2e12c4247f8bce6e563a440f277037d812deb33a0f4a13945d898c296")
             )
@@ -292,7 +362,7 @@ struct PasskeyTests {
             var bytes: [UInt8] =
                 [0xA5, 0x01, 0x02, 0x03, 0x26, 0x20, 0x01, 0x21, 0x58, 0x20] + x
                 + [0x22, 0x58, 0x20] + y
-            spoil(&bytes)
+            corrupt(&bytes)
             return bytes
         }
         func add(_ key: [UInt8]) throws {
@@ -301,36 +371,37 @@ struct PasskeyTests {
             _ = try self.add(passkey)
         }
         try add(try key { _ in })
-        let wrongs: [(PasskeyRefusal, (inout [UInt8]) -> Void)] = [
-            // ES384, a key of another type, on another curve.
-            (.unknownKey, { $0.replaceSubrange(4...4, with: [0x38, 0x22]) }),
-            (.unknownKey, { $0[2] = 0x01 }),
-            (.unknownKey, { $0[6] = 0x02 }),
-            // Not on the curve.
-            (.unknownKey, { $0[$0.count - 1] ^= 1 }),
-            // A coordinate under another name, and one that comes twice.
-            (.unknownKey, { $0[42] = 0x23 }),
+        let faults: [(PasskeyError, (inout [UInt8]) -> Void)] = [
+            // These keys use ES384, another key type and another curve.
+            (.unsupportedKey, { $0.replaceSubrange(4...4, with: [0x38, 0x22]) }),
+            (.unsupportedKey, { $0[2] = 0x01 }),
+            (.unsupportedKey, { $0[6] = 0x02 }),
+            // This point is not on the curve.
+            (.unsupportedKey, { $0[$0.count - 1] ^= 1 }),
+            // One coordinate has the wrong label, and one appears twice.
+            (.unsupportedKey, { $0[42] = 0x23 }),
             (.malformed, { $0[42] = 0x21 }),
-            // No map; one without an end; one that counts more than it has.
+            // These are a value that is not a map, an indefinite-length map and a map with too high
+            // a count.
             (.malformed, { $0 = [0x01] }),
             (.malformed, { $0[0] = 0xBF }),
             (.malformed, { $0[0] = 0xA6 }),
             (.malformed, { $0 = [] }),
         ]
-        for (refusal, spoil) in wrongs {
-            #expect(throws: refusal) { try add(try key(spoil)) }
+        for (refusal, corrupt) in faults {
+            #expect(throws: refusal) { try add(try key(corrupt)) }
         }
         for count in [0, 1_024] {
             var passkey = try SoftPasskey()
             passkey.id = [UInt8](repeating: 1, count: count)
-            #expect(throws: PasskeyRefusal.malformed) { try self.add(passkey) }
+            #expect(throws: PasskeyError.malformed) { try self.add(passkey) }
         }
     }
 
-    // MARK: Where there are any
+    // MARK: Supported origins
 
     @Test(
-        "Browsers have passkeys at a name with TLS, and at localhost",
+        "Passkeys are available on a domain name with HTTPS and on localhost",
         arguments: [
             ("https://chat.example.org", "https://chat.example.org", "chat.example.org"),
             ("https://Chat.Example.org:443/m", "https://chat.example.org", "chat.example.org"),
@@ -341,12 +412,12 @@ struct PasskeyTests {
         ]
     )
     func places(base: String, origin: String, host: String) throws {
-        let site = try #require(PasskeySite(base: base))
+        let site = try #require(RelyingParty(base: base))
         #expect(site.origin == origin && site.host == host)
     }
 
     @Test(
-        "And nowhere else",
+        "Passkeys are not available on IP addresses, plain HTTP or malformed URLs",
         arguments: [
             "http://chat.example.org", "https://192.0.2.7", "https://[2001:db8::1]",
             "http://127.0.0.1:8008", "http://[::1]:8008", "https://bücher.example",
@@ -354,5 +425,5 @@ struct PasskeyTests {
             "http://localhost.example.org", "chat.example.org", "",
         ]
     )
-    func nowhere(base: String) { #expect(PasskeySite(base: base) == nil) }
+    func nowhere(base: String) { #expect(RelyingParty(base: base) == nil) }
 }

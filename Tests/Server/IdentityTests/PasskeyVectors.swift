@@ -6,17 +6,17 @@ import Testing
 /// `soft-webauthn` (ES256) and `fido2`. The keys, the signatures and the encrypted challenges come
 /// from the package `cryptography`, following `Specs/Reference/Formats/AccessToken.md`.
 struct PasskeyVector: Sendable, CustomTestStringConvertible {
-    static let questionToAdd = """
+    static let registrationChallenge = """
         AQEBAQEBAQEBAQEBarjsqnO0iZsPmW55DEh7xWoFmn2CgoPWuQOUkgSEbyCtdu2e76B_fcgIQzV1dCuD9EVHOB\
         2tlw09bMOrJj086nDqjA
         """
-    static let questionToProve = """
+    static let authenticationChallenge = """
         AgICAgICAgICAgICP3W9_saAMT-EufH2Y3bWlNkwbkbxWx5W_M5VgAhvnQs972rZa932z_MT4LWHFpXdsb98Wy\
         b39VJAELMVggfKu5E4jA
         """
 
     let testDescription: String
-    /// Of what is signed, the question is left out: it stands above.
+    /// The client data of the registration, with `%` in place of the challenge above.
     let clientDataToAdd: String
     let dataToAdd: String
     let id: String

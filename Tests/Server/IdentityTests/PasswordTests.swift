@@ -3,10 +3,11 @@ import GatewayTestSupport
 import Identity
 import Testing
 
+/// Tests of the common password list and of the password hasher and its queue.
 @Suite("Passwords")
 struct PasswordTests {
     @Test(
-        "The commonest passwords are known, in whatever letters",
+        "Common passwords are recognised regardless of case",
         arguments: [
             ("password", true), ("Password1", true), ("12345678", true), ("iloveyou", true),
             ("BASEBALL", true), ("", false), ("secret-alice", false), ("long-enough", false),
@@ -18,7 +19,7 @@ struct PasswordTests {
         #expect(CommonPasswords.count == 10_000)
     }
 
-    @Test("A password is right for its own account only, and a full queue says so")
+    @Test("A password matches only its own hash, and a stopped hasher reports overload")
     func passwords() async throws {
         let hasher = PasswordHasher(
             threads: 1,
@@ -30,20 +31,22 @@ struct PasswordTests {
         let stored = try await hasher.hash("correct horse", from: "a")
         #expect(
             try await hasher.check("correct horse", against: stored, from: "a")
-                == .right(isStale: false)
+                == .correct(isStale: false)
         )
-        #expect(try await hasher.check("wrong horse", against: stored, from: "a") == .wrong)
-        #expect(try await hasher.check("correct horse", against: nil, from: "a") == .wrong)
-        #expect(try await hasher.check("correct horse", against: "$test$", from: "a") == .wrong)
+        #expect(try await hasher.check("wrong horse", against: stored, from: "a") == .incorrect)
+        #expect(try await hasher.check("correct horse", against: nil, from: "a") == .incorrect)
+        #expect(try await hasher.check("correct horse", against: "$test$", from: "a") == .incorrect)
         hasher.stop()
         await #expect(throws: PasswordHasher.Overloaded.self) {
             _ = try await hasher.hash("too late", from: "a")
         }
     }
 
-    @Test("One site may fill a quarter of the queue, and everybody together all of it")
+    @Test(
+        "One network may fill a quarter of the hashing queue, and all networks together may fill all of it"
+    )
     func shares() {
-        var room = WaitingRoom(places: 8)
+        var room = AdmissionLimiter(capacity: 8)
         func enter(_ sites: [String]) -> [Bool] { sites.map { room.enter($0) } }
         #expect(enter(["a", "a", "a"]) == [true, true, false])
         #expect(
@@ -59,7 +62,7 @@ struct PasswordTests {
     }
 
     @Test(
-        "Hashing leaves the machine a processor, if it has two",
+        "Hashing leaves one processor free if the machine has at least two",
         arguments: [(2, 1, 1), (2, 2, 1), (2, 4, 2), (8, 4, 3), (1, 64, 1)]
     )
     func processors(wanted: Int, processors: Int, threads: Int) {

@@ -6,9 +6,13 @@ import Primitives
 import TestLiterals
 import Testing
 
+/// Tests of access tokens, interactive authentication sessions and the session cache.
 @Suite("Tokens")
 struct TokenTests {
-    @Test("A token says which partition to ask", arguments: [1, 9, 61, 62, 64, 3_843, 4_095])
+    @Test(
+        "A token encodes the partition that stores it",
+        arguments: [1, 9, 61, 62, 64, 3_843, 4_095]
+    )
     func partition(raw: Int) {
         let partition = PartitionID(UInt16(raw))
         let token = AccessToken.mint(.access, partition, secret: randomBytes(32))
@@ -17,7 +21,7 @@ struct TokenTests {
     }
 
     @Test(
-        "What is no token is told at once",
+        "A malformed token is rejected without a lookup",
         arguments: [
             "", "wbt", "wbt__", "wbt_1_", "wbt_1_short",
             "syt_1_" + String(repeating: "A", count: 43),
@@ -31,22 +35,22 @@ struct TokenTests {
         #expect(AccessToken.partition(of: text) == nil)
     }
 
-    @Test("An interactive session holds for its request and half an hour, and remembers")
+    @Test("An interactive session is valid for its request for half an hour and retains its data")
     func interactive() {
         let sessions = InteractiveSessions(key: SecretKey([UInt8](repeating: 1, count: 32)))
         let other = InteractiveSessions(key: SecretKey([UInt8](repeating: 2, count: 32)))
         let request = InteractiveRequest(by: "@a:b", "POST /a")
         let text = sessions.begin(request, remembering: [7], now: 9, nonce: randomBytes(12))
         let end = WallTime(milliseconds: 9 + InteractiveSessions.lifetime)
-        #expect(sessions.find(text, request, now: 9) == .holds(remembered: [7]))
-        #expect(sessions.find(text, request, now: end) == .holds(remembered: [7]))
-        #expect(sessions.find(text, request, now: end.adding(milliseconds: 1)) == .isUnknown)
+        #expect(sessions.find(text, request, now: 9) == .valid(remembered: [7]))
+        #expect(sessions.find(text, request, now: end) == .valid(remembered: [7]))
+        #expect(sessions.find(text, request, now: end.adding(milliseconds: 1)) == .unknown)
         #expect(
-            sessions.find(text, InteractiveRequest(by: "@c:d", "POST /a"), now: 9) == .isOfAnother
+            sessions.find(text, InteractiveRequest(by: "@c:d", "POST /a"), now: 9) == .mismatched
         )
-        #expect(other.find(text, request, now: 9) == .isUnknown)
+        #expect(other.find(text, request, now: 9) == .unknown)
         for bad in ["", "x", String(text.dropLast()), "A" + text] {
-            #expect(sessions.find(bad, request, now: 9) == .isUnknown)
+            #expect(sessions.find(bad, request, now: 9) == .unknown)
         }
     }
 
@@ -59,7 +63,7 @@ struct TokenTests {
         )
     }
 
-    @Test("A removed device is forgotten, also when it is remembered too late")
+    @Test("A removed device is evicted from the cache, and a late insert does not restore it")
     func cache() {
         let cache = SessionCache(sessionsMax: 8)
         let mac = Digest(of: [1])
@@ -76,7 +80,7 @@ struct TokenTests {
         #expect(cache.count == 0)
     }
 
-    @Test("The cache keeps what is used and stays within its bound")
+    @Test("The session cache keeps recently used entries and stays within its size limit")
     func bounded() {
         let cache = SessionCache(sessionsMax: 8)
         let used = Digest(of: [0])

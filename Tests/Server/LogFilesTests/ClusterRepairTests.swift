@@ -10,21 +10,21 @@ import Raft
 import RocksKeyValue
 import Testing
 
-@Suite("A damaged file of one node is mended from the others")
+@Suite("Repair of a node's corrupt files from its peers")
 struct ClusterRepairTests {
-    enum Hit: CaseIterable {
+    enum CorruptedFile: CaseIterable {
         case logTable, writeAheadFile, rows
     }
 
-    /// Everything is there again, on a store that can be merged and written.
-    private func isWhole(_ cluster: RocksCluster, _ number: UInt32) throws {
+    /// Checks that the node has all data again and that its stores can be compacted and written.
+    private func expectRecovered(_ cluster: RocksCluster, _ number: UInt32) throws {
         try cluster.write(3, "after")
-        // Others are asked once a second.
+        // A node requests repairs from its peers once a second.
         try cluster.run(for: 3)
         try cluster.settle()
         let other: UInt32 = number == 1 ? 2 : 1
         #expect(try cluster.content(number) == cluster.content(other))
-        #expect(try cluster.holes(number) == 0)
+        #expect(try cluster.corruptEntryCount(number) == 0)
         let databases = try #require(cluster.machine(number).databases)
         for (store, family) in [
             (databases.log, LogFamilies.records), (databases.state, ColumnFamily.state),
@@ -39,86 +39,87 @@ struct ClusterRepairTests {
     }
 
     @Test(
-        "A flipped bit: the node starts, fetches what it hit, and goes on",
-        arguments: Hit.allCases
+        "After a bit flip, the node starts, fetches the corrupt data and continues",
+        arguments: CorruptedFile.allCases
     )
-    func flippedBit(_ hit: Hit) throws {
+    func flippedBit(_ target: CorruptedFile) throws {
         let cluster = try RocksCluster()
         try cluster.write(100, "early")
         let databases = try #require(cluster.machine(3).databases)
         try databases.log.flush(wait: true)
         try databases.state.flush(wait: true)
-        // A damaged block takes each write along that reaches into it: so there are many.
+        // A corrupt block destroys every write that overlaps it, so the test makes many writes.
         for number in 0..<10 { try cluster.write(20, "late\(number)") }
         try cluster.settle()
         try cluster.stop(3)
         let file =
-            switch hit {
+            switch target {
             case .logTable: try cluster.largest(".sst", in: "log", of: 3)
             case .writeAheadFile: try cluster.largest(".log", in: "log", of: 3)
             case .rows: try cluster.largest(".sst", in: "state", of: 3)
             }
-        // Between two rounds lie writes without a record.
+        // The writes between two rounds contain no log entry.
         try cluster.flip(file, at: 0.45)
         try cluster.write(3, "without")
         try cluster.start(3)
-        #expect(cluster.machine(3).mended.count == 1)
-        if hit != .rows { #expect(try cluster.holes(3) > 0) }
+        #expect(cluster.machine(3).repairs.count == 1)
+        if target != .rows { #expect(try cluster.corruptEntryCount(3) > 0) }
         try cluster.settle()
-        try isWhole(cluster, 3)
+        try expectRecovered(cluster, 3)
     }
 
-    /// A table is opened with its database or by the first read, which may be the log's.
+    /// Returns the store error code, which may be wrapped in a `LogError`. A table file is opened
+    /// either with its database or by the first read, which may come from the log.
     private func code(of error: any Error) -> StoreError.Code? {
         if case LogError.store(let cause) = error { return cause.code }
         return (error as? StoreError)?.code
     }
 
-    @Test("Any flipped bit in any file is made good")
+    @Test("A node recovers from a random bit flip in any database file")
     func anyFlip() throws {
         let cluster = try RocksCluster()
         cluster.namesPeers = true
-        var chance = SeededGenerator(seed: 5)
+        var generator = SeededGenerator(seed: 5)
         for number in 0..<24 {
             try cluster.write(20, "turn\(number)")
             try cluster.settle()
             let databases = try #require(cluster.machine(3).databases)
-            if Bool.random(using: &chance) { try databases.log.flush(wait: true) }
-            if Bool.random(using: &chance) { try databases.state.flush(wait: true) }
+            if Bool.random(using: &generator) { try databases.log.flush(wait: true) }
+            if Bool.random(using: &generator) { try databases.state.flush(wait: true) }
             try cluster.write(5, "more\(number)")
             try cluster.stop(3)
-            let folder = cluster.machine(3).folder + (number % 3 == 2 ? "/state/" : "/log/")
+            let folder = cluster.machine(3).directory + (number % 3 == 2 ? "/state/" : "/log/")
             let files = try FileManager.default.contentsOfDirectory(atPath: folder).sorted()
                 .compactMap { name -> (path: String, size: Int)? in
                     let size = (try? Data(contentsOf: URL(fileURLWithPath: folder + name)))?.count
                     return size.flatMap { $0 > 4_096 ? (folder + name, $0) : nil }
                 }
-            let file = try #require(files.randomElement(using: &chance))
-            // Half of them in the header's fields, and half behind the header.
-            let places = Bool.random(using: &chance) ? 0..<128 : 4_096..<file.size
-            let place = Int.random(in: places, using: &chance)
-            let story = "\(number): \(file.path), byte \(place)"
-            try cluster.flip(file.path, byte: place)
-            #expect(throws: Never.self, "\(story)") { try cluster.start(3) }
+            let file = try #require(files.randomElement(using: &generator))
+            // Half of the flips are in the header's fields, and half are after the header.
+            let offsets = Bool.random(using: &generator) ? 0..<128 : 4_096..<file.size
+            let offset = Int.random(in: offsets, using: &generator)
+            let context = "\(number): \(file.path), byte \(offset)"
+            try cluster.flip(file.path, byte: offset)
+            #expect(throws: Never.self, "\(context)") { try cluster.start(3) }
             try cluster.run(for: 5)
             if let failure = cluster.machine(3).failure {
-                // Met while it ran.
-                #expect(code(of: failure) == .corruption, "\(story): \(failure)")
+                // The node found the corruption while it was running.
+                #expect(code(of: failure) == .corruption, "\(context): \(failure)")
                 try cluster.start(3)
                 try cluster.run(for: 5)
             }
             try cluster.settle()
-            #expect(try cluster.content(3) == cluster.content(1), "\(story)")
-            #expect(try cluster.holes(3) == 0, "\(story)")
+            #expect(try cluster.content(3) == cluster.content(1), "\(context)")
+            #expect(try cluster.corruptEntryCount(3) == 0, "\(context)")
         }
-        try isWhole(cluster, 3)
+        try expectRecovered(cluster, 3)
     }
 
     enum Loss: CaseIterable {
-        case folder, allButMark, disk, current, writeAheadFile, manifest, tableIndex
+        case folder, allButWatermark, disk, current, writeAheadFile, manifest, tableIndex
     }
 
-    @Test("A log that cannot be read at all is had from the others", arguments: Loss.allCases)
+    @Test("A completely unreadable log is fetched from the peers", arguments: Loss.allCases)
     func unreadable(_ loss: Loss) throws {
         let cluster = try RocksCluster()
         try cluster.write(50, "early")
@@ -128,19 +129,19 @@ struct ClusterRepairTests {
         try cluster.write(10, "late")
         try cluster.settle()
         try cluster.stop(3)
-        let folder = cluster.machine(3).folder
+        let folder = cluster.machine(3).directory
         switch loss {
         case .folder: try FileManager.default.removeItem(atPath: folder + "/log")
-        case .allButMark:
+        case .allButWatermark:
             try FileManager.default.removeItem(atPath: folder + "/log")
             try FileManager.default.removeItem(atPath: folder + "/state")
-            // Nothing but the configuration knows of the others.
+            // The node's peers are now recorded only in the configuration.
             #expect(throws: LogDatabaseMissing.self) { try cluster.start(3) }
             cluster.namesPeers = true
         case .disk:
             try FileManager.default.removeItem(atPath: folder + "/log")
             try FileManager.default.removeItem(atPath: folder + "/state")
-            cluster.machine(3).mark = nil
+            cluster.machine(3).watermark = nil
             cluster.namesPeers = true
         case .writeAheadFile:
             try FileManager.default.removeItem(atPath: cluster.largest(".log", in: "log", of: 3))
@@ -150,10 +151,10 @@ struct ClusterRepairTests {
         }
         try cluster.start(3)
         try cluster.settle()
-        try isWhole(cluster, 3)
+        try expectRecovered(cluster, 3)
     }
 
-    @Test("A start that misses the end of a log knows that others have it")
+    @Test("A node that starts with a truncated log reports that its peers hold the missing entries")
     func lostEnd() throws {
         let cluster = try RocksCluster()
         cluster.namesPeers = true
@@ -169,11 +170,11 @@ struct ClusterRepairTests {
         let faults = try #require(cluster.machine(3).node).node.faults
         #expect(Set(faults.map(\.isShared)) == [true])
         try cluster.settle()
-        try isWhole(cluster, 3)
+        try expectRecovered(cluster, 3)
     }
 
-    @Test("Damaged rows do not pass for a log that cannot be read")
-    func damagedRows() throws {
+    @Test("A corrupt state store is not mistaken for an unreadable log")
+    func corruptStateStore() throws {
         let cluster = try RocksCluster()
         cluster.namesPeers = true
         try cluster.write(100, "early")
@@ -181,34 +182,34 @@ struct ClusterRepairTests {
         try cluster.settle()
         try cluster.stop(3)
         let file = try cluster.largest(".sst", in: "state", of: 3)
-        // Whichever of them the log is judged by.
-        for place in 0..<56 { try cluster.flip(file, at: Double(place) / 64) }
+        // Corrupt most of the file, to hit whichever rows are used to validate the log.
+        for offset in 0..<56 { try cluster.flip(file, at: Double(offset) / 64) }
         try cluster.start(3)
-        let mended = cluster.machine(3).mended
-        #expect(mended.count == 1)
-        #expect(mended.allSatisfy { if case .rows = $0 { true } else { false } })
+        let repairs = cluster.machine(3).repairs
+        #expect(repairs.count == 1)
+        #expect(repairs.allSatisfy { if case .rows = $0 { true } else { false } })
         try cluster.settle()
-        try isWhole(cluster, 3)
+        try expectRecovered(cluster, 3)
     }
 
-    @Test("A replica that shows to be damaged is made anew on the disk that it is on")
+    @Test("A replica found to be corrupt at run time is rebuilt on the same disk")
     func replacedWhileRunning() throws {
         let cluster = try RocksCluster()
         try cluster.write(50, "early")
         try cluster.settle()
         let partition = PartitionID(1)
-        func picture(_ id: NodeID) -> PartitionPicture? {
-            cluster.machines[id]?.node?.pictures().first { $0.partition == partition }
+        func status(_ id: NodeID) -> PartitionStatus? {
+            cluster.machines[id]?.node?.partitionStatuses().first { $0.partition == partition }
         }
         let id = try #require(
             cluster.machines.keys.sorted().first { id in
-                picture(id).map { !$0.isLeader && $0.leader != .none } ?? false
+                status(id).map { !$0.isLeader && $0.leader != .none } ?? false
             }
         )
         let node = try #require(cluster.machines[id]?.node).node
-        try cluster.run { node.closed(partition) > .zero }
-        let before = try #require(picture(id))
-        // Its leader remembers more of its log than there is.
+        try cluster.run { node.closedTimestamp(partition) > .zero }
+        let before = try #require(status(id))
+        // The leader's heartbeat claims more of this replica's log than the replica has.
         var message = Message(
             .heartbeat,
             from: before.leader,
@@ -219,26 +220,29 @@ struct ClusterRepairTests {
         node.receive(.raft(partition, message))
         try cluster.run { node.faults.map(\.partition) == [partition] }
         #expect(node.faults.map(\.isShared) == [true])
-        let closed = node.closed(partition)
-        // All records come once more: until they are there, nothing is closed behind them.
+        let closed = node.closedTimestamp(partition)
+        // All entries are replicated again. Until they arrive, the closed timestamp must stay below
+        // its earlier value.
         var seen = 0
         try cluster.run {
-            guard let now = picture(id), now.applied < before.applied else { return seen > 0 }
+            guard let now = status(id), now.applied < before.applied else { return seen > 0 }
             seen += 1
-            #expect(node.closed(partition) < closed)
+            #expect(node.closedTimestamp(partition) < closed)
             return false
         }
         try cluster.write(3, "without")
         try cluster.settle()
         try cluster.stop(id.raw)
         try cluster.start(id.raw)
-        #expect(cluster.machines[id]?.mended.isEmpty == true)
+        #expect(cluster.machines[id]?.repairs.isEmpty == true)
         try cluster.settle()
-        try isWhole(cluster, id.raw)
+        try expectRecovered(cluster, id.raw)
     }
 
-    @Test("Damage that a merge meets ends the node by name, and its next start mends it")
-    func metWhileRunning() throws {
+    @Test(
+        "Corruption found during compaction stops the node with a corruption error, and a restart repairs it"
+    )
+    func corruptionDuringCompaction() throws {
         let cluster = try RocksCluster()
         try cluster.write(100, "early")
         let log = try #require(cluster.machine(3).databases).log
@@ -251,8 +255,8 @@ struct ClusterRepairTests {
         try cluster.write(3, "late")
         #expect((cluster.machine(3).failure as? StoreError)?.code == .corruption)
         try cluster.start(3)
-        #expect(cluster.machine(3).mended.count == 1)
+        #expect(cluster.machine(3).repairs.count == 1)
         try cluster.settle()
-        try isWhole(cluster, 3)
+        try expectRecovered(cluster, 3)
     }
 }

@@ -14,35 +14,37 @@ import RocksKeyValue
 import Synchronization
 import TestLiterals
 
-/// Three nodes that were founded together, each on databases of its own as a start opens them, stepped in
-/// one thread on a time that the test makes up.
+/// A three-node test cluster with real RocksDB databases, which each node opens as it would at
+/// startup. The nodes are bootstrapped together and stepped in one thread on a simulated clock.
 final class RocksCluster {
     struct Stuck: Error {}
 
     final class Machine {
-        let folder: String
-        var mark: Mark?
+        let directory: String
+        var watermark: DurabilityWatermark?
         var databases: NodeDatabases?
         var node: SteppedNode<RocksKeyValueStore>?
-        /// What its last start found damaged, and went on without.
-        var mended: [NodeDatabases.Mended] = []
-        /// What ended its process.
+        /// The corrupt data that the last startup found and discarded.
+        var repairs: [NodeDatabases.DatabaseRepair] = []
+        /// The error that stopped the node.
         var failure: (any Error)?
 
-        init(_ folder: String) { self.folder = folder }
+        init(_ directory: String) { self.directory = directory }
 
-        func keep(_ entries: [MarkEntry]) { for entry in entries { mark?.set(entry) } }
+        func updateWatermark(_ entries: [WatermarkEntry]) {
+            for entry in entries { watermark?.set(entry) }
+        }
     }
 
     private final class World: Sendable {
         let nanoseconds = Atomic<UInt64>(1)
-        let chance = Mutex(SeededGenerator(seed: 7))
-        let letters = Mutex<[(to: NodeID, message: PeerMessage)]>([])
-        let answers = Mutex<[Int: CommandOutcome]>([:])
+        let generator = Mutex(SeededGenerator(seed: 7))
+        let messages = Mutex<[(to: NodeID, message: PeerMessage)]>([])
+        let outcomes = Mutex<[Int: CommandOutcome]>([:])
 
         func random(_ count: Int) -> [UInt8] {
-            chance.withLock { chance in
-                (0..<count).map { _ in UInt8(truncatingIfNeeded: chance.next()) }
+            generator.withLock { generator in
+                (0..<count).map { _ in UInt8(truncatingIfNeeded: generator.next()) }
             }
         }
     }
@@ -50,13 +52,13 @@ final class RocksCluster {
     static let map = PartitionMap(count: 2)
     static let all = map.groups
 
-    let folder = NSTemporaryDirectory() + "cluster-\(UUID().uuidString)"
+    let directory = NSTemporaryDirectory() + "cluster-\(UUID().uuidString)"
     private(set) var machines: [NodeID: Machine] = [:]
-    /// Whether their configurations name the others.
+    /// Whether each node's configuration lists its peers.
     var namesPeers = false
     private let world = World()
     private let keyring: DataKeyring
-    private let ring = ClusterRing.create(
+    private let keyRing = ClusterRing.create(
         root: SecretKey([UInt8](repeating: 7, count: 32)),
         milliseconds: 1
     ) { [UInt8](repeating: 9, count: $0) }
@@ -69,10 +71,10 @@ final class RocksCluster {
         )
         let ids = (1...3).map { NodeID($0) }
         for id in ids {
-            let machine = Machine("\(folder)/\(id)")
+            let machine = Machine("\(directory)/\(id)")
             machines[id] = machine
             try FileManager.default.createDirectory(
-                atPath: machine.folder,
+                atPath: machine.directory,
                 withIntermediateDirectories: true
             )
             try found(machine, as: id, among: ids)
@@ -81,30 +83,30 @@ final class RocksCluster {
         try settle()
     }
 
-    deinit { try? FileManager.default.removeItem(atPath: folder) }
+    deinit { try? FileManager.default.removeItem(atPath: directory) }
 
     private func found(_ machine: Machine, as node: NodeID, among all: [NodeID]) throws {
-        var founding = Founding(
-            ClusterID(bytes: ring.clusterID),
+        var bootstrap = Bootstrap(
+            ClusterID(bytes: keyRing.clusterID),
             clock: HybridTimestamp(milliseconds: 1_700_000_000_000)
         )
         let store = try RocksKeyValueStore(logOptions(machine))
         for partition in Self.all {
-            var log = try MessageLog.recover(partition, from: store, mark: nil).log
-            try founding.begin(
+            var log = try MessageLog.recover(partition, from: store, watermark: nil).log
+            try bootstrap.begin(
                 &log,
                 as: ReplicaID(of: node),
                 voters: all.map { ReplicaID(of: $0) }
             )
         }
-        try store.write(founding.rows, sync: true)
+        try store.write(bootstrap.rows, sync: true)
         try store.close()
-        machine.mark = Mark(incarnation: 1, entries: founding.marks)
+        machine.watermark = DurabilityWatermark(bootEpoch: 1, entries: bootstrap.watermarks)
     }
 
     func logOptions(_ machine: Machine) -> RocksOptions {
         RocksOptions(
-            path: machine.folder + "/log",
+            path: machine.directory + "/log",
             families: LogFamilies.all.map { RocksFamily($0, compression: .none) },
             encryption: .keyring(keyring)
         )
@@ -112,7 +114,7 @@ final class RocksCluster {
 
     private func stateOptions(_ machine: Machine) -> RocksOptions {
         RocksOptions(
-            path: machine.folder + "/state",
+            path: machine.directory + "/state",
             families: [RocksFamily(.state)],
             durability: .noWAL,
             encryption: .keyring(keyring)
@@ -126,15 +128,15 @@ final class RocksCluster {
     func start(_ number: UInt32) throws {
         let id = NodeID(number)
         let machine = machine(number)
-        let found = machine.mark
-        machine.mended = []
+        let found = machine.watermark
+        machine.repairs = []
         machine.failure = nil
         let databases = try NodeDatabases(
             log: logOptions(machine),
             state: stateOptions(machine),
-            mark: found,
+            watermark: found,
             hasPeers: namesPeers
-        ) { machine.mended.append($0) }
+        ) { machine.repairs.append($0) }
         machine.databases = databases
         var settings = NodeSettings(serverName: "t.example", partitions: Self.map.count)
         settings.node = id
@@ -144,7 +146,7 @@ final class RocksCluster {
             settings: settings,
             log: databases.log,
             state: databases.state,
-            ring: ring,
+            ring: keyRing,
             entropy: { world.random($0) },
             time: NodeTime(
                 monotonic: {
@@ -155,19 +157,23 @@ final class RocksCluster {
                     return WallTime(milliseconds: 1_700_000_000_000 + elapsed)
                 }
             ),
-            writeMark: { _ in },
-            send: { letters in world.letters.withLock { $0 += letters } },
+            writeWatermark: { _ in },
+            send: { messages in world.messages.withLock { $0 += messages } },
             publish: { _ in },
             failed: { _ in }
         )
-        machine.mark = Mark(
-            incarnation: Mark.incarnation(after: found),
+        machine.watermark = DurabilityWatermark(
+            bootEpoch: DurabilityWatermark.bootEpoch(after: found),
             entries: found?.entries ?? []
         )
-        machine.node = try SteppedNode(node, mark: found, willBegin: { machine.keep($0) })
+        machine.node = try SteppedNode(
+            node,
+            watermark: found,
+            willBegin: { machine.updateWatermark($0) }
+        )
     }
 
-    /// The process is gone, from one moment to the next.
+    /// Stops a node abruptly, as if its process were killed.
     func stop(_ number: UInt32) throws {
         let machine = machine(number)
         machine.node?.abandon()
@@ -179,14 +185,14 @@ final class RocksCluster {
 
     // MARK: Time
 
-    /// 50 ms pass.
+    /// Advances the simulated clock by 50 ms and runs every node once.
     func step() throws {
         world.nanoseconds.add(50_000_000, ordering: .relaxed)
-        let letters = world.letters.withLock { letters in
-            defer { letters = [] }
-            return letters
+        let messages = world.messages.withLock { messages in
+            defer { messages = [] }
+            return messages
         }
-        for letter in letters { machines[letter.to]?.node?.node.receive(letter.message) }
+        for envelope in messages { machines[envelope.to]?.node?.node.receive(envelope.message) }
         for id in machines.keys.sorted() {
             let machine = machines[id]!
             guard let node = machine.node, let log = machine.databases?.log else { continue }
@@ -195,10 +201,10 @@ final class RocksCluster {
                 try node.passLiveness()
                 while let write = node.nextWrite() {
                     if !write.rows.isEmpty { try log.write(write.rows, sync: write.mustSync) }
-                    var marks = node.wrote(write)
-                    while !marks.isEmpty {
-                        machine.keep(marks)
-                        marks = node.marked()
+                    var watermarkEntries = node.wrote(write)
+                    while !watermarkEntries.isEmpty {
+                        machine.updateWatermark(watermarkEntries)
+                        watermarkEntries = node.watermarkWritten()
                     }
                 }
             } catch {
@@ -218,7 +224,7 @@ final class RocksCluster {
 
     func run(for seconds: Int) throws { for _ in 0..<seconds * 20 { try step() } }
 
-    /// Until all that run serve everything, and are equally far.
+    /// Runs until all running nodes serve every partition and have applied the same entries.
     func settle() throws {
         try run {
             let nodes = machines.values.compactMap { $0.node?.node }
@@ -231,62 +237,64 @@ final class RocksCluster {
 
     // MARK: Work
 
-    /// Puts so many records into each partition, and has them acknowledged.
+    /// Writes `count` entries to each partition and waits until they are acknowledged.
     func write(_ count: Int, _ name: String, to partitions: [PartitionID] = all) throws {
-        var asked = 0
+        var attempts = 0
         var waiting: [Int: (Command, PartitionID)] = [:]
         for partition in partitions {
             for number in 0..<count {
                 let alias: RoomAlias = "#\(name)-\(number)-\(String(repeating: "x", count: 120))"
                 let action = ReserveAlias(alias: alias, roomID: "!r", creator: "@a", confirm: true)
                 let command = Command(
-                    id: CommandID(high: world.chance.withLock { $0.next() }, low: 0),
-                    answerLifetime: Command.mintedLifetime,
+                    id: CommandID(high: world.generator.withLock { $0.next() }, low: 0),
+                    resultLifetime: Command.generatedIDLifetime,
                     action: .reserveAlias(action)
                 )
                 waiting[waiting.count] = (command, partition)
             }
         }
-        world.answers.withLock { $0 = [:] }
+        world.outcomes.withLock { $0 = [:] }
         var steps = 0
         try run {
-            let answers = world.answers.withLock { answers in
-                defer { answers = [:] }
-                return answers
+            let outcomes = world.outcomes.withLock { outcomes in
+                defer { outcomes = [:] }
+                return outcomes
             }
-            for (number, outcome) in answers {
+            for (number, outcome) in outcomes {
                 switch outcome {
                 case .answered: waiting[number] = nil
                 case .rejected(let error): throw error
                 case .unavailable, .outcomeUnknown:
-                    if let one = waiting[number] { ask(number, one, &asked) }
+                    if let one = waiting[number] { submit(number, one, &attempts) }
                 }
             }
-            // Whoever was asked may be gone: the others are asked again after 5 s.
+            // The node that received a command may have stopped, so commands are resubmitted every
+            // 5 s.
             if steps.isMultiple(of: 100) {
-                for (number, one) in waiting { ask(number, one, &asked) }
+                for (number, one) in waiting { submit(number, one, &attempts) }
             }
             steps += 1
             return waiting.isEmpty
         }
     }
 
-    private func ask(_ number: Int, _ one: (Command, PartitionID), _ asked: inout Int) {
+    private func submit(_ number: Int, _ one: (Command, PartitionID), _ attempts: inout Int) {
         let up = machines.sorted { $0.key < $1.key }.compactMap { $0.value.node?.node }
-        asked += 1
-        up[asked % up.count].submit(one.0, to: one.1) { [world] outcome in
-            world.answers.withLock { $0[number] = outcome }
+        attempts += 1
+        up[attempts % up.count].submit(one.0, to: one.1) { [world] outcome in
+            world.outcomes.withLock { $0[number] = outcome }
         }
     }
 
-    // MARK: Looking
+    // MARK: Inspection
 
-    /// Every record and row of a node, but for what is its own: where its rows lie.
+    /// Returns all log entries and rows of a node, without the key prefix, which differs between
+    /// nodes.
     func content(_ number: UInt32) throws -> [[[UInt8]]] {
         let machine = machine(number)
         guard let databases = machine.databases else { throw machine.failure ?? Stuck() }
         var found: [[[UInt8]]] = []
-        for family in [LogFamilies.records, LogFamilies.passing] {
+        for family in [LogFamilies.records, LogFamilies.compactable] {
             found.append(try databases.log.rows(in: family).flatMap { [$0.key, $0.value] })
         }
         for partition in Self.all {
@@ -300,29 +308,29 @@ final class RocksCluster {
         return found
     }
 
-    /// Damaged records that a check of all logs names.
-    func holes(_ number: UInt32) throws -> Int {
+    /// Returns the number of corrupt entries that verifying all of a node's logs finds.
+    func corruptEntryCount(_ number: UInt32) throws -> Int {
         let log = machine(number).databases!.log
         return try Self.all.reduce(0) { count, partition in
-            let found = try MessageLog.recover(partition, from: log, mark: nil).log
-            return count + (try found.verify(holesMax: .max).holes.count)
+            let found = try MessageLog.recover(partition, from: log, watermark: nil).log
+            return count + (try found.verify(corruptEntriesMax: .max).corruptEntries.count)
         }
     }
 
-    // MARK: Damage
+    // MARK: Fault injection
 
-    /// The largest file of a kind, in `log` or `state`.
+    /// Returns the path of the largest file of a kind in the `log` or `state` database.
     func largest(_ kind: String, in database: String, of number: UInt32) throws -> String {
-        let folder = machine(number).folder + "/" + database
-        let files = try FileManager.default.contentsOfDirectory(atPath: folder)
+        let directory = machine(number).directory + "/" + database
+        let files = try FileManager.default.contentsOfDirectory(atPath: directory)
             .filter { $0.contains(kind) }
         func size(_ file: String) throws -> Int {
-            try Data(contentsOf: URL(fileURLWithPath: folder + "/" + file)).count
+            try Data(contentsOf: URL(fileURLWithPath: directory + "/" + file)).count
         }
-        return folder + "/" + (try files.max { try size($0) < size($1) })!
+        return directory + "/" + (try files.max { try size($0) < size($1) })!
     }
 
-    /// A bit flips, so far into what is stored behind the file's header.
+    /// Flips a bit at the given fraction of the data that follows the file's header.
     func flip(_ path: String, at part: Double) throws {
         let size = try Data(contentsOf: URL(fileURLWithPath: path)).count
         try flip(path, byte: 4_096 + Int(Double(size - 4_096) * part))

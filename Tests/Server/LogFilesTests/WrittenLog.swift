@@ -6,19 +6,22 @@ import MultiRaft
 import Primitives
 import RocksKeyValue
 
-/// The log database of a node that died: two partitions took turns, one synced write each, and the
-/// mark followed every write.
+/// The log database of a crashed node. Two partitions alternate with one synced write each, and the
+/// durability watermark is updated after every write.
 final class WrittenLog {
     static let partitions = [PartitionID(1), PartitionID(2)]
 
     let folder: String
     let keys: DataKeyring
     let rows = MemoryKeyValueStore(families: [.default])
-    private(set) var mark = Mark(incarnation: 1)
+    private(set) var watermark = DurabilityWatermark(bootEpoch: 1)
 
     var path: String { folder + "/log" }
 
-    /// - Parameter writes: of one record, by turns.
+    /// Creates the log and writes to it.
+    ///
+    /// - Parameter writes: The number of single-entry writes, which alternate between the
+    ///   partitions.
     init(writes: Int, recordBytes: Int = 500) throws {
         folder = NSTemporaryDirectory() + "log-\(UUID().uuidString)"
         try FileManager.default.createDirectory(
@@ -46,39 +49,40 @@ final class WrittenLog {
     }
 
     var database: LogDatabase<MemoryKeyValueStore> {
-        LogDatabase(options: options, rows: rows, mark: mark)
+        LogDatabase(options: options, rows: rows, watermark: watermark)
     }
 
-    /// Goes on with the log, and dies: what was written before lies in tables then.
+    /// Reopens the log, writes to it and simulates a crash. Reopening moves earlier writes into
+    /// table files.
     ///
-    /// - Parameter terms: That many writes come first which say nothing but a new term.
-    /// - Returns: Where each of these lies in the write-ahead file.
+    /// - Parameter terms: The number of initial writes that only store a new term.
+    /// - Returns: The offset of each of those writes in the write-ahead log.
     @discardableResult
     func write(_ writes: Int, recordBytes: Int = 500, terms: Int = 0) throws -> [Int] {
         let store = try database.open()
         var logs = try Self.partitions.map { try recovered($0, from: store) }
-        var places: [Int] = []
+        var offsets: [Int] = []
         for number in 0..<(terms + writes) {
-            let turn = number % logs.count
+            let partitionIndex = number % logs.count
             var batch = WriteBatch()
             if number < terms {
-                // An open file ends in a mark of 8 bytes, and room.
+                // An open file ends with an 8-byte marker, followed by unused space.
                 let last = try content(of: try writeAheadFile()).lastIndex { $0 != 0 }
-                places.append(last.map { $0 - 7 } ?? 0)
+                offsets.append(last.map { $0 - 7 } ?? 0)
                 let term = logs[0].hardState.term.next
                 logs[0].setHardState(term: term, vote: .none, into: &batch)
             } else {
-                let record = record(behind: logs[turn], number, bytes: recordBytes)
-                try logs[turn].append([record], into: &batch)
+                let record = record(behind: logs[partitionIndex], number, bytes: recordBytes)
+                try logs[partitionIndex].append([record], into: &batch)
             }
             try store.write(batch, sync: true)
             for log in logs.indices {
                 logs[log].markDurable(logs[log].tail)
-                mark.set(logs[log].markEntry)
+                watermark.set(logs[log].watermarkEntry)
             }
         }
         try store.close(flushing: false)
-        return places
+        return offsets
     }
 
     private func record(
@@ -88,7 +92,7 @@ final class WrittenLog {
     ) -> LogEntry {
         let index = log.lastIndex.next
         return LogEntry(
-            // No record is of a newer term than the hard state says.
+            // No entry may have a later term than the hard state.
             term: log.hardState.term,
             index: index,
             clock: HybridTimestamp(milliseconds: 1_000 + index.raw),
@@ -100,14 +104,15 @@ final class WrittenLog {
         _ partition: PartitionID,
         from store: RocksKeyValueStore
     ) throws -> MessageLog {
-        let promised = mark.expectation(for: partition)
-        return try MessageLog.recover(partition, from: store, mark: promised).log
+        let expected = watermark.expectation(for: partition)
+        return try MessageLog.recover(partition, from: store, watermark: expected).log
     }
 
-    /// The mark as it was before some writes.
-    func remember(_ mark: Mark) { self.mark = mark }
+    /// Resets the durability watermark to an earlier value.
+    func resetWatermark(_ watermark: DurabilityWatermark) { self.watermark = watermark }
 
-    /// Records of each partition that can be read, those apart that a loss left.
+    /// Returns the number of readable entries in each partition, excluding the blanks left by an
+    /// accepted loss.
     func intact(in store: RocksKeyValueStore) throws -> [Int] {
         try Self.partitions.map { partition in
             let log = try recovered(partition, from: store)
@@ -119,23 +124,23 @@ final class WrittenLog {
         }
     }
 
-    /// Gives up all that is lost, as an operator does; returns how many records that are.
+    /// Accepts all data loss, as an operator would, and returns the number of lost entries.
     func acceptLosses(keepingLogAt kept: String) throws -> Int {
-        let copy = try database.undamaged()
-        let recovery = LogRecovery(log: copy.store, rows: rows, mark: mark)
+        let copy = try database.salvage()
+        let recovery = LogRecovery(log: copy.store, rows: rows, watermark: watermark)
         var lost = 0
         for partition in Self.partitions {
             let found = try recovery.examine(partition)
             guard !found.isClean else { continue }
             lost += found.losses.reduce(0) { $0 + Int($1.last.raw - $1.first.raw) + 1 }
             var log = try recovered(partition, from: copy.store)
-            try log.giveUp(
+            try log.acceptLosses(
                 found,
-                promised: mark.expectation(for: partition),
+                acknowledged: watermark.expectation(for: partition),
                 identity: nil,
                 now: WallTime(milliseconds: 1_000_000)
             ) { try copy.store.write($0, sync: true) }
-            mark.set(log.markEntry)
+            watermark.set(log.watermarkEntry)
         }
         try copy.replaceOriginal(keepingItAt: kept)
         return lost
@@ -143,7 +148,7 @@ final class WrittenLog {
 
     // MARK: Files
 
-    /// The files of the database, name → content.
+    /// Returns the contents of the database's files by name.
     func files(at folder: String? = nil) throws -> [String: [UInt8]] {
         let path = folder ?? self.path
         var files: [String: [UInt8]] = [:]
@@ -156,7 +161,7 @@ final class WrittenLog {
         return files
     }
 
-    /// Puts the folder back as `files` found it.
+    /// Restores the directory to a state returned by `files`.
     func restore(_ files: [String: [UInt8]]) throws {
         try FileManager.default.removeItem(atPath: path)
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
@@ -165,7 +170,7 @@ final class WrittenLog {
         }
     }
 
-    /// The write-ahead file that holds most.
+    /// Returns the name of the largest write-ahead log file.
     func writeAheadFile() throws -> String {
         let found = try files().filter { $0.key.hasSuffix(".log") }
         return found.max { $0.value.count < $1.value.count }!.key
@@ -175,7 +180,7 @@ final class WrittenLog {
         [UInt8](try Data(contentsOf: URL(fileURLWithPath: path + "/" + name)))
     }
 
-    /// In place, as a disk does it.
+    /// Overwrites a file in place, as disk corruption would.
     func overwrite(_ name: String, with content: some Collection<UInt8>) throws {
         let file = try FileHandle(forWritingTo: URL(fileURLWithPath: path + "/" + name))
         try file.write(contentsOf: Data(content))
@@ -183,9 +188,9 @@ final class WrittenLog {
         try file.close()
     }
 
-    func flip(_ name: String, at place: Int) throws {
+    func flip(_ name: String, at offset: Int) throws {
         var content = try content(of: name)
-        content[place] ^= 0x10
+        content[offset] ^= 0x10
         try overwrite(name, with: content)
     }
 }

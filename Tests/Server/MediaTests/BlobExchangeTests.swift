@@ -9,38 +9,41 @@ import Testing
 
 import Media
 
-@Suite("Files between nodes", .timeLimit(.minutes(2)))
+/// Tests of replicating and fetching uploaded files between nodes.
+@Suite("Blob exchange between nodes", .timeLimit(.minutes(2)))
 struct BlobExchangeTests {
-    /// Some nodes, and what carries their words: it may lose some of them.
+    /// A set of nodes and a simulated network that may drop their messages.
     private final class Cluster: Sendable {
         let path = NSTemporaryDirectory() + "/exchange-\(UUID().uuidString)"
-        let folders: [NodeID: BlobFolder]
+        let directories: [NodeID: BlobDirectory]
         private let exchanges = Mutex<[NodeID: BlobExchange]>([:])
         private let down = Mutex<Set<NodeID>>([])
         private let sent = Atomic(0)
-        private let wires = DispatchQueue(label: "wires")
+        private let network = DispatchQueue(label: "wires")
 
-        /// - Parameter loses: one message of eight.
+        /// Creates `count` nodes.
+        ///
+        /// - Parameter loses: Whether the network drops about one message in eight.
         init(_ count: UInt32, loses: Bool = false) throws {
             try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
             let (nodes, root) = ((1...count).map { NodeID($0) }, path)
-            folders = try Dictionary(
-                uniqueKeysWithValues: nodes.map { ($0, try BlobFolder("\(root)/\($0.raw)")) }
+            directories = try Dictionary(
+                uniqueKeysWithValues: nodes.map { ($0, try BlobDirectory("\(root)/\($0.raw)")) }
             )
             for node in nodes {
                 let exchange = BlobExchange(
                     of: node,
-                    folders[node]!,
+                    directories[node]!,
                     others: { [weak self] in nodes.filter { $0 != node && self?.isUp($0) == true }
                     },
-                    patienceMilliseconds: 4_000,
+                    timeoutMilliseconds: 4_000,
                     send: { [weak self] message, target in
                         guard let self, isUp(node), isUp(target) else { return }
                         let number = sent.add(1, ordering: .relaxed).newValue
-                        // By chance, and the same each time.
-                        let chance = UInt64(number) &* 0x9e37_79b9_7f4a_7c15 >> 61
-                        if loses, chance == 0 { return }
-                        wires.async { [weak self] in
+                        // The losses are pseudo-random, but the same in every run.
+                        let random = UInt64(number) &* 0x9e37_79b9_7f4a_7c15 >> 61
+                        if loses, random == 0 { return }
+                        network.async { [weak self] in
                             self?.exchanges.withLock { $0[target] }?.take(message, from: node)
                         }
                     }
@@ -60,7 +63,7 @@ struct BlobExchangeTests {
         }
 
         func write(_ count: Int, at node: UInt32) throws -> Digest {
-            var writer = try folders[NodeID(node)]!.begin(
+            var writer = try directories[NodeID(node)]!.begin(
                 under: SecretKey([UInt8](repeating: 7, count: 32))
             )
             try writer.append((0..<count).map { UInt8(truncatingIfNeeded: $0 &* 7 &+ $0 >> 9) })
@@ -69,7 +72,7 @@ struct BlobExchangeTests {
 
         func keep(_ blob: Digest, at node: UInt32, by count: Int) async -> Bool {
             await withCheckedContinuation { continuation in
-                self[node].keep(blob, until: { $0.count >= count }) {
+                self[node].replicate(blob, until: { $0.count >= count }) {
                     continuation.resume(returning: $0)
                 }
             }
@@ -83,7 +86,8 @@ struct BlobExchangeTests {
             }
         }
 
-        /// Nodes that said that they do not have it.
+        /// Fetches the blob and returns the nodes that reported not having it, or `nil` if the
+        /// result is not `missing`.
         func miss(_ blob: Digest, at node: UInt32) async -> Set<NodeID>? {
             await withCheckedContinuation { continuation in
                 self[node].fetch(blob, isUrgent: false) { fetched in
@@ -95,7 +99,7 @@ struct BlobExchangeTests {
             }
         }
 
-        func has(_ blob: Digest, _ node: UInt32) -> Bool { folders[NodeID(node)]!.has(blob) }
+        func has(_ blob: Digest, _ node: UInt32) -> Bool { directories[NodeID(node)]!.has(blob) }
     }
 
     private func with(
@@ -109,7 +113,7 @@ struct BlobExchangeTests {
     }
 
     @Test(
-        "A new file is kept once enough nodes have it, whatever is lost on the way",
+        "A new file is acknowledged once enough nodes have it, despite lost messages",
         arguments: [false, true]
     )
     func keep(loses: Bool) async throws {
@@ -120,7 +124,7 @@ struct BlobExchangeTests {
         }
     }
 
-    @Test("With one of three nodes gone, two are enough; with two gone, nothing is promised")
+    @Test("A file is acknowledged with one of three nodes down, but not with two down")
     func majority() async throws {
         try await with(3) { cluster in
             cluster.kill(NodeID(3))
@@ -133,7 +137,7 @@ struct BlobExchangeTests {
         }
     }
 
-    @Test("A file that is missing, or damaged, comes from whichever node has it")
+    @Test("A missing or corrupt file is fetched from any node that has it")
     func fetch() async throws {
         try await with(3) { cluster in
             let blob = try cluster.write(700_000, at: 3)
@@ -141,24 +145,24 @@ struct BlobExchangeTests {
             #expect(cluster.has(blob, 1) && !cluster.has(blob, 2))
             let nowhere = Digest([UInt8](repeating: 1, count: 32))
             #expect(await !cluster.fetch(nowhere, to: 1))
-            // The first copy that is offered is damaged as well.
+            // The first copy that is offered is also corrupt.
             for node in 1...2 {
                 let digits = blob.description
-                let folder = "\(cluster.path)/\(node)/\(digits.prefix(2))"
+                let directory = "\(cluster.path)/\(node)/\(digits.prefix(2))"
                 try FileManager.default.createDirectory(
-                    atPath: folder,
+                    atPath: directory,
                     withIntermediateDirectories: true
                 )
                 try Data([1, 2, 3]).write(
-                    to: URL(fileURLWithPath: "\(folder)/\(digits.dropFirst(2))")
+                    to: URL(fileURLWithPath: "\(directory)/\(digits.dropFirst(2))")
                 )
             }
             #expect(await cluster.fetch(blob, to: 1, replacing: true))
-            #expect(try cluster.folders[NodeID(1)]!.file(blob).count > 700_000)
+            #expect(try cluster.directories[NodeID(1)]!.file(blob).count > 700_000)
         }
     }
 
-    @Test("More files than can come at once all come")
+    @Test("All files arrive when there are more fetches than concurrent transfer slots")
     func many() async throws {
         try await with(2) { cluster in
             let blobs = try (1...30).map { try cluster.write($0 * 10_000, at: 1) }
@@ -171,7 +175,7 @@ struct BlobExchangeTests {
         }
     }
 
-    @Test("A node that is away is not taken to lack a file")
+    @Test("An unreachable node is not reported as lacking a file")
     func nowhere() async throws {
         try await with(3) { cluster in
             let blob = Digest([UInt8](repeating: 1, count: 32))
@@ -181,29 +185,30 @@ struct BlobExchangeTests {
         }
     }
 
-    @Test("A file that is removed while it is being fetched does not come back")
+    @Test("A file that is removed during a fetch is not restored")
     func removed() async throws {
         try await with(2) { cluster in
             let blob = try cluster.write(700_000, at: 1)
             async let isHere = cluster.fetch(blob, to: 2)
             cluster[2].forget(blob)
-            // Asked before or after: either way nothing comes of it.
+            // The fetch may start before or after the removal. The file is not stored in either
+            // case.
             _ = await isHere
             #expect(await !cluster.fetch(blob, to: 2))
             #expect(!cluster.has(blob, 2) && cluster.has(blob, 1))
-            // Another node that has not heard of it offers it again.
+            // A node that is unaware of the removal offers the file again.
             #expect(await !cluster.keep(blob, at: 1, by: 2))
             #expect(!cluster.has(blob, 2))
         }
     }
 
-    @Test("An upload that was refused leaves nothing on any node")
+    @Test("A rejected upload leaves no file on any node")
     func givenUp() async throws {
         try await with(3) { cluster in
             let blob = try cluster.write(700_000, at: 1)
             #expect(await cluster.keep(blob, at: 1, by: 3))
-            cluster[1].giveUp(blob)
-            // Behind what it was told.
+            cluster[1].discard(blob)
+            // The nodes process the removal asynchronously.
             for node in 1...3 as ClosedRange<UInt32> {
                 while cluster.has(blob, node) { await Task.yield() }
             }

@@ -1,6 +1,7 @@
 import Media
 import Testing
 
+/// Tests of the deadline of sandboxed child processes.
 @Suite("Sandboxed child processes")
 struct ChildProcessTests {
     /// Runs a program that prints "done", closes its output and exits after `seconds`.

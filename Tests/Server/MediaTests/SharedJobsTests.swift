@@ -5,16 +5,17 @@ import TestLiterals
 import Testing
 import Platform
 
-@Suite("Work that people share", .timeLimit(.minutes(5)))
+/// Tests of the fair scheduling and deduplication of jobs in `SharedJobs`.
+@Suite("Jobs shared between users", .timeLimit(.minutes(5)))
 struct SharedJobsTests {
-    /// What was done, in order.
-    private final class Diary: Sendable {
+    /// A log of the jobs that ran, in order.
+    private final class JobLog: Sendable {
         private let entries = Mutex<[String]>([])
-        func note(_ entry: String) { entries.withLock { $0.append(entry) } }
+        func append(_ entry: String) { entries.withLock { $0.append(entry) } }
         var all: [String] { entries.withLock { $0 } }
     }
 
-    /// Holds up the only thread until it is opened.
+    /// A gate that blocks the only worker thread until it is opened.
     private final class Gate: Sendable {
         private let isReached = Atomic(false)
         let opened = Semaphore()
@@ -24,19 +25,20 @@ struct SharedJobsTests {
             opened.wait()
         }
 
-        /// Returns once a job stands before it. The thread of a test must not be blocked.
+        /// Waits until a job has reached the gate. It polls because the test's thread must not
+        /// block.
         func reached() async {
             while !isReached.load(ordering: .acquiring) { await Task.yield() }
         }
     }
 
-    private func jobs(personMax: Int = 100) -> SharedJobs<String, String> {
-        SharedJobs(threads: 1, waitingMax: 100, personMax: personMax)
+    private func jobs(userMax: Int = 100) -> SharedJobs<String, String> {
+        SharedJobs(threads: 1, waitingMax: 100, perUserMax: userMax)
     }
 
-    @Test("One person's many wishes keep another one's waiting for a single one")
-    func turns() async {
-        let (jobs, diary, gate) = (jobs(), Diary(), Gate())
+    @Test("One user's many jobs delay another user's job by at most one job")
+    func fairness() async {
+        let (jobs, log, gate) = (jobs(), JobLog(), Gate())
         defer { jobs.stop() }
         await withTaskGroup { group in
             group.addTask {
@@ -49,7 +51,7 @@ struct SharedJobsTests {
             for number in 1...20 {
                 group.addTask {
                     await jobs.outcome(of: "\(number)", for: "@anna:example.org") {
-                        diary.note("anna")
+                        log.append("anna")
                         return ""
                     }
                 }
@@ -57,22 +59,22 @@ struct SharedJobsTests {
             while jobs.waiting < 20 { await Task.yield() }
             group.addTask {
                 await jobs.outcome(of: "other", for: "@ben:example.org") {
-                    diary.note("ben")
+                    log.append("ben")
                     return ""
                 }
             }
             while jobs.waiting < 21 { await Task.yield() }
             gate.opened.signal()
         }
-        #expect(diary.all.count == 21)
-        #expect(diary.all.prefix(2).contains("ben"), "\(diary.all)")
+        #expect(log.all.count == 21)
+        #expect(log.all.prefix(2).contains("ben"), "\(log.all)")
     }
 
-    @Test("What several people want is done once, in the first turn that comes")
+    @Test("A job that several users request runs once, in the first available turn")
     func once() async {
-        let (jobs, diary, gate) = (jobs(), Diary(), Gate())
+        let (jobs, log, gate) = (jobs(), JobLog(), Gate())
         defer { jobs.stop() }
-        let said = await withTaskGroup(of: String?.self) { group in
+        let results = await withTaskGroup(of: String?.self) { group in
             group.addTask {
                 await jobs.outcome(of: "first", for: "@anna:example.org") {
                     gate.pass()
@@ -80,28 +82,28 @@ struct SharedJobsTests {
                 }
             }
             await gate.reached()
-            for (count, person) in ["anna", "ben", "anna", "cleo"].enumerated() {
+            for (count, user) in ["anna", "ben", "anna", "cleo"].enumerated() {
                 group.addTask {
-                    await jobs.outcome(of: "picture", for: "@\(person):example.org") {
-                        diary.note(person)
+                    await jobs.outcome(of: "picture", for: "@\(user):example.org") {
+                        log.append(user)
                         return "same"
                     }
                 }
-                // Nobody stands in line twice for the same.
+                // A user is not queued twice for the same job.
                 while jobs.waiting < [1, 2, 2, 3][count] { await Task.yield() }
             }
             gate.opened.signal()
             return await group.reduce(into: [String?]()) { $0.append($1) }
         }
-        #expect(said == [String?](repeating: "same", count: 5))
-        #expect(diary.all.count == 1)
+        #expect(results == [String?](repeating: "same", count: 5))
+        #expect(log.all.count == 1)
     }
 
     @Test(
-        "Who has too much in line is refused, and nobody else is; nothing waits for what has stopped"
+        "Only a user with too many queued jobs is rejected, and stopping releases all waiters"
     )
     func refused() async {
-        let (jobs, gate) = (jobs(personMax: 2), Gate())
+        let (jobs, gate) = (jobs(userMax: 2), Gate())
         await withTaskGroup { group in
             group.addTask {
                 await jobs.outcome(of: "first", for: "@anna:example.org") {
@@ -122,8 +124,8 @@ struct SharedJobsTests {
             jobs.stop()
             #expect(await jobs.outcome(of: "4", for: "@ben:example.org") { "" } == nil)
             gate.opened.signal()
-            let said = await group.reduce(into: [String?]()) { $0.append($1) }
-            #expect(said.compactMap { $0 } == ["done"] && said.count == 4)
+            let results = await group.reduce(into: [String?]()) { $0.append($1) }
+            #expect(results.compactMap { $0 } == ["done"] && results.count == 4)
         }
     }
 }

@@ -3,7 +3,11 @@ import Testing
 
 @Suite("The identity file of a data directory")
 struct FolderIdentityTests {
-    private let identity = FolderIdentity(serverName: "a.example", partitions: 8, mode: "encrypted")
+    private let identity = DataDirectoryIdentity(
+        serverName: "a.example",
+        partitions: 8,
+        mode: "encrypted"
+    )
 
     @Test("The first start writes the identity file, and a later start accepts it")
     func firstStart() throws {
@@ -13,7 +17,7 @@ struct FolderIdentityTests {
             #expect(initialized == [directory])
             let text = try contents(ofFile: directory + "/identity")
             #expect(text == "warbler 4\nserver a.example\npartitions 8\nmode encrypted\n")
-            let stored = try FolderIdentity.read(in: directory)
+            let stored = try DataDirectoryIdentity.read(in: directory)
             #expect(stored.serverName == "a.example")
             #expect(stored.partitions == 8)
             #expect(stored.mode == "encrypted")
@@ -29,7 +33,11 @@ struct FolderIdentityTests {
                 ("a.example", 4, "encrypted", "E-NODE-PARTITIONS"),
                 ("a.example", 8, "bench", "E-NODE-BENCH"),
             ] {
-                let changed = FolderIdentity(serverName: name, partitions: partitions, mode: mode)
+                let changed = DataDirectoryIdentity(
+                    serverName: name,
+                    partitions: partitions,
+                    mode: mode
+                )
                 expectStartFailure(code) { try changed.check(in: directory) { _ in } }
             }
             try identity.check(in: directory) { _ in }
@@ -39,7 +47,7 @@ struct FolderIdentityTests {
     @Test("A directory with a log but no identity file is refused and not changed")
     func missingFile() throws {
         try withTemporaryDirectory { directory in
-            try NodeFiles.makeFolder(directory + "/log")
+            try NodeFiles.createDirectory(directory + "/log")
             try TextFile.write("", to: directory + "/log/CURRENT")
             expectStartFailure("E-NODE-NAME") { try identity.check(in: directory) { _ in } }
             let names = try entries(ofDirectory: directory)
@@ -54,7 +62,7 @@ struct FolderIdentityTests {
     func otherVersion(title: String) throws {
         try withTemporaryDirectory { directory in
             try TextFile.write(title + "\nserver a.example\n", to: directory + "/identity")
-            expectStartFailure("E-NODE-VERSION") { try NodeFiles.claimFolder(directory) }
+            expectStartFailure("E-NODE-VERSION") { try NodeFiles.claimDirectory(directory) }
             let names = try entries(ofDirectory: directory)
             #expect(names == ["identity"])
         }
@@ -63,10 +71,10 @@ struct FolderIdentityTests {
     @Test("An interrupted recovery of another format version is refused")
     func otherVersionInRecovery() throws {
         try withTemporaryDirectory { directory in
-            let recovered = RecoveredFolder.path(in: directory)
-            try NodeFiles.makeFolder(recovered)
+            let recovered = RecoveredDirectory.path(in: directory)
+            try NodeFiles.createDirectory(recovered)
             try TextFile.write("warbler 3\n", to: recovered + "/identity")
-            expectStartFailure("E-NODE-VERSION") { try NodeFiles.claimFolder(directory) }
+            expectStartFailure("E-NODE-VERSION") { try NodeFiles.claimDirectory(directory) }
         }
     }
 }

@@ -7,12 +7,12 @@ import Testing
 
 import Providers
 
-@Suite("Logging in at a provider", .timeLimit(.minutes(2)))
+@Suite("OpenID Connect login", .timeLimit(.minutes(2)))
 struct OpenIDClientTests {
     private static let callback = "https://chat.example.org/callback/company"
     private static let beganAt: UInt64 = 1_800_000_000_000
 
-    /// The time is what a test says.
+    /// A clock that the test advances.
     private final class Time: Sendable {
         let passed = Mutex<UInt64>(0)
         var clocks: OpenIDClient.Clocks {
@@ -23,7 +23,7 @@ struct OpenIDClientTests {
         }
     }
 
-    private struct Scene {
+    private struct LoginFixture {
         let provider: TestProvider
         let client: OpenIDClient
         let time: Time
@@ -45,17 +45,21 @@ struct OpenIDClientTests {
             return .string(signer.token(claims))
         }
 
-        func person(
-            _ answer: [String: String] = ["code": "c1"],
+        func user(
+            _ parameters: [String: String] = ["code": "c1"],
             to login: OpenIDLogin? = nil
-        ) async throws(OpenIDFailure) -> ForeignPerson {
-            try await client.person(in: { answer[$0] }, to: login ?? self.login, callback: callback)
+        ) async throws(OpenIDFailure) -> ExternalUser {
+            try await client.user(
+                in: { parameters[$0] },
+                to: login ?? self.login,
+                callback: callback
+            )
         }
     }
 
-    private func withScene(
+    private func withFixture(
         _ adjust: (inout OpenIDProvider) -> Void = { _ in },
-        _ body: (Scene) async throws -> Void
+        _ body: (LoginFixture) async throws -> Void
     ) async throws {
         let provider = try await TestProvider()
         var settings = OpenIDProvider(
@@ -65,249 +69,257 @@ struct OpenIDClientTests {
             clientID: "warbler",
             clientSecret: "s3:ü"
         )
-        settings.isInside = true
+        settings.allowsPrivateAddress = true
         adjust(&settings)
         let egress = EgressClient(EgressClient.Settings())
         let time = Time()
         let client = OpenIDClient(settings, calling: egress, clocks: time.clocks)
-        let scene = Scene(provider: provider, client: client, time: time)
+        let fixture = LoginFixture(provider: provider, client: client, time: time)
         provider.state.withLock { state in
-            state.keys = [scene.signer.jwk]
-            state.tokens = (200, ["id_token": scene.idToken(), "access_token": "a1"])
+            state.keys = [fixture.signer.jwk]
+            state.tokens = (200, ["id_token": fixture.idToken(), "access_token": "a1"])
         }
         let outcome: Result<Void, any Error>
-        do { outcome = .success(try await body(scene)) } catch { outcome = .failure(error) }
+        do { outcome = .success(try await body(fixture)) } catch { outcome = .failure(error) }
         egress.stop()
         await provider.stop()
         try outcome.get()
     }
 
-    @Test("Somebody logs in there, and is known here by what never changes")
+    @Test("A login at the provider identifies the user by the immutable subject")
     func login() async throws {
-        try await withScene { scene in
-            let address = try await scene.client.address(
-                for: scene.login,
+        try await withFixture { fixture in
+            let address = try await fixture.client.authorizationURL(
+                for: fixture.login,
                 state: "s&=",
                 callback: Self.callback
             )
-            #expect(address.hasPrefix(scene.provider.issuer + "/login?response_type=code&"))
+            #expect(address.hasPrefix(fixture.provider.issuer + "/login?response_type=code&"))
             #expect(address.contains("&state=s%26%3D&"))
-            #expect(address.contains("&code_challenge=\(scene.login.challenge)&"))
-            #expect(!address.contains(scene.login.verifier))
-            let person = try await scene.person()
-            #expect(person == ForeignPerson(subject: "4711", name: "ada"))
-            let (form, secret, asked) = scene.provider.state.withLock {
-                ($0.forms[0], $0.authorizations, $0.asked)
+            #expect(address.contains("&code_challenge=\(fixture.login.challenge)&"))
+            #expect(!address.contains(fixture.login.verifier))
+            let user = try await fixture.user()
+            #expect(user == ExternalUser(subject: "4711", name: "ada"))
+            let (form, secret, requestCounts) = fixture.provider.state.withLock {
+                ($0.forms[0], $0.authorizations, $0.requestCounts)
             }
-            #expect(form["code_verifier"] == scene.login.verifier)
+            #expect(form["code_verifier"] == fixture.login.verifier)
             #expect(form["redirect_uri"] == Self.callback && form["client_secret"] == nil)
-            // `warbler:s3%3A%C3%BC`
+            // The expected header encodes `warbler:s3%3A%C3%BC`.
             #expect(secret == ["Basic d2FyYmxlcjpzMyUzQSVDMyVCQw=="])
-            #expect(asked["person"] == nil, "the name was known already")
-            #expect(asked[".well-known/openid-configuration"] == 1)
+            #expect(requestCounts["person"] == nil, "the name was known already")
+            #expect(requestCounts[".well-known/openid-configuration"] == 1)
         }
     }
 
-    @Test("A provider that wants the secret in the form gets it there")
+    @Test("The client secret is sent in the form if the provider requires client_secret_post")
     func secretInForm() async throws {
-        try await withScene { scene in
-            scene.provider.state.withLock {
+        try await withFixture { fixture in
+            fixture.provider.state.withLock {
                 $0.metadata["token_endpoint_auth_methods_supported"] = ["client_secret_post"]
             }
-            _ = try await scene.person()
-            let (form, secret) = scene.provider.state.withLock { ($0.forms[0], $0.authorizations) }
+            _ = try await fixture.user()
+            let (form, secret) = fixture.provider.state.withLock {
+                ($0.forms[0], $0.authorizations)
+            }
             #expect(form["client_secret"] == "s3:ü" && form["client_id"] == "warbler")
             #expect(secret == [])
         }
     }
 
-    @Test("A name that the token lacks is asked for, and believed for the same person only")
-    func wishes() async throws {
-        try await withScene { scene in
-            scene.provider.state.withLock {
-                $0.tokens.body["id_token"] = scene.idToken(["preferred_username": nil])
-                $0.person = ["sub": "4711", "preferred_username": "ada"]
+    @Test(
+        "A name missing from the ID token is fetched from UserInfo and used only if the subject matches"
+    )
+    func userInfoName() async throws {
+        try await withFixture { fixture in
+            fixture.provider.state.withLock {
+                $0.tokens.body["id_token"] = fixture.idToken(["preferred_username": nil])
+                $0.userInfo = ["sub": "4711", "preferred_username": "ada"]
             }
-            let person1 = try await scene.person()
-            #expect(person1.name == "ada")
-            #expect(scene.provider.state.withLock { $0.authorizations.last } == "Bearer a1")
-            scene.provider.state.withLock { $0.person["sub"] = "1" }
-            let person2 = try await scene.person()
-            #expect(person2.name == nil)
+            let sameUser = try await fixture.user()
+            #expect(sameUser.name == "ada")
+            #expect(fixture.provider.state.withLock { $0.authorizations.last } == "Bearer a1")
+            fixture.provider.state.withLock { $0.userInfo["sub"] = "1" }
+            let otherUser = try await fixture.user()
+            #expect(otherUser.name == nil)
         }
     }
 
-    @Test("An answer to another provider's address, or of another provider, is refused")
+    @Test("A response for another provider's login or from another issuer is rejected")
     func mixUp() async throws {
-        try await withScene { scene in
+        try await withFixture { fixture in
             let other = OpenIDLogin(
                 at: "other",
                 now: WallTime(milliseconds: Self.beganAt),
                 secret: [UInt8](repeating: 9, count: 32)
             )
             await #expect(throws: OpenIDFailure.refused(.provider)) {
-                try await scene.person(to: other)
+                try await fixture.user(to: other)
             }
             await #expect(throws: OpenIDFailure.refused(.issuer)) {
-                try await scene.person(["code": "c1", "iss": "https://evil.example"])
+                try await fixture.user(["code": "c1", "iss": "https://evil.example"])
             }
-            #expect(scene.provider.state.withLock { $0.forms.isEmpty }, "no code was given away")
-            _ = try await scene.person(["code": "c1", "iss": scene.provider.issuer])
+            #expect(fixture.provider.state.withLock { $0.forms.isEmpty }, "no code was given away")
+            _ = try await fixture.user(["code": "c1", "iss": fixture.provider.issuer])
         }
-        try await withScene { scene in
-            scene.provider.state.withLock {
+        try await withFixture { fixture in
+            fixture.provider.state.withLock {
                 $0.metadata["authorization_response_iss_parameter_supported"] = true
             }
-            await #expect(throws: OpenIDFailure.refused(.issuer)) { try await scene.person() }
+            await #expect(throws: OpenIDFailure.refused(.issuer)) { try await fixture.user() }
         }
     }
 
-    @Test("Who said no there is not in, and a code works once")
-    func refusals() async throws {
-        try await withScene { scene in
+    @Test("A declined login, an invalid code and a missing ID token each fail")
+    func rejections() async throws {
+        try await withFixture { fixture in
             await #expect(throws: OpenIDFailure.declined) {
-                try await scene.person(["error": "access_denied", "code": "c1"])
+                try await fixture.user(["error": "access_denied", "code": "c1"])
             }
-            await #expect(throws: OpenIDFailure.declined) { try await scene.person([:]) }
-            scene.provider.state.withLock { $0.tokens = (400, ["error": "invalid_grant"]) }
-            await #expect(throws: OpenIDFailure.refused(.code)) { try await scene.person() }
-            scene.provider.state.withLock { $0.tokens = (200, ["access_token": "a1"]) }
-            await #expect(throws: OpenIDFailure.refused(.malformed)) { try await scene.person() }
+            await #expect(throws: OpenIDFailure.declined) { try await fixture.user([:]) }
+            fixture.provider.state.withLock { $0.tokens = (400, ["error": "invalid_grant"]) }
+            await #expect(throws: OpenIDFailure.refused(.code)) { try await fixture.user() }
+            fixture.provider.state.withLock { $0.tokens = (200, ["access_token": "a1"]) }
+            await #expect(throws: OpenIDFailure.refused(.malformed)) { try await fixture.user() }
         }
     }
 
-    @Test("An unknown key is looked for at once, and then once a minute")
+    @Test("An unknown signing key causes a key refresh at most once a minute")
     func keys() async throws {
-        try await withScene { scene in
-            _ = try await scene.person()
+        try await withFixture { fixture in
+            _ = try await fixture.user()
             let next = Signer(seed: 2, name: "next")
-            func asked() -> Int { scene.provider.state.withLock { $0.asked["keys"] ?? 0 } }
+            func requestCounts() -> Int {
+                fixture.provider.state.withLock { $0.requestCounts["keys"] ?? 0 }
+            }
             func present(_ signer: Signer) {
-                let now = Int64((Self.beganAt + scene.time.passed.withLock { $0 }) / 1_000)
+                let now = Int64((Self.beganAt + fixture.time.passed.withLock { $0 }) / 1_000)
                 let token = signer.token([
-                    "iss": .string(scene.provider.issuer), "aud": "warbler", "sub": "4711",
+                    "iss": .string(fixture.provider.issuer), "aud": "warbler", "sub": "4711",
                     "exp": .integer(now + 300), "iat": .integer(now),
-                    "nonce": .string(scene.login.nonce), "preferred_username": "ada",
+                    "nonce": .string(fixture.login.nonce), "preferred_username": "ada",
                 ])
-                scene.provider.state.withLock { $0.tokens.body["id_token"] = .string(token) }
+                fixture.provider.state.withLock { $0.tokens.body["id_token"] = .string(token) }
             }
             present(next)
             for _ in 0..<3 {
                 await #expect(throws: OpenIDFailure.refused(.unknownKey)) {
-                    try await scene.person()
+                    try await fixture.user()
                 }
             }
-            #expect(asked() == 1, "the keys are not a minute old")
-            scene.time.passed.withLock { $0 += 60_000 }
-            scene.provider.state.withLock { $0.keys = [next.jwk] }
+            #expect(requestCounts() == 1, "the keys are not a minute old")
+            fixture.time.passed.withLock { $0 += 60_000 }
+            fixture.provider.state.withLock { $0.keys = [next.jwk] }
             present(next)
-            _ = try await scene.person()
-            #expect(asked() == 2)
-            present(scene.signer)
-            await #expect(throws: OpenIDFailure.refused(.unknownKey)) { try await scene.person() }
-            #expect(asked() == 2, "a key that was withdrawn opens nothing")
+            _ = try await fixture.user()
+            #expect(requestCounts() == 2)
+            present(fixture.signer)
+            await #expect(throws: OpenIDFailure.refused(.unknownKey)) { try await fixture.user() }
+            #expect(requestCounts() == 2, "a key that was withdrawn opens nothing")
         }
     }
 
-    @Test("A provider that names another issuer, or hides its pages, is not talked with")
+    @Test(
+        "A provider whose metadata has another issuer or invalid endpoints receives no token request"
+    )
     func metadata() async throws {
         for (name, value) in [
             ("issuer", "https://evil.example"), ("authorization_endpoint", "javascript:alert(1)"),
             ("authorization_endpoint", "http://evil.example/login"), ("token_endpoint", ""),
             ("jwks_uri", "file:///etc/passwd"),
         ] {
-            try await withScene { scene in
-                scene.provider.state.withLock { $0.metadata[name] = .string(value) }
+            try await withFixture { fixture in
+                fixture.provider.state.withLock { $0.metadata[name] = .string(value) }
                 let failure = await #expect(throws: OpenIDFailure.self) {
-                    try await scene.person()
+                    try await fixture.user()
                 }
                 guard case .unavailable = failure else {
                     Issue.record("\(name): \(String(describing: failure))")
                     return
                 }
-                #expect(scene.provider.state.withLock { $0.forms.isEmpty })
+                #expect(fixture.provider.state.withLock { $0.forms.isEmpty })
             }
         }
     }
 
-    @Test("A provider whose addresses lead inside is refused, unless it is the host that was named")
-    func inside() async throws {
-        let refusal = OpenIDFailure.unavailable(
+    @Test("Private provider addresses are rejected, except for an explicitly allowed issuer host")
+    func privateAddresses() async throws {
+        let rejection = OpenIDFailure.unavailable(
             "the provider's address is not allowed; if the issuer is on a private network, set `allow_private_address`"
         )
-        try await withScene({ $0.isInside = false }) { scene in
-            await #expect(throws: refusal) { try await scene.person() }
-            #expect(scene.provider.state.withLock { $0.asked.isEmpty })
+        try await withFixture({ $0.allowsPrivateAddress = false }) { fixture in
+            await #expect(throws: rejection) { try await fixture.user() }
+            #expect(fixture.provider.state.withLock { $0.requestCounts.isEmpty })
         }
         let victim = try await TestProvider()
         for name in ["token_endpoint", "jwks_uri"] {
-            try await withScene { scene in
-                scene.provider.state.withLock {
+            try await withFixture { fixture in
+                fixture.provider.state.withLock {
                     $0.metadata[name] = .string(victim.issuer + "/token")
                 }
-                await #expect(throws: refusal) { try await scene.person() }
+                await #expect(throws: rejection) { try await fixture.user() }
             }
         }
-        #expect(victim.state.withLock { $0.asked.isEmpty })
+        #expect(victim.state.withLock { $0.requestCounts.isEmpty })
         await victim.stop()
     }
 
-    @Test("While a provider is down that is said at once, and it is found again when it is back")
+    @Test("Requests fail fast while a provider is down and succeed after it recovers")
     func down() async throws {
-        try await withScene { scene in
-            scene.provider.state.withLock { $0.metadata = [:] }
+        try await withFixture { fixture in
+            fixture.provider.state.withLock { $0.metadata = [:] }
             for _ in 0..<3 {
-                await #expect(throws: OpenIDFailure.self) { try await scene.person() }
+                await #expect(throws: OpenIDFailure.self) { try await fixture.user() }
             }
-            #expect(scene.provider.state.withLock { $0.asked.values.reduce(0, +) } == 1)
-            scene.provider.state.withLock { [issuer = scene.provider.issuer] in
+            #expect(fixture.provider.state.withLock { $0.requestCounts.values.reduce(0, +) } == 1)
+            fixture.provider.state.withLock { [issuer = fixture.provider.issuer] in
                 $0.metadata = [
                     "issuer": .string(issuer), "authorization_endpoint": .string(issuer + "/login"),
                     "token_endpoint": .string(issuer + "/token"),
                     "jwks_uri": .string(issuer + "/keys"),
                 ]
             }
-            scene.time.passed.withLock { $0 += 5_000 }
-            _ = try await scene.person()
+            fixture.time.passed.withLock { $0 += 5_000 }
+            _ = try await fixture.user()
         }
     }
 
-    @Test("Nobody is sent to a provider that went away since the last login")
-    func wentAway() async throws {
-        try await withScene { scene in
+    @Test("A user is not redirected to a provider that has become unavailable since the last login")
+    func unavailableAfterLogin() async throws {
+        try await withFixture { fixture in
             func address() async throws -> String {
-                try await scene.client.address(
-                    for: scene.login,
+                try await fixture.client.authorizationURL(
+                    for: fixture.login,
                     state: "s",
                     callback: Self.callback
                 )
             }
             _ = try await address()
-            scene.provider.state.withLock { $0.metadata = [:] }
-            scene.time.passed.withLock { $0 += 1_000 }
+            fixture.provider.state.withLock { $0.metadata = [:] }
+            fixture.time.passed.withLock { $0 += 1_000 }
             await #expect(throws: OpenIDFailure.self) { try await address() }
         }
     }
 
-    @Test("Word of a logout is believed when the provider signed it")
+    @Test("A back-channel logout is accepted only with the provider's signature")
     func logout() async throws {
-        try await withScene { scene in
+        try await withFixture { fixture in
             let event = "http://schemas.openid.net/event/backchannel-logout"
             let claims: JSONValue = [
-                "iss": .string(scene.provider.issuer), "aud": "warbler", "sub": "4711",
+                "iss": .string(fixture.provider.issuer), "aud": "warbler", "sub": "4711",
                 "iat": .integer(Int64(Self.beganAt / 1_000)), "jti": "j",
                 "events": .object([.init(event, [:])]),
             ]
-            let logout = try await scene.client.logout(scene.signer.token(claims))
+            let logout = try await fixture.client.logout(fixture.signer.token(claims))
             #expect(logout == OpenIDLogout(subject: "4711", id: "j"))
             let forged = Signer(seed: 3).token(claims)
             await #expect(throws: OpenIDFailure.refused(.signature)) {
-                try await scene.client.logout(forged)
+                try await fixture.client.logout(forged)
             }
         }
     }
 
-    @Test("No description of a provider shows its secret")
+    @Test("No description or dump of a provider contains its client secret")
     func secrets() {
         let provider = OpenIDProvider(
             id: "company",

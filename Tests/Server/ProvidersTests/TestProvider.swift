@@ -6,16 +6,16 @@ import Synchronization
 
 import Providers
 
-/// A provider on this machine that says what a test has it say.
+/// A local OpenID provider whose responses the test controls.
 final class TestProvider: Sendable {
     struct State: Sendable {
         var metadata: JSONValue = [:]
         var keys: [JSONValue] = []
-        /// What a code is worth: status and body.
+        /// The status and body that the token endpoint returns.
         var tokens: (status: Int, body: JSONValue) = (200, [:])
-        var person: JSONValue = [:]
-        /// How often each address was asked.
-        var asked: [String: Int] = [:]
+        var userInfo: JSONValue = [:]
+        /// The number of requests for each path.
+        var requestCounts: [String: Int] = [:]
         var forms: [[String: String]] = []
         var authorizations: [String] = []
     }
@@ -66,7 +66,7 @@ final class TestProvider: Sendable {
     private func answer(_ request: HTTPRequest) -> HTTPResponse {
         let path = request.parameters["path"] ?? ""
         let (status, body): (Int, JSONValue) = state.withLock { state in
-            state.asked[path, default: 0] += 1
+            state.requestCounts[path, default: 0] += 1
             if let secret = request.header("authorization") { state.authorizations.append(secret) }
             switch path {
             case ".well-known/openid-configuration": return (200, state.metadata)
@@ -75,7 +75,7 @@ final class TestProvider: Sendable {
                 let items = ((try? request.formItems) ?? []).map { ($0.name, $0.value) }
                 state.forms.append(Dictionary(items) { $1 })
                 return state.tokens
-            case "person": return (200, state.person)
+            case "person": return (200, state.userInfo)
             default: return (404, [:])
             }
         }

@@ -4,7 +4,7 @@ import Testing
 
 import Providers
 
-@Suite("What providers claim")
+@Suite("OpenID token claims")
 struct TokenClaimsTests {
     private static let now: Double = 1_800_000_000
     private static let provider: OpenIDProvider = provider()
@@ -39,9 +39,9 @@ struct TokenClaimsTests {
     }
 
     struct Case: Sendable, CustomTestStringConvertible {
-        let flaw: TokenFlaw?
+        let flaw: JWTError?
         let changes: [String: JSONValue?]
-        init(_ flaw: TokenFlaw?, _ changes: [String: JSONValue?]) {
+        init(_ flaw: JWTError?, _ changes: [String: JSONValue?]) {
             self.flaw = flaw
             self.changes = changes
         }
@@ -78,9 +78,9 @@ struct TokenClaimsTests {
         Case(.nonce, ["nonce": ""]),
     ]
 
-    @Test("An ID token counts for one client, one login and a short time", arguments: logins)
+    @Test("An ID token is valid only for one client, one login and a short time", arguments: logins)
     func checksLogin(example: Case) {
-        let outcome = Result { () throws(TokenFlaw) in
+        let outcome = Result { () throws(JWTError) in
             try Self.claims(example.changes).checkLogin(
                 Self.login,
                 at: Self.provider,
@@ -94,16 +94,16 @@ struct TokenClaimsTests {
         }
     }
 
-    @Test("Who was to log in anew, and did not, has proved nothing")
-    func anew() throws {
+    @Test("A required reauthentication fails if auth_time is missing or stale")
+    func reauthentication() throws {
         let login = OpenIDLogin(
             at: "company",
-            isAnew: true,
+            requiresReauthentication: true,
             now: WallTime(milliseconds: UInt64(Self.now) * 1_000),
             secret: [UInt8](repeating: 7, count: 32)
         )
         for time in [nil, Self.second(-61)] as [JSONValue?] {
-            #expect(throws: TokenFlaw.stale) {
+            #expect(throws: JWTError.stale) {
                 try Self.claims(["auth_time": time])
                     .checkLogin(login, at: Self.provider, now: Self.now)
             }
@@ -112,11 +112,11 @@ struct TokenClaimsTests {
             .checkLogin(login, at: Self.provider, now: Self.now)
     }
 
-    @Test("A second factor counts where the configuration says by which word")
+    @Test("A second factor is recognised only by the configured amr or acr values")
     func secondFactors() throws {
         func counts(_ factors: [String], _ claims: [String: JSONValue?]) throws -> Bool {
             let provider = Self.provider { $0.secondFactors = factors }
-            return try Self.claims(claims).person(at: provider, wishing: nil).hasSecondFactor
+            return try Self.claims(claims).user(at: provider, supplementedBy: nil).hasSecondFactor
         }
         #expect(try !counts([], ["amr": ["pwd", "mfa"], "acr": "loa-3"]))
         #expect(try !counts(["mfa"], [:]))
@@ -127,16 +127,16 @@ struct TokenClaimsTests {
         #expect(try !counts(["mfa"], ["amr": ["*"]]))
     }
 
-    @Test("Somebody is known by `sub`, and a name is a wish")
-    func person() throws {
-        let person = try Self.claims(["name": "Ada L."]).person(at: Self.provider, wishing: nil)
-        #expect(person == ForeignPerson(subject: "4711", name: "ada", displayName: "Ada L."))
-        let told = try Self.claims(["preferred_username": nil])
-            .person(at: Self.provider, wishing: ["preferred_username": "al", "name": "A"])
-        #expect(told == ForeignPerson(subject: "4711", name: "al", displayName: "A"))
+    @Test("A user is identified by sub, and the names are optional")
+    func user() throws {
+        let user = try Self.claims(["name": "Ada L."]).user(at: Self.provider, supplementedBy: nil)
+        #expect(user == ExternalUser(subject: "4711", name: "ada", displayName: "Ada L."))
+        let withUserInfo = try Self.claims(["preferred_username": nil])
+            .user(at: Self.provider, supplementedBy: ["preferred_username": "al", "name": "A"])
+        #expect(withUserInfo == ExternalUser(subject: "4711", name: "al", displayName: "A"))
         for subject in [nil, "", .integer(1)] as [JSONValue?] {
-            #expect(throws: TokenFlaw.subject) {
-                try Self.claims(["sub": subject]).person(at: Self.provider, wishing: nil)
+            #expect(throws: JWTError.subject) {
+                try Self.claims(["sub": subject]).user(at: Self.provider, supplementedBy: nil)
             }
         }
     }
@@ -161,10 +161,13 @@ struct TokenClaimsTests {
         Case(.future, ["iat": second(61)]),
     ]
 
-    @Test("Word of a logout counts, an ID token in its place does not", arguments: logouts)
+    @Test(
+        "A valid logout token is accepted, and an ID token or invalid claims are rejected",
+        arguments: logouts
+    )
     func checksLogout(example: Case) {
         let claims = Self.claims(Self.logout.merging(example.changes) { $1 })
-        let outcome = Result { () throws(TokenFlaw) in
+        let outcome = Result { () throws(JWTError) in
             try claims.logout(at: Self.provider, now: Self.now)
         }
         if let flaw = example.flaw {

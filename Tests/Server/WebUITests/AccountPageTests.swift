@@ -3,9 +3,10 @@ import MatrixModel
 import Primitives
 import Testing
 
+/// Tests of the My account page.
 @Suite("My account")
 struct AccountPageTests {
-    @Test("It shows where somebody is logged in, and logs out one device or all")
+    @Test("The page lists the user's devices and can log out one device or all of them")
     func devices() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -30,7 +31,7 @@ struct AccountPageTests {
         }
     }
 
-    @Test("A new password is asked for the old one first, and everything before it is void")
+    @Test("Changing the password invalidates the old password, devices and other browser sessions")
     func password() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -54,7 +55,7 @@ struct AccountPageTests {
         }
     }
 
-    @Test("Nothing happens without its cookie, from another site, or unnamed")
+    @Test("A form is rejected without the cookie, from another origin, or without a valid action")
     func forged() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -78,7 +79,7 @@ struct AccountPageTests {
         }
     }
 
-    @Test("Cross-signing keys are replaced by who approved of it there, and by nobody else")
+    @Test("Cross-signing keys can be replaced only after the user approves the reset on the page")
     func reset() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")

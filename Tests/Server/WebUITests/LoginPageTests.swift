@@ -3,10 +3,11 @@ import GatewayTestSupport
 import MatrixModel
 import Testing
 
-@Suite("The login page")
+/// Tests of the security, error handling and languages of the login page.
+@Suite("Login page")
 struct LoginPageTests {
     @Test(
-        "It needs nothing from elsewhere, stands in no frame, and sends a form to two places only"
+        "The page loads no external resources, cannot be framed and restricts its form targets"
     )
     func locked() async throws {
         try await TestServer.run { server in
@@ -36,7 +37,7 @@ struct LoginPageTests {
         }
     }
 
-    @Test("Nobody is sent anywhere by a link alone, whatever is wrong with it")
+    @Test("An invalid authorisation request never causes a redirect")
     func links() async throws {
         try await TestServer.run { server in
             let app = try await OAuthApp(at: server)
@@ -54,7 +55,7 @@ struct LoginPageTests {
         }
     }
 
-    @Test("Who says no is sent back with that, before and after the password")
+    @Test("Declining redirects with access_denied, both before and after the password step")
     func refused() async throws {
         try await TestServer.run { server in
             _ = try await server.user("alice")
@@ -74,7 +75,7 @@ struct LoginPageTests {
         }
     }
 
-    @Test("A form counts only from the browser and the page that it was shown in")
+    @Test("A form is accepted only from the browser and origin in which it was shown")
     func forged() async throws {
         try await TestServer.run { server in
             _ = try await server.user("alice")
@@ -85,11 +86,11 @@ struct LoginPageTests {
             try await attacker.open(app.request())
             try await attacker.send(["user": "alice", "password": "secret-alice"])
 
-            // The attacker's half-finished login, in the victim's browser.
+            // This submits the attacker's partly completed login in the victim's browser.
             var forged = victim
             try await forged.send(["login": attacker.hidden, "answer": "allow"])
             forged.page.expect(400)
-            // Without cookies.
+            // This submits the form without cookies.
             var naked = attacker
             naked.cookie = ""
             try await naked.send(["answer": "allow"])
@@ -101,20 +102,20 @@ struct LoginPageTests {
                 other.page.expect(400)
                 #expect(other.header("Location") == nil)
             }
-            // Two tabs of one browser have one cookie, and both go on.
+            // Two tabs of one browser share one cookie, and both logins can continue.
             var tab = attacker
             try await tab.open(app.request(["state": "other"]))
             #expect(tab.cookie == attacker.cookie)
             attacker.fields = ["Origin: http://localhost:8008"]
             try await attacker.send(["answer": "allow"])
             attacker.page.expect(303)
-            // Nobody gets past the password by saying so.
+            // Sending consent does not bypass the password step.
             try await tab.send(["answer": "allow"])
             tab.page.expect(403)
         }
     }
 
-    @Test("A wrong password is said in words, and the name stays where it was typed")
+    @Test("A wrong password shows an error, escapes the username and allows another attempt")
     func wrong() async throws {
         try await TestServer.run { server in
             _ = try await server.user("alice")
@@ -134,7 +135,7 @@ struct LoginPageTests {
         }
     }
 
-    @Test("Guesses are counted together with those at POST /login")
+    @Test("Failed logins on the page and at POST /login share one rate limit")
     func guesses() async throws {
         let slow = GatewaySettings.Rate(perSecond: 0.01, burst: 3)
         try await TestServer.run {
@@ -159,30 +160,31 @@ struct LoginPageTests {
     }
 
     @Test(
-        "It speaks the browser's language, or the one that the client wishes",
+        "The page uses the language that the client requests, or else the browser's language",
         arguments: [
             ("de-AT,en;q=0.5", "", "de", "Passwort"), ("fr, zh-CN", "", "zh", "密码"),
             ("fr", "", "en", "Password"), ("en", "pt zh-TW", "zh", "密码"),
         ]
     )
-    func language(accepted: String, wished: String, code: String, word: String) async throws {
+    func language(accepted: String, requested: String, code: String, word: String) async throws {
         try await TestServer.run { server in
             var browser = Browser(server)
             browser.fields = ["Accept-Language: \(accepted)"]
             let app = try await OAuthApp(at: server)
-            try await browser.open(app.request(["ui_locales": wished]))
+            try await browser.open(app.request(["ui_locales": requested]))
             #expect(browser.text.contains(#"<html lang="\#(code)">"#))
             #expect(browser.text.contains(word))
-            // The next page does not change it.
+            // The next page keeps the same language.
             try await browser.send(["user": "nobody", "password": "x"])
             #expect(browser.text.contains(#"<html lang="\#(code)">"#))
         }
     }
 
-    @Test("What an app calls itself is text, and no part of the page")
+    @Test("A client's name is escaped and cannot inject HTML")
     func names() async throws {
         try await TestServer.run { server in
-            // Nor can it end the sentence it stands in, or turn it round.
+            // The name also cannot close the surrounding quotation marks or reverse the text
+            // direction.
             let app = try await OAuthApp(at: server, named: "<b>Element</b> & \"Co”\u{202E}")
             var browser = Browser(server)
             try await browser.open(app.request())

@@ -4,10 +4,11 @@ import MatrixModel
 import Primitives
 import Testing
 
+/// Tests of the OAuth 2.0 authorisation code flow over HTTP.
 @Suite("OAuth")
 struct OAuthTests {
-    @Test("An app sends its person to the login page, gets in, renews its tokens, and logs out")
-    func whole() async throws {
+    @Test("An app logs its user in through the login page, refreshes its tokens and logs out")
+    func fullFlow() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             let app = try await OAuthApp(at: server)
@@ -24,16 +25,18 @@ struct OAuthTests {
             #expect(browser.answer("state") == "s")
 
             let code = try #require(browser.answer("code"))
-            let given = try await app.tokens(for: code).expect(200)
-            #expect(given["token_type"] == "Bearer")
-            #expect(given["scope"]?.string == app.request()["scope"])
-            #expect(given["id_token"] == nil)
-            let token = try #require(given["access_token"]?.string)
+            let issued = try await app.tokens(for: code).expect(200)
+            #expect(issued["token_type"] == "Bearer")
+            #expect(issued["scope"]?.string == app.request()["scope"])
+            #expect(issued["id_token"] == nil)
+            let token = try #require(issued["access_token"]?.string)
             let device = TestUser(server: server, id: alice.id, token: token)
             #expect(try await device.get("/account/whoami")["device_id"] == "NEST")
             #expect(try await device.get("/devices/NEST")["display_name"] == "Pigeon")
 
-            let next = try await app.renew(try #require(given["refresh_token"]?.string)).expect(200)
+            let next = try await app.renew(try #require(issued["refresh_token"]?.string)).expect(
+                200
+            )
             let renewed = TestUser(
                 server: server,
                 id: alice.id,
@@ -57,26 +60,27 @@ struct OAuthTests {
         }
     }
 
-    @Test("What clients are told of OAuth leads to where it is served")
+    @Test("The OAuth metadata lists endpoints that the server implements")
     func metadata() async throws {
         try await TestServer.run {
             $0.publicBaseURL = "https://chat.example.org"
         } _: { server in
-            let told = try await server.ask("GET", "/_matrix/client/v1/auth_metadata").expect(200)
+            let metadataResponse = try await server.ask("GET", "/_matrix/client/v1/auth_metadata")
+                .expect(200)
             let issuer = "https://chat.example.org/_matrix/client/unstable/warbler/"
-            #expect(told["issuer"]?.string == issuer)
+            #expect(metadataResponse["issuer"]?.string == issuer)
             for path in [
                 "/_matrix/client/unstable/org.matrix.msc2965/auth_metadata",
                 "/_matrix/client/unstable/warbler/.well-known/openid-configuration",
             ] {
-                #expect(try await server.ask("GET", path).expect(200) == told)
+                #expect(try await server.ask("GET", path).expect(200) == metadataResponse)
             }
             let served = Set(TestServer.routes.map(\.template))
             for name in [
                 "authorization_endpoint", "token_endpoint", "revocation_endpoint",
                 "registration_endpoint", "jwks_uri",
             ] {
-                let address = try #require(told[name]?.string)
+                let address = try #require(metadataResponse[name]?.string)
                 #expect(address.hasPrefix(issuer))
                 #expect(
                     served.contains(String(address.dropFirst("https://chat.example.org".count)))
@@ -88,9 +92,9 @@ struct OAuthTests {
     }
 
     @Test(
-        "A server that does not know its address tells of no OAuth, and who logged in by it stays in"
+        "A server without a public base URL advertises no OAuth, but existing sessions can still refresh"
     )
-    func homeless() async throws {
+    func withoutBaseURL() async throws {
         try await TestServer.run {
             $0.publicBaseURL = nil
         } _: { server in
@@ -100,17 +104,17 @@ struct OAuthTests {
                 try await server.ask(method, "/_matrix/client/unstable/warbler/login").expect(404)
             }
             _ = try await server.user("alice")
-            let given = try await server.ask(
+            let issued = try await server.ask(
                 "POST",
                 "/_matrix/client/v3/login",
                 #"{"type":"m.login.password","user":"alice","password":"secret-alice","refresh_token":true}"#
             ).expect(200)
-            let token = try #require(given["refresh_token"]?.string)
+            let token = try #require(issued["refresh_token"]?.string)
             try await OAuthApp(at: server).renew(token).expect(200)
         }
     }
 
-    @Test("Any node goes on where another one began")
+    @Test("Each step of an OAuth login can be handled by a different node")
     func nodes() async throws {
         try await TestCluster.run {
             $0.publicBaseURL = "http://localhost:8008"
@@ -125,16 +129,16 @@ struct OAuthTests {
             browser.server = a
             try await browser.send(["answer": "allow"])
             let code = try #require(browser.answer("code"))
-            let given = try await app.tokens(for: code, at: b).expect(200)
+            let issued = try await app.tokens(for: code, at: b).expect(200)
             for server in cluster.servers {
                 try await app.tokens(for: code, at: server).expect(400)
             }
-            let token = try #require(given["refresh_token"]?.string)
+            let token = try #require(issued["refresh_token"]?.string)
             try await app.renew(token, at: c).expect(200)
         }
     }
 
-    @Test("A code is good once, and for nobody but who asked for it")
+    @Test("An authorisation code works once, and only for the client that requested it")
     func codes() async throws {
         try await TestServer.run { server in
             _ = try await server.user("alice")
@@ -142,7 +146,7 @@ struct OAuthTests {
                 try await OAuthApp(at: server), try await OAuthApp(at: server, named: "Hawk")
             )
             var browser = Browser(server)
-            let code = try await browser.letIn(app, "alice")
+            let code = try await browser.authorize(app, "alice")
             let thieves = [
                 ["code_verifier": "E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM"],
                 ["client_id": other.id], ["redirect_uri": "com.example.pigeon:/x"],
@@ -156,16 +160,16 @@ struct OAuthTests {
                 let refused = try await app.tokens(for: code, [left: ""]).expect(400)
                 #expect(refused["error"] == "invalid_request")
             }
-            let given = try await app.tokens(for: code).expect(200)
+            let issued = try await app.tokens(for: code).expect(200)
             let again = try await app.tokens(for: code).expect(400)
             #expect(again["error"] == "invalid_grant")
-            // Who got in first stays in.
-            try await app.renew(given["refresh_token"]?.string ?? "").expect(200)
+            // Reusing the code does not revoke the tokens of its first use.
+            try await app.renew(issued["refresh_token"]?.string ?? "").expect(200)
         }
     }
 
     @Test(
-        "A new password and logging out everywhere void what was under way",
+        "Changing the password or logging out everywhere invalidates logins in progress",
         arguments: ["/account/password", "/logout/all"]
     )
     func generation(path: String) async throws {
@@ -173,7 +177,7 @@ struct OAuthTests {
             let alice = try await server.user("alice")
             let app = try await OAuthApp(at: server)
             var (browser, later) = (Browser(server), Browser(server))
-            let code = try await browser.letIn(app, "alice")
+            let code = try await browser.authorize(app, "alice")
             try await later.open(app.request())
             try await later.send(["user": "alice", "password": "secret-alice"])
             let auth = #"{"type":"m.login.password","user":"alice","password":"secret-alice"}"#
@@ -184,7 +188,7 @@ struct OAuthTests {
         }
     }
 
-    @Test("Who asks for the scope openid is told who has logged in")
+    @Test("A request with the openid scope returns an ID token for the user")
     func identity() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -192,10 +196,10 @@ struct OAuthTests {
             let old = "urn:matrix:org.matrix.msc2967.client:"
             let scope = "openid \(old)api:* \(old)device:NEST"
             var browser = Browser(server)
-            let code = try await browser.letIn(app, "alice", ["scope": scope, "nonce": "n"])
-            let given = try await app.tokens(for: code).expect(200)
-            #expect(given["scope"]?.string == scope)
-            let parts = given["id_token"]?.string?.split(separator: ".") ?? []
+            let code = try await browser.authorize(app, "alice", ["scope": scope, "nonce": "n"])
+            let issued = try await app.tokens(for: code).expect(200)
+            #expect(issued["scope"]?.string == scope)
+            let parts = issued["id_token"]?.string?.split(separator: ".") ?? []
             try #require(parts.count == 3)
             let claims = try JSONValue(parsing: Base64.decode(parts[1].utf8, urlSafe: true) ?? [])
             #expect(claims["sub"]?.string == alice.id)
@@ -205,7 +209,7 @@ struct OAuthTests {
         }
     }
 
-    @Test("Too many requests are no logout: whoever renews too often is told to wait, by 503")
+    @Test("Too many refreshes return 503 with Retry-After, so that clients do not log out")
     func overload() async throws {
         let slow = GatewaySettings.Rate(perSecond: 0.001, burst: 2)
         try await TestServer.run {
@@ -214,23 +218,23 @@ struct OAuthTests {
             _ = try await server.user("alice")
             let app = try await OAuthApp(at: server)
             var browser = Browser(server)
-            let code = try await browser.letIn(app, "alice")
+            let code = try await browser.authorize(app, "alice")
             let token = try await app.tokens(for: code).expect(200)["refresh_token"]?.string ?? ""
-            var answers: [TestResponse] = []
-            for _ in 0..<4 { answers.append(try await app.renew(token)) }
-            #expect(answers.map(\.status) == [200, 200, 503, 503])
-            #expect(answers[3].head.contains("Retry-After: "))
-            // Some clients delete their keys for any JSON that speaks of an error.
-            #expect(answers[3].head.contains("text/plain"))
-            #expect((try? JSONValue(parsing: answers[3].body)) == nil)
+            var responses: [TestResponse] = []
+            for _ in 0..<4 { responses.append(try await app.renew(token)) }
+            #expect(responses.map(\.status) == [200, 200, 503, 503])
+            #expect(responses[3].head.contains("Retry-After: "))
+            // Some clients delete their keys on any JSON error response.
+            #expect(responses[3].head.contains("text/plain"))
+            #expect((try? JSONValue(parsing: responses[3].body)) == nil)
         }
         try await TestServer.run {
             $0.rates[.other] = slow
         } _: { server in
-            var answers: [Int] = []
+            var responses: [Int] = []
             for _ in 0..<3 {
                 let body = form(["grant_type": "refresh_token", "refresh_token": "x"])
-                answers.append(
+                responses.append(
                     try await server.ask(
                         "POST",
                         "/_matrix/client/unstable/warbler/token",
@@ -238,11 +242,11 @@ struct OAuthTests {
                     ).status
                 )
             }
-            #expect(answers == [400, 400, 503])
+            #expect(responses == [400, 400, 503])
         }
     }
 
-    @Test("Whoever registers is told why not, in the words of OAuth")
+    @Test("Client registration reports errors in the OAuth format and writes nothing to the log")
     func registration() async throws {
         try await TestServer.run { server in
             func register(_ redirect: String) async throws -> JSONValue {

@@ -6,7 +6,7 @@ import Primitives
 import Testing
 
 extension Browser {
-    /// Comes to the second step of a login.
+    /// Opens the login page and submits the password, which leads to the second factor step.
     fileprivate mutating func begin(_ app: OAuthApp, _ name: String) async throws {
         try await open(app.request())
         try await send(["user": name, "password": "secret-\(name)"])
@@ -14,9 +14,10 @@ extension Browser {
     }
 }
 
-@Suite("Passkeys on the pages")
+/// Tests of adding, using and removing passkeys in the web interface.
+@Suite("Passkeys in the web interface")
 struct PasskeyPageTests {
-    @Test("One that was added lets in beside the password, and each answer counts once")
+    @Test("A registered passkey works as a second factor, and each assertion works only once")
     func login() async throws {
         try await TestServer.run { server in
             _ = try await server.user("alice")
@@ -33,40 +34,42 @@ struct PasskeyPageTests {
             try await browser.begin(app, "alice")
             let policy = try #require(browser.header("Content-Security-Policy"))
             #expect(policy.contains("script-src 'sha256-") && !policy.contains("unsafe"))
-            let wish = try browser.wish()
+            let options = try browser.passkeyOptions()
             try await browser.send(["answer": "allow"])
             browser.page.expect(403)
             #expect(browser.header("Location") == nil, "nobody gets past it by saying so")
 
-            // Right but for where it was given.
+            // This assertion is valid except for its origin.
             var lured = passkey
             lured.origin = "http://localhost:9"
-            try await browser.send(["passkey": try lured.answer(to: wish)])
+            try await browser.send(["passkey": try lured.assertion(to: options)])
             browser.page.expect(403)
             #expect(
                 browser.text.contains(
                     #"id="problem" role="alert">The passkey could not be verified."#
                 )
             )
-            let answer = try passkey.answer(to: wish)
+            let answer = try passkey.assertion(to: options)
             try await browser.send(["passkey": answer])
             browser.page.expect(200)
             try await browser.send(["answer": "allow"])
             #expect(browser.answer("code") != nil)
 
-            // In the same browser, where the question still holds.
+            // The assertion is replayed in the same browser, where the challenge has not expired.
             try await browser.open(app.request(["prompt": "login"]))
             try await browser.send(["user": "alice", "password": "secret-alice"])
             try await browser.send(["passkey": answer])
             browser.page.expect(403)
-            try await browser.send(["passkey": try passkey.answer(to: try browser.wish())])
+            try await browser.send([
+                "passkey": try passkey.assertion(to: try browser.passkeyOptions())
+            ])
             browser.page.expect(200)
             try await browser.send(["answer": "allow"])
             #expect(browser.answer("code") != nil)
         }
     }
 
-    @Test("Of a passkey that does not count its answers, too, one lets in once: at whichever node")
+    @Test("An assertion without a signature counter is accepted only once across all nodes")
     func nodes() async throws {
         try await TestCluster.run {
             $0.publicBaseURL = "http://localhost:8008"
@@ -79,8 +82,8 @@ struct PasskeyPageTests {
             try await browser.add(passkey, named: "phone")
             try await browser.open(try await OAuthApp(at: first).request(["prompt": "login"]))
             try await browser.send(["user": "alice", "password": "secret-alice"])
-            let (asked, answer) = (browser, try passkey.answer(to: try browser.wish()))
-            let answers = try await withThrowingTaskGroup(of: Int.self) { group in
+            let (asked, answer) = (browser, try passkey.assertion(to: try browser.passkeyOptions()))
+            let statuses = try await withThrowingTaskGroup(of: Int.self) { group in
                 for server in cluster.servers {
                     group.addTask {
                         var browser = asked
@@ -91,11 +94,11 @@ struct PasskeyPageTests {
                 }
                 return try await group.reduce(into: []) { $0.append($1) }
             }
-            #expect(answers.sorted() == [200, 403, 403])
+            #expect(statuses.sorted() == [200, 403, 403])
         }
     }
 
-    @Test("Another person's passkey opens nothing, and one is added once")
+    @Test("Another user's passkey is rejected, and a passkey can be added only once")
     func foreign() async throws {
         try await TestServer.run { server in
             let app = try await OAuthApp(at: server)
@@ -111,14 +114,20 @@ struct PasskeyPageTests {
             }
             var thief = Browser(server)
             try await thief.begin(app, "alice")
-            try await thief.send(["passkey": try passkeys[1].answer(to: try thief.wish())])
+            try await thief.send([
+                "passkey": try passkeys[1].assertion(to: try thief.passkeyOptions())
+            ])
             thief.page.expect(403)
-            try await thief.send(["passkey": try passkeys[0].answer(to: try thief.wish())])
+            try await thief.send([
+                "passkey": try passkeys[0].assertion(to: try thief.passkeyOptions())
+            ])
             thief.page.expect(200)
         }
     }
 
-    @Test("The last one takes the recovery codes along, and then a password is enough")
+    @Test(
+        "Removing the last passkey removes the recovery codes, and a password alone is then sufficient"
+    )
     func removed() async throws {
         try await TestServer.run { server in
             _ = try await server.user("alice")
@@ -132,17 +141,19 @@ struct PasskeyPageTests {
             for seed: UInt8 in [1, 2] {
                 var other = Browser(server)
                 try await other.begin(app, "alice")
-                #expect(try other.wish()["allowCredentials"]?.elements?.count == Int(3 - seed))
+                #expect(
+                    try other.passkeyOptions()["allowCredentials"]?.elements?.count == Int(3 - seed)
+                )
                 let id = Base64.encode([UInt8](repeating: seed, count: 16), urlSafe: true)
                 try await browser.send(["do": "removePasskey", "passkey": id], to: "account")
                 browser.page.expect(200)
             }
             var other = Browser(server)
-            _ = try await other.letIn(app, "alice")
+            _ = try await other.authorize(app, "alice")
         }
     }
 
-    @Test("Who must have a second factor may take a passkey")
+    @Test("A user who must have a second factor can register a passkey during login")
     func required() async throws {
         try await TestServer.run {
             $0.secondFactorFor = .everybody
@@ -151,7 +162,7 @@ struct PasskeyPageTests {
             var (browser, passkey) = (Browser(server), try SoftPasskey())
             let app = try await OAuthApp(at: server)
             try await browser.begin(app, "alice")
-            let made = passkey.made(for: try browser.wish())
+            let made = passkey.made(for: try browser.passkeyOptions())
             try await browser.send(["passkey": made])
             browser.page.expect(400)
             try await browser.send(["passkey": made, "name": "phone"])
@@ -162,13 +173,13 @@ struct PasskeyPageTests {
 
             var other = Browser(server)
             try await other.begin(app, "alice")
-            try await other.send(["passkey": try passkey.answer(to: try other.wish())])
+            try await other.send(["passkey": try passkey.assertion(to: try other.passkeyOptions())])
             try await other.send(["answer": "allow"])
             #expect(other.answer("code") != nil)
         }
     }
 
-    @Test("Where browsers have none, the page says so and offers the rest")
+    @Test("If passkeys are unavailable, the page states this and offers the other methods")
     func nowhere() async throws {
         try await TestServer.run {
             $0.publicBaseURL = "http://127.0.0.1:8008"

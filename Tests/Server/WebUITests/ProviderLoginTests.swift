@@ -6,13 +6,16 @@ import MatrixModel
 import Platform
 import Primitives
 import Providers
-import Reading
+import Queries
 import Testing
 
-@Suite("Logging in with an account elsewhere", .timeLimit(.minutes(5)))
+/// Tests of login through an external OpenID Connect provider.
+@Suite("Login through an OIDC provider", .timeLimit(.minutes(5)))
 struct ProviderLoginTests: ProviderVisiting {
-    @Test("Who is new gets an account of the wished name, and the same one ever after")
-    func newcomer() async throws {
+    @Test(
+        "The first login creates an account with the preferred username, and later logins reuse it"
+    )
+    func firstLogin() async throws {
         try await IdentityProvider.with { company in
             try await TestServer.run({ $0.openIDProviders = [company.settings()] }) { server in
                 let app = try await OAuthApp(at: server)
@@ -40,13 +43,15 @@ struct ProviderLoginTests: ProviderVisiting {
         }
     }
 
-    @Test("Groups give and take a role, but not against a hand, nor to who may be somebody else's")
+    @Test(
+        "Groups grant and revoke a role, unless it was assigned manually or the account has a provisioner"
+    )
     func groups() async throws {
         try await IdentityProvider.with { company in
             let settings = company.settings {
                 $0.roles = [
-                    RoleOfGroup(role: "auditor", group: "audit"),
-                    RoleOfGroup(role: "administrator", group: "it"),
+                    GroupRoleMapping(role: "auditor", group: "audit"),
+                    GroupRoleMapping(role: "administrator", group: "it"),
                 ]
             }
             try await TestServer.run({ $0.openIDProviders = [settings] }) { server in
@@ -65,31 +70,33 @@ struct ProviderLoginTests: ProviderVisiting {
                     return try await root.holder(named: "ada").role
                 }
                 #expect(try await role(in: "it") == .administrator)
-                // A day later.
+                // This simulates the passing of a day.
                 let fresh = try await root.holder(named: "ada")
                 var row = fresh.row
-                row.lapsesAt = row.lapsesAt.subtracting(milliseconds: 25 * 3_600_000)
+                row.expiresAt = row.expiresAt.subtracting(milliseconds: 25 * 3_600_000)
                 _ = try await server.gateway.perform(
                     .setRole(SetRole(fresh, to: row)),
                     in: .control
                 )
                 let ada = RoleAdministration(server.accounts, by: fresh.userID)
-                await #expect(throws: AccessRefusal.self) { _ = try await ada.require(.readUsers) }
+                await #expect(throws: PermissionDenied.self) {
+                    _ = try await ada.require(.readUsers)
+                }
                 #expect(try await role(in: "it") == .administrator)
                 try await ada.require(.readUsers)
                 #expect(try await role(in: "it", "audit") == .auditor)
-                #expect(try await role(in: "owner", "IT") == .person)
+                #expect(try await role(in: "owner", "IT") == .user)
                 let sam = try await server.user("sam", as: .support)
                 try await RoleAdministration(server.accounts, by: UserID(trusted: sam.id))
-                    .patronize(
+                    .recordProvisioner(
                         "ada",
                         by: .supportUsers,
                         isNew: false
                     )
-                #expect(try await role(in: "it") == .person)
-                _ = try await root.give(.person, to: "ada")
-                #expect(try await role(in: "it") == .person)
-                _ = try await root.give(nil, to: "ada")
+                #expect(try await role(in: "it") == .user)
+                _ = try await root.assign(.user, to: "ada")
+                #expect(try await role(in: "it") == .user)
+                _ = try await root.assign(nil, to: "ada")
                 #expect(try await role(in: "it") == .administrator)
                 _ = try await AccountAdministration(server.accounts).link(
                     "ada",
@@ -97,33 +104,35 @@ struct ProviderLoginTests: ProviderVisiting {
                     "1",
                     false
                 )
-                #expect(try await root.holder(named: "ada").role == .person)
+                #expect(try await root.holder(named: "ada").role == .user)
             }
         }
     }
 
-    @Test("Where the name is taken, its owner links both in My account, and may take that back")
+    @Test(
+        "If the username is taken, its owner can link and unlink the external identity in My account"
+    )
     func taken() async throws {
         try await IdentityProvider.with { company in
             try await TestServer.run({ $0.openIDProviders = [company.settings()] }) { server in
                 _ = try await server.user("alice")
                 _ = try await server.user("bob")
                 let app = try await OAuthApp(at: server)
-                var stranger = Browser(server)
-                try await stranger.open(app.request())
-                try await visit(company, as: "1", named: "alice", &stranger)
-                stranger.page.expect(403)
-                #expect(stranger.text.contains("account with your username already exists"))
+                var visitor = Browser(server)
+                try await visitor.open(app.request())
+                try await visit(company, as: "1", named: "alice", &visitor)
+                visitor.page.expect(403)
+                #expect(visitor.text.contains("account with your username already exists"))
 
                 var owner = Browser(server)
                 try await owner.logIn("alice")
                 try await visit(company, as: "1", named: "alice", &owner, links: true)
                 #expect(owner.text.contains("Unlink The company"))
-                try await stranger.open(app.request())
-                try await visit(company, as: "1", named: "alice", &stranger)
-                #expect(stranger.text.contains("Signed in as @alice:test.example"))
+                try await visitor.open(app.request())
+                try await visit(company, as: "1", named: "alice", &visitor)
+                #expect(visitor.text.contains("Signed in as @alice:test.example"))
 
-                // It opens one account.
+                // An external identity can be linked to only one account.
                 var bob = Browser(server)
                 try await bob.logIn("bob")
                 try await visit(company, as: "1", named: "bob", &bob, links: true)
@@ -133,19 +142,19 @@ struct ProviderLoginTests: ProviderVisiting {
                 let unlink = ["do": "unlink", "provider": "company", "subject": "1"]
                 try await owner.send(unlink, to: "account")
                 owner.page.expect(200)
-                try await stranger.send(["answer": "allow"])
-                #expect(stranger.answer("code") == nil, "a page that was open lets nobody in")
+                try await visitor.send(["answer": "allow"])
+                #expect(visitor.answer("code") == nil, "a page that was open lets nobody in")
                 try await owner.open([:], at: "account")
                 #expect(owner.text.contains("Sign out of all devices"))
-                stranger.cookie = ""
-                try await stranger.open(app.request())
-                try await visit(company, as: "1", named: "alice", &stranger)
-                stranger.page.expect(403)
+                visitor.cookie = ""
+                try await visitor.open(app.request())
+                try await visit(company, as: "1", named: "alice", &visitor)
+                visitor.page.expect(403)
             }
         }
     }
 
-    @Test("Who has no password cannot lock themselves out")
+    @Test("A user without a password cannot unlink their only external identity")
     func lastWay() async throws {
         try await IdentityProvider.with { company in
             try await TestServer.run({ $0.openIDProviders = [company.settings()] }) { server in
@@ -166,7 +175,9 @@ struct ProviderLoginTests: ProviderVisiting {
         }
     }
 
-    @Test("An answer counts in the browser that asked, once, and for the provider that was asked")
+    @Test(
+        "A callback is accepted once, in the browser that started the login, and for the same provider"
+    )
     func forged() async throws {
         try await IdentityProvider.with { company in
             try await IdentityProvider.with("other") { other in
@@ -178,41 +189,43 @@ struct ProviderLoginTests: ProviderVisiting {
                     try await browser.open(app.request())
                     let login = browser.hidden
                     try await browser.open(["login": login], at: "provider/company")
-                    let answer = try company.logIn("1", named: "ada", browser, now: now)
+                    let callback = try company.logIn("1", named: "ada", browser, now: now)
 
-                    // Somebody else's answer, behind a link: its state is of another browser.
+                    // A link carries another user's callback, whose state belongs to another
+                    // browser.
                     var victim = Browser(server)
-                    try await victim.open(answer, at: "callback/company")
+                    try await victim.open(callback, at: "callback/company")
                     victim.page.expect(400)
                     try await victim.open(app.request())
-                    try await victim.open(answer, at: "callback/company")
+                    try await victim.open(callback, at: "callback/company")
                     victim.page.expect(400)
 
-                    // A provider that passes its people on to another one.
-                    try await browser.open(answer, at: "callback/other")
+                    // This simulates a mix-up attack, in which a provider forwards its users to
+                    // another provider.
+                    try await browser.open(callback, at: "callback/other")
                     #expect(browser.answer("error") == "refused")
 
-                    var changed = answer
-                    let state = try #require(answer["state"])
+                    var changed = callback
+                    let state = try #require(callback["state"])
                     changed["state"] = String(state.dropLast()) + (state.last == "_" ? "A" : "_")
                     try await browser.open(changed, at: "callback/company")
                     browser.page.expect(400)
 
-                    try await browser.open(answer, at: "callback/company")
+                    try await browser.open(callback, at: "callback/company")
                     #expect(browser.answer("error") == nil)
-                    try await browser.open(answer, at: "callback/company")
+                    try await browser.open(callback, at: "callback/company")
                     #expect(browser.answer("error") == "refused", "the code is spent")
                     try await browser.open(["login": login], at: "provider/nobody")
                     browser.page.expect(400)
-                    let troubles = server.troubles.take()
-                    #expect(troubles.count == 2)
-                    #expect(!troubles.contains { $0.contains(answer["code"] ?? "") })
+                    let errors = server.internalErrors.take()
+                    #expect(errors.count == 2)
+                    #expect(!errors.contains { $0.contains(callback["code"] ?? "") })
                 }
             }
         }
     }
 
-    @Test("A second factor that was shown there counts where the settings say so")
+    @Test("A second factor used at the provider is sufficient if the settings accept it")
     func secondFactor() async throws {
         try await IdentityProvider.with { company in
             let settings = company.settings { $0.secondFactors = ["mfa"] }
@@ -222,11 +235,11 @@ struct ProviderLoginTests: ProviderVisiting {
             }) { server in
                 let app = try await OAuthApp(at: server)
                 var browser = Browser(server)
-                for (word, isAsked) in [("pwd", true), ("mfa", false)] {
+                for (method, isAsked) in [("pwd", true), ("mfa", false)] {
                     browser.cookie = ""
                     try await browser.open(app.request())
-                    let said = ("amr", JSONValue.array([.string(word)]))
-                    try await visit(company, as: "1", named: "ada", &browser, [said])
+                    let claim = ("amr", JSONValue.array([.string(method)]))
+                    try await visit(company, as: "1", named: "ada", &browser, [claim])
                     #expect(browser.text.contains(#"name="code""#) == isAsked)
                     #expect(browser.text.contains(#"value="allow""#) != isAsked)
                 }
@@ -234,11 +247,11 @@ struct ProviderLoginTests: ProviderVisiting {
         }
     }
 
-    @Test("A logout there ends our pages' sessions once, and the apps' where the settings say so")
+    @Test("A back-channel logout ends browser sessions once, and Matrix sessions if configured")
     func logout() async throws {
         for endsChats in [false, true] {
             try await IdentityProvider.with { company in
-                let settings = company.settings { $0.endsChats = endsChats }
+                let settings = company.settings { $0.logoutEndsSessions = endsChats }
                 try await TestServer.run({ $0.openIDProviders = [settings] }) { server in
                     let alice = try await server.user("alice")
                     let accounts = AccountAdministration(server.accounts)
@@ -247,26 +260,26 @@ struct ProviderLoginTests: ProviderVisiting {
                     try await browser.logIn("alice")
                     #expect(browser.text.contains("My account"))
                     let path = "/_matrix/client/unstable/warbler/logout/company"
-                    func tell(_ token: String) async throws -> TestResponse {
+                    func sendLogout(_ token: String) async throws -> TestResponse {
                         try await server.ask("POST", path, form(["logout_token": token]))
                     }
                     let claims = company.claims(of: "1", now: now)
-                    try await tell(IdentityProvider.sign(claims)).expect(400)
-                    #expect(server.troubles.take().count == 1, "that was no word of a logout")
+                    try await sendLogout(IdentityProvider.sign(claims)).expect(400)
+                    #expect(server.internalErrors.take().count == 1, "that was no word of a logout")
                     let token = IdentityProvider.logoutToken(
                         of: "1",
                         by: company.issuer,
                         named: "j1",
                         now: now
                     )
-                    try await tell(token).expect(200)
+                    try await sendLogout(token).expect(200)
                     try await browser.open([:], at: "account")
                     #expect(browser.text.contains(#"name="password""#))
                     let status = try await alice.ask("GET", "/account/whoami").status
                     #expect(status == (endsChats ? 401 : 200))
 
                     try await browser.logIn("alice")
-                    try await tell(token).expect(200)
+                    try await sendLogout(token).expect(200)
                     try await browser.open([:], at: "account")
                     #expect(browser.text.contains("My account"), "it was told before")
                 }
@@ -274,7 +287,7 @@ struct ProviderLoginTests: ProviderVisiting {
         }
     }
 
-    @Test("While the provider is down the page says so, and passwords work")
+    @Test("While the provider is down, the page reports this and password login still works")
     func down() async throws {
         try await IdentityProvider.with { company in
             try await TestServer.run({ $0.openIDProviders = [company.settings()] }) { server in
@@ -291,7 +304,7 @@ struct ProviderLoginTests: ProviderVisiting {
                 try await browser.send(["answer": "another"])
                 try await browser.send(["user": "alice", "password": "secret-alice"])
                 #expect(browser.text.contains("Signed in as @alice:test.example"))
-                #expect(server.troubles.take().count == 1)
+                #expect(server.internalErrors.take().count == 1)
             }
         }
     }

@@ -8,9 +8,11 @@ import Primitives
 import TestLiterals
 import Testing
 
-@Suite("A second factor")
+/// Tests of two-factor authentication with TOTP codes, recovery codes and app passwords.
+@Suite("Two-factor authentication")
 struct SecondFactorTests {
-    /// Sets an app up in My account, and returns it with the recovery codes.
+    /// Sets up an authenticator app in My account, and returns it with the code that was used and
+    /// the recovery codes.
     private func setUp(
         _ browser: inout Browser,
         _ name: String
@@ -20,7 +22,8 @@ struct SecondFactorTests {
         let phone = try Phone(reading: browser)
         try await browser.send(["do": "setAuthenticator", "code": "000000"], to: "account")
         browser.page.expect(403)
-        // The next one is left for a login: it holds already, and for longer than a test may stand still.
+        // The next code is left for a login. It is already valid, and stays valid for longer than a
+        // test can stall.
         let code = phone.code()
         try await browser.send(["do": "setAuthenticator", "code": code], to: "account")
         browser.page.expect(200)
@@ -31,7 +34,7 @@ struct SecondFactorTests {
         return (phone, code, codes)
     }
 
-    @Test("The codes are those of RFC 6238")
+    @Test("TOTP codes match the test vectors of RFC 6238")
     func vectors() {
         let secret = Array("12345678901234567890".utf8)
         for (second, code) in [
@@ -39,22 +42,22 @@ struct SecondFactorTests {
             (20_000_000_000, "353130"),
         ] {
             let time = WallTime(milliseconds: UInt64(second) * 1_000)
-            let step = AuthenticatorCode.step(at: time)
-            #expect(AuthenticatorCode.code(secret, step: step) == code)
-            #expect(AuthenticatorCode.step(of: code, secret, now: time) == step)
+            let step = TOTP.step(at: time)
+            #expect(TOTP.code(secret, step: step) == code)
+            #expect(TOTP.step(of: code, secret, now: time) == step)
             #expect(
-                AuthenticatorCode.step(of: code, secret, now: time.adding(milliseconds: 30_000))
+                TOTP.step(of: code, secret, now: time.adding(milliseconds: 30_000))
                     == step
             )
             #expect(
-                AuthenticatorCode.step(of: code, secret, now: time.adding(milliseconds: 90_000))
+                TOTP.step(of: code, secret, now: time.adding(milliseconds: 90_000))
                     == nil
             )
         }
-        #expect(AuthenticatorCode.step(of: "", secret, now: .zero) == nil)
+        #expect(TOTP.step(of: "", secret, now: .zero) == nil)
     }
 
-    @Test("Who has one is asked for it on the login page, and each code lets in once")
+    @Test("The login page requires the second factor, and each code works only once")
     func asked() async throws {
         try await TestServer.run { server in
             _ = try await server.user("alice")
@@ -95,7 +98,9 @@ struct SecondFactorTests {
         }
     }
 
-    @Test("An old client gets in by an app password then, and a right password is a wrong one")
+    @Test(
+        "With a second factor, a legacy client needs an app password, and the account password is rejected"
+    )
     func olderClients() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -114,14 +119,14 @@ struct SecondFactorTests {
             #expect(right.body == wrong.body)
 
             try await browser.send(["do": "addAppPassword", "name": "bot"], to: "account")
-            let mark = try #require(browser.text.ranges(of: "<code>").first?.upperBound)
-            let password = String(browser.text[mark...].prefix { $0 != "<" })
+            let codeStart = try #require(browser.text.ranges(of: "<code>").first?.upperBound)
+            let password = String(browser.text[codeStart...].prefix { $0 != "<" })
             let token = try #require(
                 try await login(password).expect(200)["access_token"]?.string
             )
             let me = "/_matrix/client/v3/account/whoami"
             try await server.ask("GET", me, token: token).expect(200)
-            // It opens nothing else.
+            // An app password works neither on the login page nor for interactive authentication.
             var thief = Browser(server)
             try await thief.open([:], at: "account")
             try await thief.send(["user": "alice", "password": password])
@@ -140,7 +145,7 @@ struct SecondFactorTests {
         }
     }
 
-    @Test("Guesses at a code are counted for the day where the owner is at home, too")
+    @Test("Guesses at a code count against the daily limit, even from the owner's usual network")
     func guessed() async throws {
         try await TestServer.run {
             $0.rates[.strangerLoginsPerDay] = .init(perSecond: 0.001, burst: 4)
@@ -151,18 +156,20 @@ struct SecondFactorTests {
             var thief = Browser(server)
             try await thief.open([:], at: "account")
             try await thief.send(["user": "alice", "password": "secret-alice"])
-            var answers: [Int] = []
+            var statuses: [Int] = []
             for _ in 0..<6 {
                 try await thief.send(["code": used])
-                answers.append(thief.page.status)
+                statuses.append(thief.page.status)
             }
-            #expect(answers == [403, 403, 403, 403, 429, 429])
+            #expect(statuses == [403, 403, 403, 403, 429, 429])
             try await thief.send(["code": phone.code(in: 1)])
             thief.page.expect(429)
         }
     }
 
-    @Test("An operator who sets a password or rescues somebody takes their app passwords away")
+    @Test(
+        "A password reset or account recovery by an administrator revokes the user's app passwords"
+    )
     func appPasswordsGo() async throws {
         try await TestServer.run { server in
             _ = try await server.user("alice")
@@ -171,14 +178,14 @@ struct SecondFactorTests {
                 var browser = Browser(server)
                 try await browser.logIn("alice")
                 try await browser.send(["do": "addAppPassword", "name": "bot"], to: "account")
-                let mark = try #require(browser.text.ranges(of: "<code>").first?.upperBound)
-                let password = String(browser.text[mark...].prefix { $0 != "<" })
+                let codeStart = try #require(browser.text.ranges(of: "<code>").first?.upperBound)
+                let password = String(browser.text[codeStart...].prefix { $0 != "<" })
                 let body = #"{"type":"m.login.password","user":"alice","password":"\#(password)"}"#
                 let login = "/_matrix/client/v3/login"
-                let told = try await server.ask("POST", login, body).expect(200)
-                let token = try #require(told["access_token"]?.string)
+                let loginResponse = try await server.ask("POST", login, body).expect(200)
+                let token = try #require(loginResponse["access_token"]?.string)
                 if isRescue {
-                    _ = try await accounts.rescue("alice")
+                    _ = try await accounts.recover("alice")
                 } else {
                     _ = try await accounts.resetPassword(of: "alice", to: "secret-alice")
                 }
@@ -189,7 +196,7 @@ struct SecondFactorTests {
         }
     }
 
-    @Test("Who must have one sets it up on the way in")
+    @Test("A user who must have a second factor sets it up during login")
     func required() async throws {
         try await TestServer.run {
             $0.secondFactorFor = .everybody
@@ -213,7 +220,7 @@ struct SecondFactorTests {
         }
     }
 
-    @Test("Guesses from everywhere are counted together, also by who knows the password")
+    @Test("Guesses at a code are rate-limited even if the attacker knows the password")
     func guesses() async throws {
         try await TestServer.run {
             $0.rates[.failedLogin] = .init(perSecond: 0.01, burst: 6)
@@ -224,16 +231,16 @@ struct SecondFactorTests {
             var thief = Browser(server)
             try await thief.open([:], at: "account")
             try await thief.send(["user": "alice", "password": "secret-alice"])
-            var answers: [Int] = []
+            var statuses: [Int] = []
             for _ in 0..<8 {
                 try await thief.send(["code": "000000"])
-                answers.append(thief.page.status)
+                statuses.append(thief.page.status)
             }
-            #expect(answers.last == 429)
+            #expect(statuses.last == 429)
         }
     }
 
-    @Test("Six digits are not guessed more often on three nodes than on one")
+    @Test("The limit on guesses at a code is shared between the nodes of a cluster")
     func guessesEverywhere() async throws {
         try await TestCluster.run {
             $0.publicBaseURL = "http://localhost:8008"
@@ -251,7 +258,7 @@ struct SecondFactorTests {
                 try await thief.send(["code": "000000"])
                 if thief.page.status == 403 { guesses += 1 }
             }
-            // Each node lets six pass where it does not hear of the others'.
+            // A node allows up to six guesses until it receives the other nodes' counts.
             #expect((6..<12).contains(guesses), "\(guesses)")
         }
     }

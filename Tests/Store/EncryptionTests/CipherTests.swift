@@ -1,9 +1,10 @@
 import Encryption
 import Testing
 
-@Suite("Cipher")
+/// Tests of the cryptographic primitives, mostly against published test vectors.
+@Suite("Cryptographic primitives")
 struct CipherTests {
-    @Test("SHA-256 of FIPS 180-4's examples")
+    @Test("SHA-256 matches the examples of FIPS 180-4")
     func sha256() {
         #expect(
             Cipher.sha256(Array("abc".utf8))
@@ -15,7 +16,7 @@ struct CipherTests {
         )
     }
 
-    @Test("A digest built piece by piece equals the digest of the whole")
+    @Test("An incrementally computed digest equals the digest of the whole input")
     func incremental() {
         let bytes = counting(from: 0, 1000)
         var builder = DigestBuilder()
@@ -30,8 +31,8 @@ struct CipherTests {
         #expect(Digest(built.bytes) == built)
     }
 
-    @Test("HMAC-SHA-1 of RFC 2202")
-    func oldHMAC() {
+    @Test("HMAC-SHA-1 matches the test vector of RFC 2202")
+    func hmacSHA1() {
         #expect(
             Cipher.hmacSHA1(key: [UInt8](repeating: 0x0B, count: 20), Array("Hi There".utf8))
                 == [
@@ -41,12 +42,12 @@ struct CipherTests {
         )
     }
 
-    @Test("HMAC-SHA-256 of RFC 4231", arguments: hmacVectors)
+    @Test("HMAC-SHA-256 matches the test vectors of RFC 4231", arguments: hmacVectors)
     func hmac(vector: HMACVector) {
         #expect(Cipher.hmacSHA256(key: vector.key, vector.data) == vector.mac)
     }
 
-    @Test("HKDF-SHA-256 of RFC 5869, appendix A", arguments: hkdfVectors)
+    @Test("HKDF-SHA-256 matches the test vectors of RFC 5869, appendix A", arguments: hkdfVectors)
     func hkdf(vector: HKDFVector) {
         let prk = Cipher.hkdfExtract(salt: vector.salt, ikm: vector.ikm)
         #expect(prk == vector.prk)
@@ -55,7 +56,7 @@ struct CipherTests {
         )
     }
 
-    @Test("A key derived from slot to slot equals HKDF over the bytes")
+    @Test("A key derived from a SecretKey equals HKDF over the raw key bytes")
     func derive() {
         let root = counting(from: 9, 32)
         let prk = Cipher.hkdfExtract(salt: [1, 2, 3], ikm: root)
@@ -69,7 +70,7 @@ struct CipherTests {
         #expect(!derived.isSame(as: Cipher.derive(from: SecretKey(root), for: .peerKey)))
     }
 
-    @Test("AES-256-GCM of NIST's test cases 13 to 16", arguments: gcmVectors)
+    @Test("AES-256-GCM matches NIST test cases 13 to 16", arguments: gcmVectors)
     func gcm(vector: GCMVector) throws {
         let sealed = Cipher.sealGCM(
             key: vector.key,
@@ -87,7 +88,9 @@ struct CipherTests {
         #expect(opened == vector.plaintext)
     }
 
-    @Test("Nothing opens that differs by one bit in ciphertext, tag, nonce, data or key")
+    @Test(
+        "GCM decryption fails if one bit of the ciphertext, tag, nonce, associated data or key changes"
+    )
     func gcmFlips() {
         let vector = gcmVectors[3]
         let (key, nonce, aad) = (vector.key, vector.nonce, vector.aad)
@@ -104,18 +107,18 @@ struct CipherTests {
         }
     }
 
-    @Test("A failed opening leaves the thread's context fit for the next")
+    @Test("A failed decryption leaves the thread's cipher context usable")
     func afterFailure() throws {
         let key = counting(from: 1, 32)
         let nonce = counting(from: 5, 12)
         let sealed = Cipher.sealGCM(key: key, nonce: nonce, aad: [], [1, 2, 3])
-        #expect(throws: SealError.doesNotOpen) {
+        #expect(throws: SealError.authenticationFailed) {
             try Cipher.openGCM(key: key, nonce: nonce, aad: [9], sealed[...])
         }
         #expect(try Cipher.openGCM(key: key, nonce: nonce, aad: [], sealed[...]) == [1, 2, 3])
     }
 
-    @Test("Many threads seal and open with contexts of their own")
+    @Test("Concurrent threads encrypt and decrypt correctly with their own contexts")
     func threads() async {
         let right = await withTaskGroup(of: Bool.self) { group in
             for number in UInt8(0)..<8 {
@@ -140,7 +143,7 @@ struct CipherTests {
         #expect(right)
     }
 
-    @Test("Comparison tells length and content apart")
+    @Test("Constant-time comparison detects differences in length and content")
     func equality() {
         #expect(Cipher.constantTimeEquals([], []))
         #expect(Cipher.constantTimeEquals([1, 2], [1, 2]))

@@ -2,7 +2,8 @@ import Encryption
 import Primitives
 import Testing
 
-@Suite("The cluster's key ring")
+/// Tests of `ClusterRing`, the key ring that holds the cluster's wrap keys.
+@Suite("The cluster key ring")
 struct ClusterRingTests {
     private let root = SecretKey(counting(from: 1, 32))
     private let other = SecretKey(counting(from: 2, 32))
@@ -22,13 +23,13 @@ struct ClusterRingTests {
         ring.beginning(above: 0, milliseconds: 2000, random: Seeded(seed: seed).bytes)
     }
 
-    @Test("What was written opens with the root key, epochs, states and all")
+    @Test("An encoded cluster key ring decrypts with the root key and keeps its epochs and states")
     func roundTrip() throws {
         let written = try begun(ring, seed: 2).dropping(before: 1)
         let opened = try ClusterRing(opening: written.encoded(nonce: nonce), root: root)
         #expect(opened.clusterID == ring.clusterID && opened.generation == 2)
-        #expect(opened.holdsTheKeys(of: written) && !opened.holdsTheKeys(of: ring))
-        #expect(opened.wrapper.key.isSame(as: ring.wrapper.key))
+        #expect(opened.hasSameKeys(of: written) && !opened.hasSameKeys(of: ring))
+        #expect(opened.currentWrapKey.key.isSame(as: ring.currentWrapKey.key))
         #expect(opened.epochs.map(\.state) == [.inUse, .begun])
         #expect(opened.epochs.map(\.createdMilliseconds) == [1000, 2000])
         #expect(
@@ -37,11 +38,11 @@ struct ClusterRingTests {
         )
     }
 
-    @Test("Every flipped bit is damage, even by one who can mend the checksum")
+    @Test("Every flipped bit of a cluster key ring is rejected, even with a recomputed checksum")
     func flipped() {
         let file = begun(ring, seed: 2).encoded(nonce: nonce)
         for changed in flips(of: file) {
-            #expect(code { _ = try ClusterRing(opening: changed, root: root) } == .ringDamaged)
+            #expect(code { _ = try ClusterRing(opening: changed, root: root) } == .ringCorrupt)
         }
         for changed in flips(of: Array(file.dropLast(32))) {
             let forged = changed + Cipher.sha256(changed)
@@ -49,30 +50,30 @@ struct ClusterRingTests {
         }
     }
 
-    @Test("A node's ring does not pass for the cluster's, nor the other way round")
+    @Test("A node key ring cannot be opened as a cluster key ring, or vice versa")
     func kinds() {
         let node = KeyRing.create(root: root, milliseconds: 1, random: Seeded(seed: 3).bytes)
         #expect(
             code { _ = try ClusterRing(opening: node.encoded(nonce: nonce), root: root) }
-                == .ringDamaged
+                == .ringCorrupt
         )
         #expect(
             code { _ = try KeyRing(opening: ring.encoded(nonce: nonce), root: root) }
-                == .ringDamaged
+                == .ringCorrupt
         )
     }
 
-    @Test("An epoch that was begun wraps nothing until it is put in use")
+    @Test("A new epoch wraps no keys until it is activated")
     func states() throws {
-        let first = ring.wrapper.epoch
+        let first = ring.currentWrapKey.epoch
         #expect(first.number == 1 && ring.begun().isEmpty)
         let waiting = begun(ring, seed: 2)
         let second = try #require(waiting.begun().last)
-        #expect(second.number == 2 && waiting.wrapper.epoch == first)
+        #expect(second.number == 2 && waiting.currentWrapKey.epoch == first)
         #expect(waiting.key(of: second) != nil, "it opens what others wrapped under it")
         #expect(code { _ = try waiting.dropping(before: 2) } == .ringRefused)
         let used = try waiting.using(second)
-        #expect(used.wrapper.epoch == second && used.begun().isEmpty)
+        #expect(used.currentWrapKey.epoch == second && used.begun().isEmpty)
         #expect(try used.using(second).generation == used.generation)
         let dropped = try used.dropping(before: 2)
         #expect(dropped.epochs.map(\.epoch) == [second] && dropped.floor == 2)
@@ -81,55 +82,59 @@ struct ClusterRingTests {
         #expect(code { _ = try dropped.using(first) } == .ringRefused)
     }
 
-    @Test("A new epoch is above all that is known, also above what only rows name")
+    @Test(
+        "A new epoch's number exceeds all known numbers, including those found only in stored rows"
+    )
     func numbers() {
         #expect(begun(begun(ring, seed: 2), seed: 3).begun().last?.number == 3)
         let above = ring.beginning(above: 7, milliseconds: 1, random: Seeded(seed: 4).bytes)
         #expect(above.begun().last?.number == 8)
     }
 
-    @Test("Two nodes that begin an epoch of one number name two keys, and each opens its own")
+    @Test("Two nodes that create the same epoch number get distinct keys, and a merge keeps both")
     func sameNumber() throws {
-        let here = begun(ring, seed: 2)
-        let there = begun(ring, seed: 3)
-        let (one, two) = (try #require(here.begun().last), try #require(there.begun().last))
+        let local = begun(ring, seed: 2)
+        let remote = begun(ring, seed: 3)
+        let (one, two) = (try #require(local.begun().last), try #require(remote.begun().last))
         #expect(one.number == two.number && one != two)
-        let both = try here.taking(there.handover)
-        #expect(both.epochs.map(\.epoch) == [ring.wrapper.epoch, min(one, two), max(one, two)])
-        for (epoch, from) in [(one, here), (two, there)] {
+        let both = try local.merging(remote.handover)
+        #expect(
+            both.epochs.map(\.epoch) == [ring.currentWrapKey.epoch, min(one, two), max(one, two)]
+        )
+        for (epoch, from) in [(one, local), (two, remote)] {
             let secret = try #require(from.key(of: epoch))
             #expect(try #require(both.key(of: epoch)).isSame(as: secret))
         }
-        #expect(try there.taking(here.handover).epochs.map(\.epoch) == both.epochs.map(\.epoch))
+        #expect(try remote.merging(local.handover).epochs.map(\.epoch) == both.epochs.map(\.epoch))
     }
 
-    @Test("Who joins takes the ring over under a root key of its own")
+    @Test("A joining node stores the cluster key ring under its own root key")
     func joining() throws {
         let member = begun(ring, seed: 2)
         let handover = try RingHandover(member.handover.encoded)
         let joined = ClusterRing(joining: handover, root: other, random: Seeded(seed: 4).bytes)
         let opened = try ClusterRing(opening: joined.encoded(nonce: nonce), root: other)
-        #expect(opened.clusterID == ring.clusterID && opened.holdsTheKeys(of: member))
+        #expect(opened.clusterID == ring.clusterID && opened.hasSameKeys(of: member))
         #expect(
             code { _ = try ClusterRing(opening: joined.encoded(nonce: nonce), root: root) }
                 == .wrongRoot
         )
     }
 
-    @Test("What was dropped does not come back from a node that was away")
+    @Test("Merging the key ring of a stale node does not restore a dropped epoch")
     func floor() throws {
-        let away = ring
-        var here = begun(ring, seed: 2)
-        here = try here.using(try #require(here.begun().last)).dropping(before: 2)
-        let after = try here.taking(away.handover)
-        #expect(after.generation == here.generation && after.epochs.count == 1)
-        // The node that was away still needs the old epoch for its rows, and drops it by itself.
-        let back = try away.taking(here.handover)
-        #expect(back.epochs.map(\.epoch.number) == [1, 2] && back.floor == 1)
-        #expect(back.wrapper.epoch == here.wrapper.epoch)
+        let stale = ring
+        var local = begun(ring, seed: 2)
+        local = try local.using(try #require(local.begun().last)).dropping(before: 2)
+        let after = try local.merging(stale.handover)
+        #expect(after.generation == local.generation && after.epochs.count == 1)
+        // The stale node still needs the old epoch for its rows and drops it later itself.
+        let rejoined = try stale.merging(local.handover)
+        #expect(rejoined.epochs.map(\.epoch.number) == [1, 2] && rejoined.floor == 1)
+        #expect(rejoined.currentWrapKey.epoch == local.currentWrapKey.epoch)
     }
 
-    @Test("Who reports less lacks what is here, but for what was dropped there")
+    @Test("A peer's report reveals the epochs that it lacks, excluding those that it dropped")
     func lacking() throws {
         let more = begun(ring, seed: 2)
         #expect(more.holdsMore(than: ring.report()) && !ring.holdsMore(than: more.report()))
@@ -137,23 +142,26 @@ struct ClusterRingTests {
         #expect(!more.holdsMore(than: dropped.report()))
     }
 
-    @Test("An older copy of the files goes on above what others know of the ring")
+    @Test("A rolled-back key ring continues above the generation that its peers know")
     func surpassing() {
-        #expect(ring.surpassing(7).generation == 8 && ring.surpassing(0).generation == 2)
-        #expect(ring.surpassing(7).holdsTheKeys(of: ring))
+        #expect(
+            ring.advancingGeneration(7).generation == 8
+                && ring.advancingGeneration(0).generation == 2
+        )
+        #expect(ring.advancingGeneration(7).hasSameKeys(of: ring))
     }
 
-    @Test("Another cluster's ring is refused")
+    @Test("A key ring from another cluster is rejected")
     func otherCluster() {
-        let stranger = ClusterRing.create(
+        let otherClusterRing = ClusterRing.create(
             root: root,
             milliseconds: 1,
             random: Seeded(seed: 9).bytes
         )
-        #expect(code { _ = try ring.taking(stranger.handover) } == .ringRefused)
+        #expect(code { _ = try ring.merging(otherClusterRing.handover) } == .ringRefused)
     }
 
-    @Test("Bytes that no node sends are refused, not trapped on")
+    @Test("Decoding a malformed handover or report throws instead of trapping")
     func malformed() throws {
         let handover = begun(ring, seed: 2).handover.encoded
         let report = begun(ring, seed: 2).report().encoded
@@ -165,7 +173,7 @@ struct ClusterRingTests {
         }
         #expect(throws: DecodeError.self) { try RingHandover([2] + handover.dropFirst()) }
         #expect(throws: DecodeError.self) { try RingReport([2] + report.dropFirst()) }
-        // The one epoch is only begun: nothing could be wrapped.
+        // The only epoch is marked as not yet active, so no key could be wrapped.
         var unused = ring.handover.encoded
         unused[26] = 1
         #expect(throws: DecodeError.self) { try RingHandover(unused) }

@@ -2,15 +2,17 @@ import Encryption
 import Primitives
 import Testing
 
-/// Bytes that another implementation of `Specs/Reference/Formats` produced. They may never change: what is
-/// sealed today must open in ten years. A new version gets a golden value of its own.
-@Suite("Golden bytes of what is sealed")
+/// Golden bytes produced by an independent implementation of `Specs/Reference/Formats`.
+///
+/// They must never change, because data encrypted today must still decrypt in ten years. A new
+/// format version gets its own golden value.
+@Suite("Golden bytes of the encrypted formats")
 struct GoldenTests {
     private let room = RoomKey(id: KeyID(7), epoch: 3, secret: SecretKey(counting(from: 10, 32)))
     private let user = UserKey(id: KeyID(9), secret: SecretKey(counting(from: 70, 32)))
     private let text = Array(#"{"body":"meet at nine","msgtype":"m.text"}"#.utf8)
 
-    @Test("Sealed content, version 1")
+    @Test("Encrypted content, version 1, matches its golden bytes")
     func content() {
         let binding = ContentBinding(
             room: "!room:example.org",
@@ -33,7 +35,7 @@ struct GoldenTests {
         )
     }
 
-    @Test("Sealed account item, version 1")
+    @Test("An encrypted account item, version 1, matches its golden bytes")
     func item() {
         let sealed = ItemSealer.seal(
             text,
@@ -51,7 +53,7 @@ struct GoldenTests {
         )
     }
 
-    @Test("Wrapped key, version 2")
+    @Test("A wrapped key, version 2, matches its golden bytes")
     func wrapped() {
         let wrapKey = SecretKey(counting(from: 200, 32))
         let header = WrappedHeader(
@@ -76,8 +78,8 @@ struct GoldenTests {
         )
     }
 
-    /// Counts up over all that is drawn.
-    private func drawing() -> (Int) -> [UInt8] {
+    /// Returns a fake random source whose bytes count up across calls.
+    private func countingSource() -> (Int) -> [UInt8] {
         var drawn = 0
         return { count in
             defer { drawn += count }
@@ -85,12 +87,12 @@ struct GoldenTests {
         }
     }
 
-    @Test("A node's key ring file, version 2, by its SHA-256")
+    @Test("A node key ring file, version 2, matches its golden SHA-256 digest")
     func nodeRing() {
         let ring = KeyRing.create(
             root: SecretKey(counting(from: 1, 32)),
             milliseconds: 1000,
-            random: drawing()
+            random: countingSource()
         )
         let file = ring.encoded(nonce: counting(from: 50, 12))
         #expect(file.count == 324)
@@ -100,17 +102,17 @@ struct GoldenTests {
         )
     }
 
-    /// One epoch in use and one that was begun.
+    /// A key ring with one active epoch and one that is not yet active.
     private var clusterRing: ClusterRing {
         ClusterRing.create(
             root: SecretKey(counting(from: 1, 32)),
             milliseconds: 1000,
-            random: drawing()
+            random: countingSource()
         )
         .beginning(above: 0, milliseconds: 2000) { counting(from: 100, $0) }
     }
 
-    @Test("A cluster's key ring file, version 2, by its SHA-256")
+    @Test("A cluster key ring file, version 2, matches its golden SHA-256 digest")
     func clusterRingFile() {
         let file = clusterRing.encoded(nonce: counting(from: 50, 12))
         #expect(file.count == 267)
@@ -120,7 +122,7 @@ struct GoldenTests {
         )
     }
 
-    @Test("A cluster's ring as it is handed over and reported, version 1")
+    @Test("Key ring sync messages, version 1, match their golden bytes")
     func exchange() throws {
         let handover = hex(
             "01202122232425262728292a2b2c2d2e2f0000000102000000010200000000000003e8"
@@ -134,48 +136,48 @@ struct GoldenTests {
             "01202122232425262728292a2b2c2d2e2f0000000000000002000000070000000102"
                 + "00000001a267021ea302f04d000000025907efa12cc64814"
         )
-        #expect(clusterRing.report(restated: 7).encoded == report)
-        #expect(try RingReport(report) == clusterRing.report(restated: 7))
+        #expect(clusterRing.report(rewrapEpoch: 7).encoded == report)
+        #expect(try RingReport(report) == clusterRing.report(rewrapEpoch: 7))
 
-        let letter = RingLetter(
+        let message = KeyRingSyncMessage(
             from: ReplicaID(1),
             to: ReplicaID(300),
-            report: clusterRing.report(restated: 7),
-            heard: RingReport.Edition(generation: 5, restated: 6),
-            wantsAnswer: true,
+            report: clusterRing.report(rewrapEpoch: 7),
+            acknowledged: RingReport.Edition(generation: 5, rewrapEpoch: 6),
+            needsReply: true,
             handover: clusterRing.handover
         )
-        let heard = hex("00000000000000050000000601")
-        let bytes = hex("0101ac02") + heard + report + [1] + handover
-        #expect(letter.withVersion() == bytes)
-        #expect(try RingLetter(versioned: bytes[...]) == letter)
+        let receivedBytes = hex("00000000000000050000000601")
+        let bytes = hex("0101ac02") + receivedBytes + report + [1] + handover
+        #expect(message.withVersion() == bytes)
+        #expect(try KeyRingSyncMessage(versioned: bytes[...]) == message)
         for end in bytes.indices {
-            #expect(throws: DecodeError.self) { try RingLetter(versioned: bytes[..<end]) }
+            #expect(throws: DecodeError.self) { try KeyRingSyncMessage(versioned: bytes[..<end]) }
         }
-        let farewell = RingFarewell(
+        let request = KeyDestructionRequest(
             clusterRing.clusterID,
             from: ReplicaID(1),
             to: ReplicaID(300),
             isDone: true
         )
-        let word = hex("01202122232425262728292a2b2c2d2e2f" + "01ac02" + "01")
-        #expect(farewell.withVersion() == word)
-        #expect(try RingFarewell(versioned: word[...]) == farewell)
+        let requestBytes = hex("01202122232425262728292a2b2c2d2e2f" + "01ac02" + "01")
+        #expect(request.withVersion() == requestBytes)
+        #expect(try KeyDestructionRequest(versioned: requestBytes[...]) == request)
     }
 
-    @Test("No description of what nodes hand over tells a key")
-    func silent() {
-        let letter = RingLetter(
+    @Test("No description or dump of a key ring sync message reveals a key")
+    func descriptionsHideKeys() {
+        let message = KeyRingSyncMessage(
             from: ReplicaID(1),
             to: ReplicaID(2),
             report: clusterRing.report(),
-            heard: .none,
-            wantsAnswer: true,
+            acknowledged: .none,
+            needsReply: true,
             handover: clusterRing.handover
         )
         var dumped = ""
-        dump(letter, to: &dumped)
-        for text in ["\(letter)", String(reflecting: letter), dumped] {
+        dump(message, to: &dumped)
+        for text in ["\(message)", String(reflecting: message), dumped] {
             #expect(text.contains("(secret)") || text == dumped)
             // The first key begins with 0, 1, 2, 3 and the second with 100, 101, 102, 103.
             #expect(!text.contains("1, 2, 3") && !text.contains("100, 101, 102"))

@@ -1,6 +1,6 @@
 import Primitives
 
-/// The bytes a string of hexadecimal digits names.
+/// Decodes a string of hexadecimal digits, ignoring spaces.
 func hex(_ text: String) -> [UInt8] {
     hexadecimalBytes(text.utf8.filter { $0 != UInt8(ascii: " ") }, allowsUppercase: true)!
 }
@@ -10,7 +10,7 @@ func counting(from first: UInt8, _ count: Int) -> [UInt8] {
     (0..<count).map { first &+ UInt8(truncatingIfNeeded: $0) }
 }
 
-/// Every copy of `bytes` with one bit turned over.
+/// Returns every copy of `bytes` with exactly one bit flipped.
 func flips(of bytes: [UInt8]) -> some Sequence<[UInt8]> {
     (0..<bytes.count * 8).lazy.map { bit in
         var changed = bytes

@@ -2,7 +2,8 @@ import Encryption
 import Primitives
 import Testing
 
-@Suite("Key ring")
+/// Tests of `KeyRing`, a node's own key ring.
+@Suite("The node key ring")
 struct KeyRingTests {
     private let root = SecretKey(counting(from: 1, 32))
     private let other = SecretKey(counting(from: 2, 32))
@@ -18,7 +19,7 @@ struct KeyRingTests {
         return nil
     }
 
-    @Test("What was written opens with the root key")
+    @Test("An encoded key ring decrypts with the root key")
     func roundTrip() throws {
         let opened = try KeyRing(opening: ring.encoded(nonce: nonce), root: root)
         #expect(opened.ringID == ring.ringID && opened.storeID == ring.storeID)
@@ -29,7 +30,7 @@ struct KeyRingTests {
         }
     }
 
-    @Test("A wrong root is refused by name, with the fingerprints of the slots")
+    @Test("A wrong root key is rejected with an error that lists the key fingerprints")
     func wrongRoot() {
         let file = ring.encoded(nonce: nonce)
         do {
@@ -43,19 +44,19 @@ struct KeyRingTests {
         }
     }
 
-    @Test("Every flipped bit and every shorter file is damage, never other keys")
+    @Test("Every flipped bit and every truncation of a key ring is reported as corruption")
     func flipped() {
         let file = ring.encoded(nonce: nonce)
         for changed in flips(of: file) {
-            #expect(code { _ = try KeyRing(opening: changed, root: root) } == .ringDamaged)
+            #expect(code { _ = try KeyRing(opening: changed, root: root) } == .ringCorrupt)
         }
         for count in 0..<file.count {
             let cut = Array(file.prefix(count))
-            #expect(code { _ = try KeyRing(opening: cut, root: root) } == .ringDamaged)
+            #expect(code { _ = try KeyRing(opening: cut, root: root) } == .ringCorrupt)
         }
     }
 
-    @Test("Every flipped bit is refused even by one who can mend the checksum")
+    @Test("Every flipped bit of a key ring is rejected, even with a recomputed checksum")
     func forged() {
         let file = ring.encoded(nonce: nonce)
         let body = Array(file.dropLast(32))
@@ -82,7 +83,7 @@ struct KeyRingTests {
         #expect(code { _ = try dropped.key(.data, epoch: 1) } == .unknownEpoch)
     }
 
-    @Test("A change of root: add, promote, drop; each step opens with what it promises")
+    @Test("After each step of a root key rotation, the key ring opens with the expected root keys")
     func changeOfRoot() throws {
         let random = Seeded(seed: 3).bytes
         func opens(_ ring: KeyRing, _ root: SecretKey) -> Bool {
@@ -100,7 +101,7 @@ struct KeyRingTests {
         #expect(dropped.current(.data).secret.isSame(as: ring.current(.data).secret))
     }
 
-    @Test("Steps out of order are refused")
+    @Test("Root key rotation steps in the wrong order are rejected")
     func outOfOrder() throws {
         let random = Seeded(seed: 4).bytes
         #expect(code { _ = try ring.promotingRoot() } == .ringRefused)
@@ -128,7 +129,7 @@ struct KeyRingTests {
     }
 }
 
-/// Repeatable bytes for tests.
+/// A deterministic source of random bytes for tests.
 final class Seeded {
     private var generator: SeededGenerator
     init(seed: UInt64) { generator = SeededGenerator(seed: seed) }

@@ -5,9 +5,10 @@ private let cheap = PasswordCost(passes: 2, memoryKiB: 256, lanes: 1)
 private let salt = counting(from: 1, 16)
 private let password = Array("correct horse".utf8)
 
-@Suite("Passwords")
+/// Tests of password hashing with Argon2id.
+@Suite("Password hashing")
 struct PasswordHashTests {
-    @Test("Argon2id gives the value of the reference implementation's own test")
+    @Test("Argon2id matches the test vector of the reference implementation")
     func reference() {
         let tag = PasswordHash.rawTag(
             Array("password".utf8),
@@ -17,37 +18,38 @@ struct PasswordHashTests {
         #expect(tag == hex("9dfeb910e80bad0311fee20f9c0e2b12c17987b4cac90c2ef54d5b3021c68bfe"))
     }
 
-    @Test("The right password fits, another does not")
+    @Test("Verification accepts the correct password and rejects others")
     func verify() throws {
         let text = try #require(PasswordHash.hash(password, salt: salt, cost: cheap))
         #expect(text.hasPrefix("$argon2id$v=19$m=256,t=2,p=1$"))
-        #expect(PasswordHash.verify(password, against: text, cost: cheap) == .right(stale: false))
-        #expect(PasswordHash.verify(password, against: text) == .right(stale: true))
+        #expect(PasswordHash.verify(password, against: text, cost: cheap) == .correct(stale: false))
+        #expect(PasswordHash.verify(password, against: text) == .correct(stale: true))
         #expect(
-            PasswordHash.verify(Array("correct horsf".utf8), against: text, cost: cheap) == .wrong
+            PasswordHash.verify(Array("correct horsf".utf8), against: text, cost: cheap)
+                == .incorrect
         )
-        #expect(PasswordHash.verify([], against: text, cost: cheap) == .wrong)
+        #expect(PasswordHash.verify([], against: text, cost: cheap) == .incorrect)
     }
 
-    @Test("A peppered hash needs its pepper, and an old pepper is stale")
+    @Test("A peppered hash needs its pepper and is stale if a newer pepper exists")
     func pepper() throws {
         let old = Pepper(id: 1, secret: SecretKey(counting(from: 3, 32)))
         let new = Pepper(id: 2, secret: SecretKey(counting(from: 4, 32)))
         let text = try #require(
             PasswordHash.hash(password, salt: salt, cost: cheap, pepper: old)
         )
-        func verdict(_ peppers: [Pepper]) -> PasswordHash.Verdict {
+        func result(_ peppers: [Pepper]) -> PasswordHash.PasswordMatch {
             PasswordHash.verify(password, against: text, cost: cheap, peppers: peppers)
         }
-        #expect(verdict([old]) == .right(stale: false))
-        #expect(verdict([old, new]) == .right(stale: true))
-        #expect(verdict([new]) == .unreadable("pepper 1 is not available"))
+        #expect(result([old]) == .correct(stale: false))
+        #expect(result([old, new]) == .correct(stale: true))
+        #expect(result([new]) == .unreadable("pepper 1 is not available"))
         let wrong = Pepper(id: 1, secret: new.secret)
-        #expect(verdict([wrong]) == .wrong)
+        #expect(result([wrong]) == .incorrect)
     }
 
     @Test(
-        "Text that is no hash of ours is unreadable, whatever cost it claims",
+        "A malformed or unsupported hash is reported as unreadable, regardless of its claimed cost",
         arguments: [
             "", "$", "plain", "$argon2i$v=19$m=256,t=2,p=1$c29tZXNhbHQ$AAAA",
             "$argon2id$v=16$m=256,t=2,p=1$c29tZXNhbHQ$AAAA",

@@ -12,11 +12,12 @@ private let binding = ContentBinding(
 )
 private let text = Array(#"{"body":"meet at nine","msgtype":"m.text"}"#.utf8)
 
-@Suite("Sealed content")
+/// Tests of the encryption of event content.
+@Suite("Content encryption")
 struct ContentSealerTests {
     private let key = ContentKey(room: room, user: user)
 
-    @Test("What was sealed opens, and sealing again gives the same bytes")
+    @Test("Encrypted content decrypts correctly, and encryption is deterministic")
     func roundTrip() throws {
         let sealed = ContentSealer.seal(text, for: binding, with: key)
         #expect(sealed.count == text.count + ContentSealer.overhead)
@@ -27,14 +28,14 @@ struct ContentSealerTests {
         #expect(try ContentSealer.open(empty, for: binding, with: key) == [])
     }
 
-    @Test("The header names the keys")
+    @Test("The header of encrypted content identifies its keys, epoch and schema")
     func header() throws {
         let header = try SealedHeader(of: ContentSealer.seal(text, for: binding, with: key)[...])
         #expect(header.roomKey == room.id && header.userKey == user.id)
         #expect(header.epoch == 3 && header.schema == 1)
     }
 
-    @Test("The key is HKDF over room key, user key and event ID, as written down")
+    @Test("The event key is HKDF over the room key, user key and event ID, as specified")
     func derivation() throws {
         let sealed = ContentSealer.seal(text, for: binding, with: key)
         let prk = Cipher.hkdfExtract(
@@ -54,7 +55,7 @@ struct ContentSealerTests {
         )
     }
 
-    @Test("Every single flipped bit is refused, and so is every shorter blob")
+    @Test("Every flipped bit and every truncation of encrypted content is rejected")
     func flipped() {
         let sealed = ContentSealer.seal(text, for: binding, with: key)
         for changed in flips(of: sealed) {
@@ -70,7 +71,7 @@ struct ContentSealerTests {
     }
 
     @Test(
-        "A body moved to another room, event, type or schema does not open",
+        "Content moved to another room, event, type or schema does not decrypt",
         arguments: [
             ContentBinding(room: "!other:x", event: "$one", type: "m.room.message", schema: 1),
             ContentBinding(
@@ -101,32 +102,32 @@ struct ContentSealerTests {
     )
     func moved(other: ContentBinding) {
         let sealed = ContentSealer.seal(text, for: binding, with: key)
-        #expect(throws: SealError.doesNotOpen) {
+        #expect(throws: SealError.authenticationFailed) {
             try ContentSealer.open(sealed, for: other, with: key)
         }
     }
 
-    @Test("Neither key opens without the other")
+    @Test("Decryption requires both the correct room key and the correct user key")
     func separation() {
         let sealed = ContentSealer.seal(text, for: binding, with: key)
-        let stranger = UserKey(id: user.id, secret: SecretKey(counting(from: 71, 32)))
-        let elsewhere = RoomKey(id: room.id, epoch: 3, secret: SecretKey(counting(from: 11, 32)))
+        let otherUser = UserKey(id: user.id, secret: SecretKey(counting(from: 71, 32)))
+        let otherRoom = RoomKey(id: room.id, epoch: 3, secret: SecretKey(counting(from: 11, 32)))
         let swapped = ContentKey(
             room: RoomKey(id: room.id, epoch: 3, secret: user.secret),
             user: UserKey(id: user.id, secret: room.secret)
         )
         let wrong = [
-            ContentKey(room: room, user: stranger), ContentKey(room: elsewhere, user: user),
+            ContentKey(room: room, user: otherUser), ContentKey(room: otherRoom, user: user),
             swapped,
         ]
         for key in wrong {
-            #expect(throws: SealError.doesNotOpen) {
+            #expect(throws: SealError.authenticationFailed) {
                 try ContentSealer.open(sealed, for: binding, with: key)
             }
         }
     }
 
-    @Test("Text that is not one contiguous run of UTF-8 seals the same")
+    @Test("A binding built from non-contiguous strings produces the same ciphertext")
     func bridged() throws {
         let parts = ["!roo", "m:exam", "ple.org"]
         let joined = ContentBinding(
@@ -140,12 +141,13 @@ struct ContentSealerTests {
     }
 }
 
-@Suite("Sealed account items")
+/// Tests of the encryption of per-user account items.
+@Suite("Account item encryption")
 struct ItemSealerTests {
     private let binding = ItemBinding(user: "@ann:x", kind: .accountData, name: "m.direct")
     private let salt = counting(from: 40, 16)
 
-    @Test("What was sealed opens; another salt gives other bytes")
+    @Test("An encrypted item decrypts correctly, and a different salt changes the ciphertext")
     func roundTrip() throws {
         let sealed = ItemSealer.seal(text, for: binding, with: user, salt: salt)
         #expect(sealed.count == text.count + ItemSealer.overhead)
@@ -155,7 +157,7 @@ struct ItemSealerTests {
         #expect(again.suffix(text.count + 16) != sealed.suffix(text.count + 16))
     }
 
-    @Test("Every flipped bit is refused, and so is every shorter blob")
+    @Test("Every flipped bit and every truncation of an encrypted item is rejected")
     func flipped() {
         let sealed = ItemSealer.seal(text, for: binding, with: user, salt: salt)
         for changed in flips(of: sealed) {
@@ -171,7 +173,7 @@ struct ItemSealerTests {
     }
 
     @Test(
-        "An item does not open as another user's, kind's or name's",
+        "An item does not decrypt for another user, kind or name",
         arguments: [
             ItemBinding(user: "@bob:x", kind: .accountData, name: "m.direct"),
             ItemBinding(user: "@ann:x", kind: .profile, name: "m.direct"),
@@ -180,13 +182,14 @@ struct ItemSealerTests {
     )
     func moved(other: ItemBinding) {
         let sealed = ItemSealer.seal(text, for: binding, with: user, salt: salt)
-        #expect(throws: SealError.doesNotOpen) {
+        #expect(throws: SealError.authenticationFailed) {
             try ItemSealer.open(sealed, for: other, with: user)
         }
     }
 }
 
-@Suite("Wrapped keys")
+/// Tests of key wrapping.
+@Suite("Key wrapping")
 struct KeyWrapTests {
     private let header = WrappedHeader(
         kind: .room,
@@ -197,7 +200,7 @@ struct KeyWrapTests {
     private let wrapKey = SecretKey(counting(from: 200, 32))
     private let nonce = counting(from: 90, 12)
 
-    @Test("A wrapped key opens under its own name only")
+    @Test("A wrapped key unwraps only with its own header")
     func roundTrip() throws {
         let wrapped = KeyWrap.wrap(room.secret, as: header, with: wrapKey, nonce: nonce)
         let opened = try KeyWrap.unwrap(wrapped[...], as: header, with: wrapKey)
@@ -222,13 +225,13 @@ struct KeyWrapTests {
             ),
         ]
         for other in others {
-            #expect(throws: SealError.doesNotOpen) {
+            #expect(throws: SealError.authenticationFailed) {
                 try KeyWrap.unwrap(wrapped[...], as: other, with: wrapKey)
             }
         }
     }
 
-    @Test("A row whose key ID was rewritten does not open, though the caller asks for that ID")
+    @Test("A wrapped key whose key ID was rewritten does not unwrap, even for that ID")
     func swapped() {
         var wrapped = KeyWrap.wrap(room.secret, as: header, with: wrapKey, nonce: nonce)
         wrapped[9] = 8
@@ -238,12 +241,12 @@ struct KeyWrapTests {
             keyEpoch: 3,
             wrapEpoch: header.wrapEpoch
         )
-        #expect(throws: SealError.doesNotOpen) {
+        #expect(throws: SealError.authenticationFailed) {
             try KeyWrap.unwrap(wrapped[...], as: other, with: wrapKey)
         }
     }
 
-    @Test("Every flipped bit is refused")
+    @Test("Every flipped bit of a wrapped key is rejected")
     func flipped() {
         let wrapped = KeyWrap.wrap(room.secret, as: header, with: wrapKey, nonce: nonce)
         for changed in flips(of: wrapped) {
@@ -253,7 +256,7 @@ struct KeyWrapTests {
         }
     }
 
-    @Test("Longer keys are wrapped too, but do not pass for 32-byte ones")
+    @Test("A longer key can be wrapped but does not unwrap as a 32-byte key")
     func long() throws {
         let bytes = counting(from: 0, 300)
         let server = WrappedHeader(
@@ -271,7 +274,7 @@ struct KeyWrapTests {
 }
 
 extension ContentSealer {
-    /// Opens a blob that lies inside a larger buffer.
+    /// Decrypts a ciphertext that begins at `start` in a larger buffer.
     static func open(
         _ bytes: [UInt8],
         for binding: ContentBinding,

@@ -1,6 +1,7 @@
 import Encryption
 import Testing
 
+/// Tests that `SecretKey` does not reveal its bytes and that its memory is accounted for.
 @Suite("Secret keys")
 struct SecretKeyTests {
     private let bytes = Array("tell nobody about these 32 bytes".utf8)
@@ -20,7 +21,7 @@ struct SecretKeyTests {
         #expect(Mirror(reflecting: secret).children.isEmpty)
     }
 
-    @Test("A fingerprint is stable and says nothing of the bytes")
+    @Test("A key's fingerprint is stable and is not a plain hash of the key")
     func fingerprint() {
         let print = SecretKey(bytes).fingerprint
         #expect(print == SecretKey(bytes).fingerprint)
@@ -29,7 +30,7 @@ struct SecretKeyTests {
         #expect(print.description.count == 16)
     }
 
-    @Test("Thousands of keys come and go, and the memory for them is counted")
+    @Test("Secret memory keeps thousands of keys intact and reports its usage")
     func arena() {
         var keys: [SecretKey] = []
         for round in 0..<5000 {

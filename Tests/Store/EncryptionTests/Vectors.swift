@@ -1,5 +1,5 @@
-// Published test vectors: RFC 4231 §4, RFC 5869 appendix A, and the AES-256 cases of the GCM
-// specification that NIST SP 800-38D points to.
+// Published test vectors from RFC 4231 §4, RFC 5869 appendix A, and the AES-256 cases of the GCM
+// specification that NIST SP 800-38D cites.
 
 struct HMACVector: Sendable {
     let key: [UInt8]
@@ -77,7 +77,7 @@ struct GCMVector: Sendable {
     let nonce: [UInt8]
     let aad: [UInt8]
     let plaintext: [UInt8]
-    /// Ciphertext, then tag.
+    /// The ciphertext followed by the tag.
     let sealed: [UInt8]
 }
 

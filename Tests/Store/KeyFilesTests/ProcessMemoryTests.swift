@@ -1,8 +1,9 @@
 import KeyFiles
 import Testing
 
+/// Tests of the protection of process memory.
 @Suite("Process memory")
 struct ProcessMemoryTests {
-    @Test("The kernel keeps this process out of core dumps when asked")
+    @Test("Core dumps can be disabled for the process")
     func dumps() { #expect(ProcessMemory.forbidDumps()) }
 }

@@ -3,11 +3,12 @@ import Glibc
 import KeyFiles
 import Testing
 
+/// Tests of loading the root key from a file, a command or an environment variable.
 @Suite("Root key sources")
 struct RootKeySourceTests {
     private let directory = TemporaryDirectory()
     private let key = (0..<32).map { UInt8($0 * 7) }
-    private var elsewhere: RootKeyPolicy { RootKeyPolicy(dataDirectory: "/proc") }
+    private var separateDevicePolicy: RootKeyPolicy { RootKeyPolicy(dataDirectory: "/proc") }
 
     private func code(_ body: () throws -> Void) -> KeyError.Code? {
         do { try body() } catch { return (error as? KeyError)?.code }
@@ -22,51 +23,55 @@ struct RootKeySourceTests {
         let forms: [[UInt8]] = [hex, spaced, base64, Array(base64.dropLast(2)), key]
         for form in forms {
             directory.write("root", form)
-            let loaded = try RootKeySource.file(path: directory.file("root")).load(elsewhere)
+            let loaded = try RootKeySource.file(path: directory.file("root")).load(
+                separateDevicePolicy
+            )
             #expect(loaded.secret.exposedBytes == key)
             #expect(loaded.warnings.isEmpty)
         }
     }
 
-    @Test("What is no key is refused")
+    @Test("A key file that is missing, malformed or a directory is rejected")
     func noKey() {
         let source = RootKeySource.file(path: directory.file("root"))
-        #expect(code { _ = try source.load(elsewhere) } == .rootUnavailable)
+        #expect(code { _ = try source.load(separateDevicePolicy) } == .rootUnavailable)
         let others: [[UInt8]] = [[], Array(key.dropLast()), key + [1], Array("a horse".utf8)]
         for bytes in others {
             directory.write("root", bytes)
-            #expect(code { _ = try source.load(elsewhere) } == .rootUnavailable)
+            #expect(code { _ = try source.load(separateDevicePolicy) } == .rootUnavailable)
         }
-        let folder = RootKeySource.file(path: directory.path)
-        #expect(code { _ = try folder.load(elsewhere) } == .rootUnavailable)
+        let directorySource = RootKeySource.file(path: directory.path)
+        #expect(code { _ = try directorySource.load(separateDevicePolicy) } == .rootUnavailable)
     }
 
     @Test(
-        "A key that others may read is refused",
+        "A key file that other users can read is rejected",
         arguments: [0o640, 0o604, 0o644, 0o660] as [mode_t]
     )
     func exposed(mode: mode_t) {
         directory.write("root", RootKeyText.encode(key), mode: mode)
         let source = RootKeySource.file(path: directory.file("root"))
-        #expect(code { _ = try source.load(elsewhere) } == .rootExposed)
+        #expect(code { _ = try source.load(separateDevicePolicy) } == .rootExposed)
     }
 
-    @Test("A key beside the data is a warning, or a refusal where that is asked for")
-    func besideData() throws {
+    @Test(
+        "A key on the same device as the data causes a warning, or an error if the policy requires it"
+    )
+    func sameDeviceAsData() throws {
         directory.write("root", RootKeyText.encode(key))
         let source = RootKeySource.file(path: directory.file("root"))
         var policy = RootKeyPolicy(dataDirectory: directory.path)
-        #expect(try source.load(policy).warnings.map(\.code) == [.rootBesideData])
+        #expect(try source.load(policy).warnings.map(\.code) == [.rootOnDataFileSystem])
         policy.requiresSeparateDevice = true
-        #expect(code { _ = try source.load(policy) } == .rootBesideData)
+        #expect(code { _ = try source.load(policy) } == .rootOnDataFileSystem)
     }
 
-    @Test("A command's output is the key; its failure, silence or chatter is not")
+    @Test("A key command must print the key, and is rejected if it fails, hangs or prints too much")
     func command() throws {
         let text = String(decoding: RootKeyText.encode(key), as: UTF8.self)
-        let loaded = try RootKeySource.command(["printf", text]).load(elsewhere)
+        let loaded = try RootKeySource.command(["printf", text]).load(separateDevicePolicy)
         #expect(loaded.secret.exposedBytes == key)
-        var policy = elsewhere
+        var policy = separateDevicePolicy
         policy.commandSeconds = 1
         let broken: [[String]] = [
             [], ["false"], ["warbler-no-such-program"],
@@ -84,37 +89,37 @@ struct RootKeySourceTests {
         )
     }
 
-    @Test("A command sees the variables that are named and no others")
+    @Test("A key command receives only the listed environment variables")
     func commandEnvironment() throws {
         let text = String(decoding: RootKeyText.encode(key).dropLast(), as: UTF8.self)
         let names: [String] = ["HOME", "USER", "PWD", "LANG"]
         let variable = try #require(names.first { getenv($0) != nil })
         let arguments = ["sh", "-c", "test -n \"$\(variable)\" && printf \(text)"]
         let seen = RootKeySource.command(arguments, passing: [variable])
-        #expect(try seen.load(elsewhere).secret.exposedBytes == key)
-        if variable != "PWD" {  // A shell sets that one by itself.
+        #expect(try seen.load(separateDevicePolicy).secret.exposedBytes == key)
+        if variable != "PWD" {  // The shell sets PWD itself.
             let unseen = RootKeySource.command(arguments)
-            #expect(code { _ = try unseen.load(elsewhere) } == .providerUnreachable)
+            #expect(code { _ = try unseen.load(separateDevicePolicy) } == .providerUnreachable)
         }
     }
 
-    @Test("A variable gives the key once and is gone")
+    @Test("An environment variable supplies the key once and is then unset")
     func environment() throws {
         let text = String(decoding: RootKeyText.encode(key), as: UTF8.self)
         setenv("WARBLER_TEST_ROOT", text, 1)
         let source = RootKeySource.environment(variable: "WARBLER_TEST_ROOT")
-        #expect(try source.load(elsewhere).secret.exposedBytes == key)
+        #expect(try source.load(separateDevicePolicy).secret.exposedBytes == key)
         #expect(getenv("WARBLER_TEST_ROOT") == nil)
-        #expect(code { _ = try source.load(elsewhere) } == .rootUnavailable)
+        #expect(code { _ = try source.load(separateDevicePolicy) } == .rootUnavailable)
     }
 
-    @Test("A new key file is private, random and never replaced")
+    @Test("A new key file is private, random and never overwritten")
     func create() throws {
         try RootKeySource.createFile(at: directory.file("root"))
         let bytes = try #require(directory.read("root"))
         #expect(bytes.count == 65)
         let source = RootKeySource.file(path: directory.file("root"))
-        _ = try source.load(elsewhere)
+        _ = try source.load(separateDevicePolicy)
         #expect(
             code { try RootKeySource.createFile(at: directory.file("root")) } == .rootUnavailable
         )
@@ -123,7 +128,7 @@ struct RootKeySourceTests {
         #expect(directory.read("root2") != bytes)
     }
 
-    @Test("Random bytes are as many as asked for and differ")
+    @Test("Entropy returns the requested number of bytes and does not repeat")
     func entropy() {
         #expect(Entropy.bytes(0).isEmpty)
         #expect(Entropy.bytes(100).count == 100)

@@ -1,6 +1,6 @@
 import Glibc
 
-/// A directory of its own for one test, removed with all that is in it.
+/// A temporary directory for one test, which is deleted with its files on deinitialisation.
 final class TemporaryDirectory {
     let path: String
 

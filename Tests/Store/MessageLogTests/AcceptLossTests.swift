@@ -4,7 +4,8 @@ import MessageLog
 import Primitives
 import Testing
 
-@Suite("Accepted losses")
+/// Tests of accepting the loss of log entries that cannot be repaired.
+@Suite("Accepting the loss of log entries")
 struct AcceptLossTests {
     private let clock = HybridTimestamp(milliseconds: 99_000)
     private var uncached: MessageLogSettings {
@@ -13,68 +14,74 @@ struct AcceptLossTests {
         return settings
     }
 
-    @Test("A hole becomes blank records, the log says so itself, and it goes on")
-    func hole() throws {
+    @Test(
+        "Accepting a loss blanks the corrupt entries, appends a loss notice and allows further appends"
+    )
+    func corruptRange() throws {
         var fixture = LogFixture(settings: uncached)
         try fixture.append(entries(from: 1, count: 12))
         fixture.overwrite(5, [1])
         fixture.overwrite(6, nil)
-        #expect(fixture.reopened(mark: fixture.log.markEntry).verdict == .hole([5, 6]))
-        try fixture.turn { log, batch in
+        #expect(
+            fixture.reopened(watermark: fixture.log.watermarkEntry).checkResult
+                == .corruptEntries([5, 6])
+        )
+        try fixture.writeSynced { log, batch in
             try log.acceptLoss(of: 5...6, term: Term(1), clock: clock, reason: "rot", into: &batch)
         }
         try fixture.append(entries(from: 14, count: 2, term: 2))
-        let reopened = fixture.reopened(mark: fixture.log.markEntry, settings: uncached)
-        #expect(reopened.verdict == .clean)
+        let reopened = fixture.reopened(watermark: fixture.log.watermarkEntry, settings: uncached)
+        #expect(reopened.checkResult == .clean)
         for log in [fixture.log, reopened.log] {
             let report = try log.verify()
-            #expect(report.firstBad == nil && report.intact == 15 && report.blank == 2)
+            #expect(report.firstCorrupt == nil && report.intact == 15 && report.blank == 2)
             #expect(try log.record(at: 5).entry.isBlank)
-            let said = try log.record(at: 13)
-            #expect(said.header.kind == .lossAccepted)
-            let notice = try LossNotice(decoding: try #require(said.body))
+            let lossEntry = try log.record(at: 13)
+            #expect(lossEntry.header.kind == .lossAccepted)
+            let notice = try LossNotice(decoding: try #require(lossEntry.body))
             #expect(notice == LossNotice(first: 5, last: 6, reason: "rot"))
             #expect(log.losses.map(\.first) == [5] && log.losses.map(\.last) == [6])
         }
-        #expect(fixture.row(5, in: LogFamilies.passing) == nil)
-        // What follows the loss is tied to it: it cannot be exchanged either.
+        #expect(fixture.row(5, in: LogFamilies.compactable) == nil)
+        // The entries after the loss are chained to it, so a change to them is still detected.
         var row = try #require(fixture.row(7))
         row[70] ^= 1
         fixture.overwrite(7, row)
-        #expect(try fixture.log.verify().firstBad?.index == 7)
+        #expect(try fixture.log.verify().firstCorrupt?.index == 7)
     }
 
-    @Test("A lost end is filled up to what was promised, so that no index is given out twice")
+    @Test("A lost log tail is padded up to the watermark, so that no index is reused")
     func end() throws {
         var fixture = LogFixture()
         try fixture.append(entries(from: 1, count: 5))
         try fixture.append(entries(from: 6, count: 3))
-        fixture.turn { log, batch in
+        fixture.writeSynced { log, batch in
             log.setHardState(term: Term(3), vote: ReplicaID(1), into: &batch)
         }
-        let mark = fixture.log.markEntry
+        let watermark = fixture.log.watermarkEntry
         fixture.store.crash(.init(tearsLastSynced: true))
         fixture.overwrite(8, nil)
-        var damaged = fixture.reopened(mark: mark)
+        var corrupt = fixture.reopened(watermark: watermark)
         #expect(
-            damaged.verdict == .amnesia(.termOlder(have: Term(1), promised: Term(3)))
+            corrupt.checkResult
+                == .durabilityViolation(.termOlder(have: Term(1), acknowledged: Term(3)))
         )
-        let from = damaged.log.lastIndex.next
+        let from = corrupt.log.lastIndex.next
         #expect(from == 8)
-        try damaged.turn { log, batch in
+        try corrupt.writeSynced { log, batch in
             try log.acceptLoss(
-                of: from...mark.lastIndex,
+                of: from...watermark.lastIndex,
                 term: Term(4),
                 clock: clock,
                 reason: "power",
                 into: &batch
             )
         }
-        #expect(damaged.log.lastIndex == 9 && damaged.log.lastTerm == Term(4))
-        #expect(damaged.log.hardState.term == Term(4) && damaged.log.hardState.vote == .none)
-        for mark in [mark, damaged.log.markEntry] {
-            let reopened = damaged.reopened(mark: mark)
-            #expect(reopened.verdict == .clean)
+        #expect(corrupt.log.lastIndex == 9 && corrupt.log.lastTerm == Term(4))
+        #expect(corrupt.log.hardState.term == Term(4) && corrupt.log.hardState.vote == .none)
+        for watermark in [watermark, corrupt.log.watermarkEntry] {
+            let reopened = corrupt.reopened(watermark: watermark)
+            #expect(reopened.checkResult == .clean)
             #expect(try reopened.log.verify().intact == 9)
             #expect(
                 try reopened.log.entries(8..<10, maxBytes: .max).map(\.isBlank) == [true, false]
@@ -82,20 +89,20 @@ struct AcceptLossTests {
         }
     }
 
-    @Test("A damaged last record can be given up too")
-    func damagedEnd() throws {
+    @Test("The loss of a corrupt last entry can be accepted")
+    func corruptEnd() throws {
         var fixture = LogFixture()
         try fixture.append(entries(from: 1, count: 10))
-        let mark = fixture.log.markEntry
+        let watermark = fixture.log.watermarkEntry
         fixture.overwrite(10, [0])
-        var damaged = fixture.reopened(mark: mark)
-        guard case .amnesia(.endDamaged) = damaged.verdict else {
+        var corrupt = fixture.reopened(watermark: watermark)
+        guard case .durabilityViolation(.endCorrupt) = corrupt.checkResult else {
             Issue.record("the damaged end went unnoticed")
             return
         }
-        #expect(damaged.log.lastIndex == 9)
-        #expect(try damaged.log.record(at: 9).entry.index == 9, "it stays readable")
-        try damaged.turn { log, batch in
+        #expect(corrupt.log.lastIndex == 9)
+        #expect(try corrupt.log.record(at: 9).entry.index == 9, "it stays readable")
+        try corrupt.writeSynced { log, batch in
             try log.acceptLoss(
                 of: 10...10,
                 term: Term(1),
@@ -104,13 +111,13 @@ struct AcceptLossTests {
                 into: &batch
             )
         }
-        let reopened = damaged.reopened(mark: damaged.log.markEntry)
-        #expect(reopened.verdict == .clean)
-        #expect(fixture.row(10, in: LogFamilies.passing) == nil)
+        let reopened = corrupt.reopened(watermark: corrupt.log.watermarkEntry)
+        #expect(reopened.checkResult == .clean)
+        #expect(fixture.row(10, in: LogFamilies.compactable) == nil)
         #expect(try reopened.log.verify().intact == 11)
     }
 
-    @Test("A loss that nobody accepted does not pass for one")
+    @Test("Verification rejects an entry that is marked as lost without an accepted loss")
     func forged() throws {
         var fixture = LogFixture(settings: uncached)
         try fixture.append(entries(from: 1, count: 6))
@@ -124,12 +131,12 @@ struct AcceptLossTests {
             )
         ])
         #expect(
-            try fixture.log.verify().firstBad?.reason
+            try fixture.log.verify().firstCorrupt?.reason
                 == "the entry is marked as lost, but the loss was never accepted"
         )
     }
 
-    @Test("A loss outside the log or with an old clock is refused and changes nothing")
+    @Test("A loss outside the log, or with an old clock or term, is rejected and changes nothing")
     func refused() throws {
         var fixture = LogFixture()
         try fixture.append(entries(from: 1, count: 6))

@@ -4,15 +4,16 @@ import MessageLog
 import Primitives
 import Testing
 
-@Suite("Appending")
+/// Tests of appending entries to `MessageLog` and reading them back.
+@Suite("Appending to the log")
 struct AppendTests {
-    @Test("What was appended is read back, from memory and from the store")
+    @Test("Appended entries are read back from the cache and from the store")
     func readBack() throws {
         var fixture = LogFixture()
         #expect(fixture.log.isEmpty && fixture.log.firstIndex == 1)
         let written = entries(from: 1, count: 20)
         try fixture.append(written)
-        for log in [fixture.log, fixture.reopened(mark: fixture.log.markEntry).log] {
+        for log in [fixture.log, fixture.reopened(watermark: fixture.log.watermarkEntry).log] {
             #expect(log.firstIndex == 1 && log.lastIndex == 20 && log.lastTerm == Term(1))
             #expect(try log.entries(1..<21, maxBytes: .max) == written)
             #expect(try log.record(at: 5).entry == written[4])
@@ -22,19 +23,23 @@ struct AppendTests {
         }
     }
 
-    @Test("Passing bodies lie in their own family, kept ones in the row")
+    @Test(
+        "Compactable bodies are stored in their own column family, and permanent bodies in the row"
+    )
     func families() throws {
         var fixture = LogFixture()
         try fixture.append(entries(from: 1, count: 5))
-        // Header, chain value and the place of the body.
+        // The fixed part consists of the header, the chain hash and the location of the body.
         let fixed = 65 + 32 + 1
         #expect(fixture.row(4)?.count == fixed + 40)
         #expect(fixture.row(5)?.count == fixed)
-        #expect(fixture.row(4, in: LogFamilies.passing) == nil)
-        #expect(fixture.row(5, in: LogFamilies.passing)?.count == 40)
+        #expect(fixture.row(4, in: LogFamilies.compactable) == nil)
+        #expect(fixture.row(5, in: LogFamilies.compactable)?.count == 40)
     }
 
-    @Test("The chain is SHA-256 over the value before and the header, from 32 zero bytes on")
+    @Test(
+        "The chain hash is SHA-256 of the previous hash and the header, starting from 32 zero bytes"
+    )
     func chain() throws {
         var fixture = LogFixture()
         try fixture.append(entries(from: 1, count: 3))
@@ -48,7 +53,7 @@ struct AppendTests {
         #expect(fixture.log.tail.chain == chain)
     }
 
-    @Test("The chain does not depend on how entries were batched, but on partition and content")
+    @Test("The chain hash depends on the partition but not on how the entries were batched")
     func chainBatches() throws {
         var whole = LogFixture()
         try whole.append(entries(from: 1, count: 30))
@@ -60,7 +65,7 @@ struct AppendTests {
         #expect(other.log.tail.chain != whole.log.tail.chain)
     }
 
-    @Test("A conflicting suffix is cut off and the chain goes on from before it")
+    @Test("A conflicting suffix is truncated and the hash chain continues from the preceding entry")
     func conflict() throws {
         var fixture = LogFixture()
         try fixture.append(entries(from: 1, count: 10))
@@ -70,15 +75,17 @@ struct AppendTests {
         try straight.append(entries(from: 1, count: 5) + entries(from: 6, count: 2, term: 2))
         #expect(fixture.log.tail == straight.log.tail)
         #expect(fixture.row(8) == nil)
-        #expect(fixture.row(10, in: LogFamilies.passing) == nil)
+        #expect(fixture.row(10, in: LogFamilies.compactable) == nil)
         #expect(fixture.log.hardState.cuts == 1)
-        let reopened = fixture.reopened(mark: fixture.log.markEntry)
-        #expect(reopened.verdict == .clean)
+        let reopened = fixture.reopened(watermark: fixture.log.watermarkEntry)
+        #expect(reopened.checkResult == .clean)
         #expect(reopened.log.tail == straight.log.tail)
         #expect(try reopened.log.verify().intact == 7)
     }
 
-    @Test("A sync that comes back after a cut does not vouch for what replaced it")
+    @Test(
+        "A sync that completes after a truncation does not mark the replacement entries as durable"
+    )
     func conflictInFlight() throws {
         var settings = MessageLogSettings()
         settings.cacheBytesMax = 0
@@ -98,10 +105,12 @@ struct AppendTests {
         fixture.log.markDurable(new)
         #expect(fixture.log.durableIndex == 10)
         #expect(try fixture.log.entries(1..<11, maxBytes: .max) == expected)
-        #expect(try fixture.reopened(mark: fixture.log.markEntry).log.verify().intact == 10)
+        #expect(
+            try fixture.reopened(watermark: fixture.log.watermarkEntry).log.verify().intact == 10
+        )
     }
 
-    @Test("The hard state is written when it changes and only then")
+    @Test("The hard state is written only when it changes")
     func hardState() {
         var fixture = LogFixture()
         var batch = WriteBatch()
@@ -116,12 +125,12 @@ struct AppendTests {
         #expect(!fixture.log.setHardState(term: Term(3), vote: ReplicaID(9), into: &batch))
         #expect(batch.count == 1)
         try! fixture.store.write(batch, sync: true)
-        let again = fixture.reopened(mark: fixture.log.markEntry).log.hardState
+        let again = fixture.reopened(watermark: fixture.log.watermarkEntry).log.hardState
         #expect(again.term == Term(3) && again.vote == ReplicaID(9))
         #expect(again.replica == ReplicaID(2))
     }
 
-    @Test("A read stops at the byte limit, but gives at least one entry")
+    @Test("A read stops at the byte limit but returns at least one entry")
     func limits() throws {
         var small = MessageLogSettings()
         small.cacheBytesMax = 0
@@ -136,7 +145,7 @@ struct AppendTests {
         }
     }
 
-    @Test("The cache keeps what is not durable and gives up what is, down to its bound")
+    @Test("The cache keeps entries that are not durable and evicts durable ones down to its limit")
     func cacheBound() throws {
         var settings = MessageLogSettings()
         settings.cacheBytesMax = 1_000
@@ -147,16 +156,16 @@ struct AppendTests {
         #expect(try fixture.log.entries(1..<101, maxBytes: .max) == written, "nothing is on disk")
         try fixture.store.write(batch, sync: true)
         fixture.log.markDurable(fixture.log.tail)
-        // Memory holds the last ten now; the read joins both halves.
+        // The cache now holds the last ten entries, so the read combines the store and the cache.
         #expect(try fixture.log.entries(1..<101, maxBytes: .max) == written)
         fixture.overwrite(50, nil)
-        #expect(throws: LogError.damaged(PartitionID(3), 50, "the entry is missing")) {
+        #expect(throws: LogError.corrupt(PartitionID(3), 50, "the entry is missing")) {
             try fixture.log.entries(40..<60, maxBytes: .max)
         }
         #expect(try fixture.log.entries(91..<101, maxBytes: .max).count == 10)
     }
 
-    @Test("Outside the log there is nothing to read, and the error says where it ends")
+    @Test("A read outside the log throws an error that gives the log's bounds")
     func outside() throws {
         var fixture = LogFixture()
         try fixture.append(entries(from: 1, count: 3))
@@ -167,7 +176,7 @@ struct AppendTests {
         }
     }
 
-    @Test("Partitions share a store without seeing each other")
+    @Test("The logs of different partitions in one store are isolated")
     func partitions() throws {
         let store = MemoryKeyValueStore(families: LogFamilies.all)
         for raw in [0, 7, 0xFFFF] as [UInt16] {
@@ -182,7 +191,7 @@ struct AppendTests {
         #expect(LogFixture(partition: PartitionID(8), store: store).log.isEmpty)
     }
 
-    @Test("A snapshot replaces the log; the next record follows it")
+    @Test("A snapshot replaces the log, and the next entry follows the snapshot")
     func reset() throws {
         var fixture = LogFixture()
         try fixture.append(entries(from: 1, count: 10))
@@ -192,22 +201,22 @@ struct AppendTests {
             clock: HybridTimestamp(milliseconds: 9_000),
             chain: Digest(of: [1])
         )
-        fixture.turn { log, batch in log.reset(to: snapshot, into: &batch) }
+        fixture.writeSynced { log, batch in log.reset(to: snapshot, into: &batch) }
         #expect(fixture.log.firstIndex == 51 && fixture.log.lastIndex == 50)
         #expect(fixture.log.term(at: 50) == .term(Term(4)))
         #expect(fixture.log.term(at: 49) == .compacted)
         try fixture.append(entries(from: 51, count: 2, term: 5))
-        let reopened = fixture.reopened(mark: fixture.log.markEntry)
-        #expect(reopened.verdict == .clean)
+        let reopened = fixture.reopened(watermark: fixture.log.watermarkEntry)
+        #expect(reopened.checkResult == .clean)
         #expect(reopened.log.firstIndex == 51 && reopened.log.lastIndex == 52)
         #expect(try reopened.log.verify().intact == 2)
         #expect(fixture.row(3) == nil)
     }
 
-    @Test("An envelope carries kind, class, clock and body")
+    @Test("An entry envelope encodes the kind, retention class, clock and body")
     func envelope() throws {
         let payload = EntryEnvelope.encode(
-            retention: .passing,
+            retention: .compactable,
             clock: HybridTimestamp(77),
             body: [1, 2, 3]
         )
@@ -217,7 +226,7 @@ struct AppendTests {
                 == LogEntry(
                     term: Term(2),
                     index: 9,
-                    retention: .passing,
+                    retention: .compactable,
                     clock: HybridTimestamp(77),
                     body: [1, 2, 3]
                 )

@@ -1,9 +1,10 @@
 import Primitives
 import Testing
 
+/// Tests of the CRC-32C implementation.
 @Suite("CRC-32C")
 struct ChecksumTests {
-    @Test("The examples of RFC 3720, appendix B.4, and the check value")
+    @Test("CRC-32C matches the examples of RFC 3720, appendix B.4, and the standard check value")
     func examples() {
         #expect(CRC32C.of([UInt8](repeating: 0, count: 32)) == 0x8A91_36AA)
         #expect(CRC32C.of([UInt8](repeating: 0xFF, count: 32)) == 0x62A8_AB43)
@@ -13,7 +14,7 @@ struct ChecksumTests {
         #expect(CRC32C.of([]) == 0)
     }
 
-    @Test("Every length and every start give what bit by bit gives")
+    @Test("CRC-32C matches a bitwise implementation for every length and offset")
     func lengths() {
         let bytes = (0..<64).map { UInt8(truncatingIfNeeded: $0 &* 167 &+ 13) }
         for start in 0..<9 {

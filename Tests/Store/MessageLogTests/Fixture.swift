@@ -3,17 +3,18 @@ import KeyValue
 import MessageLog
 import Primitives
 
-/// A log on the memory twin, written the way a host writes it.
+/// A test fixture with a log on the in-memory store, written in the same way as the Raft scheduler
+/// writes it.
 struct LogFixture {
     let store: MemoryKeyValueStore
     let partition: PartitionID
     var log: MessageLog
-    var verdict: MarkVerdict
+    var checkResult: LogCheckResult
 
     init(
         partition: PartitionID = PartitionID(3),
         store: MemoryKeyValueStore? = nil,
-        mark: MarkEntry? = nil,
+        watermark: WatermarkEntry? = nil,
         settings: MessageLogSettings = MessageLogSettings()
     ) {
         self.partition = partition
@@ -21,15 +22,15 @@ struct LogFixture {
         let recovered = try! MessageLog.recover(
             partition,
             from: self.store,
-            mark: mark,
+            watermark: watermark,
             settings: settings
         )
         log = recovered.log
-        verdict = recovered.verdict
+        checkResult = recovered.checkResult
     }
 
-    /// One synced turn.
-    mutating func turn(
+    /// Applies `change` in one synced batch and marks the log as durable.
+    mutating func writeSynced(
         _ change: (inout MessageLog, inout WriteBatch) throws -> Void
     )
         rethrows
@@ -41,8 +42,8 @@ struct LogFixture {
     }
 
     mutating func append(_ entries: [LogEntry]) throws {
-        try turn { log, batch in
-            // A term is on the disk before its records are.
+        try writeSynced { log, batch in
+            // A term must be durable no later than its entries.
             let state = log.hardState
             if let term = entries.last?.term, term > state.term {
                 log.setHardState(term: term, vote: state.vote, into: &batch)
@@ -51,12 +52,12 @@ struct LogFixture {
         }
     }
 
-    /// What a restart makes of the store.
+    /// Recovers the log from the same store, as a restart does.
     func reopened(
-        mark: MarkEntry? = nil,
+        watermark: WatermarkEntry? = nil,
         settings: MessageLogSettings = MessageLogSettings()
     ) -> LogFixture {
-        LogFixture(partition: partition, store: store, mark: mark, settings: settings)
+        LogFixture(partition: partition, store: store, watermark: watermark, settings: settings)
     }
 
     func key(_ index: UInt64) -> [UInt8] {
@@ -82,7 +83,7 @@ struct LogFixture {
     }
 }
 
-/// `count` entries from `first` on; every fifth one passes.
+/// Returns `count` entries starting at index `first`. Every fifth index is compactable.
 func entries(
     from first: UInt64,
     count: Int,
@@ -94,7 +95,7 @@ func entries(
         return LogEntry(
             term: Term(term),
             index: LogIndex(index),
-            retention: index.isMultiple(of: 5) ? .passing : .kept,
+            retention: index.isMultiple(of: 5) ? .compactable : .permanent,
             clock: HybridTimestamp(milliseconds: 1_000 + index),
             body: (0..<bytes).map { UInt8(truncatingIfNeeded: UInt64($0) &+ index &* 7 &+ term) }
         )

@@ -3,20 +3,20 @@ import MessageLog
 import Primitives
 import Testing
 
-/// Rows that another implementation of `Specs/Reference/Formats` produced. They may never change; a new
-/// version gets golden rows of its own.
+/// Golden rows produced by an independent implementation of `Specs/Reference/Formats`. They must
+/// never change; a new format version gets its own golden rows.
 @Suite("Golden rows of the log")
 struct GoldenTests {
     private func fixture() throws -> LogFixture {
         var fixture = LogFixture()
-        fixture.turn { log, batch in
+        fixture.writeSynced { log, batch in
             log.setHardState(
                 term: Term(2),
                 vote: ReplicaID(9),
                 replica: ReplicaID(4),
                 into: &batch
             )
-            // On the disk with the next append.
+            // The commit index is persisted with the next append.
             log.noteCommitted(1)
         }
         try fixture.append([
@@ -29,7 +29,7 @@ struct GoldenTests {
             LogEntry(
                 term: Term(2),
                 index: 2,
-                retention: .passing,
+                retention: .compactable,
                 clock: HybridTimestamp(0x10003),
                 body: Array("passing".utf8)
             ),
@@ -41,7 +41,7 @@ struct GoldenTests {
         hexadecimal(bytes ?? [])
     }
 
-    @Test("Records, version 1: kept, passing and pruned")
+    @Test("Permanent, compactable and pruned entries, version 1, match their golden bytes")
     func records() throws {
         var fixture = try fixture()
         #expect(
@@ -58,8 +58,8 @@ struct GoldenTests {
                 + "1f990d4b67096d555a67b65824f21938b78c27d6bddfda86bf1166f532dff38d"
                 + "5901"
         )
-        #expect(fixture.row(2, in: LogFamilies.passing) == Array("passing".utf8))
-        try fixture.turn { log, batch in try log.prune([1], into: &batch) }
+        #expect(fixture.row(2, in: LogFamilies.compactable) == Array("passing".utf8))
+        try fixture.writeSynced { log, batch in try log.prune([1], into: &batch) }
         #expect(
             text(fixture.row(1))
                 == "0100030000000000000002000000000000000100000000000000010002000000"
@@ -69,10 +69,10 @@ struct GoldenTests {
         )
     }
 
-    @Test("Meta rows: the hard state in version 2, the others in version 1")
+    @Test("The metadata rows (hard state version 2, others version 1) match their golden bytes")
     func meta() throws {
         var fixture = try fixture()
-        try fixture.turn { log, batch in try log.truncatePrefix(through: 1, into: &batch) }
+        try fixture.writeSynced { log, batch in try log.truncatePrefix(through: 1, into: &batch) }
         let rows = try fixture.store.rows(in: LogFamilies.meta)
         #expect(rows.map(\.key) == [[0, 3, 1], [0, 3, 2]])
         #expect(
@@ -87,19 +87,23 @@ struct GoldenTests {
         )
     }
 
-    @Test("Envelope, notice of a loss and mark, version 1")
+    @Test("The envelope, loss notice and watermark, version 1, match their golden bytes")
     func values() throws {
         let envelope = EntryEnvelope.encode(
-            retention: .passing,
+            retention: .compactable,
             clock: HybridTimestamp(0x10003),
             body: Array("passing".utf8)
         )
         #expect(text(envelope) == "010001000000000001000370617373696e67")
         let notice = LossNotice(first: 5, last: 6, reason: "rot")
         #expect(text(notice.encoded) == "010000000000000005000000000000000603726f74")
-        let mark = Mark(sequence: 5, incarnation: 2, entries: [try fixture().log.markEntry])
+        let watermark = DurabilityWatermark(
+            sequence: 5,
+            bootEpoch: 2,
+            entries: [try fixture().log.watermarkEntry]
+        )
         #expect(
-            text(MarkCodec.encode(mark))
+            text(WatermarkCodec.encode(watermark))
                 == "57424c4d41524b3100000000000000050000000000000002000000010000004a"
                 + "0003000000000000000400000000000000020000000000000009000000000000"
                 + "00000000000000000002990d4b67096d555a67b65824f21938b78c27d6bddfda"
@@ -107,7 +111,7 @@ struct GoldenTests {
         )
     }
 
-    @Test("The node's clock floor, version 1: one row, apart from those of every partition")
+    @Test("The clock floor, version 1, matches its golden bytes and belongs to no partition")
     func clockFloor() throws {
         let fixture = LogFixture()
         #expect(try ClockFloor.stored(in: fixture.store) == .zero)

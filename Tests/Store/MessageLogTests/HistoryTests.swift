@@ -4,7 +4,8 @@ import MessageLog
 import Primitives
 import Testing
 
-/// A log beside the plainest model of one: an array of entries.
+/// A random sequence of operations, applied both to a log and to a model of it (an array of
+/// entries).
 private struct History {
     var fixture: LogFixture
     var model: [LogEntry] = []
@@ -12,9 +13,10 @@ private struct History {
     var term: UInt64 = 1
     var clock: UInt64 = 1
     var generator: SeededGenerator
-    /// What the disk has for certain, and what the mark says: one turn behind, as it may be.
+    /// The state that is certainly durable. `watermarks` has one element per batch, because a real
+    /// watermark may lag by one batch.
     var synced: (model: [LogEntry], base: UInt64) = ([], 0)
-    var marks: [MarkEntry] = []
+    var watermarks: [WatermarkEntry] = []
 
     init(seed: UInt64, settings: MessageLogSettings) {
         generator = SeededGenerator(seed: seed)
@@ -30,7 +32,7 @@ private struct History {
         return LogEntry(
             term: Term(term),
             index: LogIndex(index),
-            retention: number(below: 3) == 0 ? .passing : .kept,
+            retention: number(below: 3) == 0 ? .compactable : .permanent,
             clock: HybridTimestamp(clock),
             body: (0..<Int(number(below: 60))).map { UInt8(truncatingIfNeeded: $0) }
         )
@@ -65,7 +67,8 @@ private struct History {
         }
     }
 
-    /// As a replica writes: term and commit index go to the disk with the records.
+    /// Appends as a replica does: the term and commit index are written in the same batch as the
+    /// entries.
     private mutating func append(_ added: [LogEntry], into batch: inout WriteBatch) throws {
         fixture.log.noteCommitted(LogIndex(base))
         let state = fixture.log.hardState
@@ -75,30 +78,31 @@ private struct History {
         try fixture.log.append(added, into: &batch)
     }
 
-    mutating func turn() throws {
+    mutating func writeRandomBatch() throws {
         var batch = WriteBatch()
         for _ in 0..<1 + number(below: 3) { try step(into: &batch) }
         try fixture.store.write(batch, sync: true)
         fixture.log.markDurable(fixture.log.tail)
         synced = (model, base)
-        marks.append(fixture.log.markEntry)
+        watermarks.append(fixture.log.watermarkEntry)
     }
 
-    func agree(_ log: MessageLog) throws {
+    func expectMatchesModel(_ log: MessageLog) throws {
         #expect(log.firstIndex == LogIndex(base + 1) && log.lastIndex == LogIndex(last))
         if !model.isEmpty {
             let range = log.firstIndex..<log.lastIndex.next
             #expect(try log.entries(range, maxBytes: .max) == model)
         }
         let report = try log.verify()
-        #expect(report.firstBad == nil && report.intact == model.count)
+        #expect(report.firstCorrupt == nil && report.intact == model.count)
     }
 }
 
-@Suite("Histories")
+/// Model-based tests of `MessageLog` with random operations and crashes.
+@Suite("Random log histories")
 struct HistoryTests {
     @Test(
-        "Whatever happened, memory, store and a restart tell the same story",
+        "After random operations, the log matches the model before and after a restart",
         arguments: 1...60 as ClosedRange<UInt64>
     )
     func same(seed: UInt64) throws {
@@ -106,60 +110,60 @@ struct HistoryTests {
         settings.cacheBytesMax = Int(seed % 3) * 300
         var history = History(seed: seed, settings: settings)
         for _ in 0..<60 {
-            try history.turn()
-            try history.agree(history.fixture.log)
+            try history.writeRandomBatch()
+            try history.expectMatchesModel(history.fixture.log)
         }
         let reopened = history.fixture.reopened(
-            mark: history.marks.last,
+            watermark: history.watermarks.last,
             settings: settings
         )
-        #expect(reopened.verdict == .clean)
+        #expect(reopened.checkResult == .clean)
         #expect(reopened.log.tail == history.fixture.log.tail)
         #expect(reopened.log.hardState == history.fixture.log.hardState)
         #expect(reopened.log.committed <= history.fixture.log.committed)
-        try history.agree(reopened.log)
+        try history.expectMatchesModel(reopened.log)
     }
 
     @Test(
-        "After a power cut a lagging mark finds nothing wrong and nothing synced is missing",
+        "After a power failure, no synced entry is lost and a lagging watermark reports no violation",
         arguments: 100...160 as ClosedRange<UInt64>
     )
     func powerCut(seed: UInt64) throws {
         var history = History(seed: seed, settings: MessageLogSettings())
-        for _ in 0..<1 + history.number(below: 40) { try history.turn() }
+        for _ in 0..<1 + history.number(below: 40) { try history.writeRandomBatch() }
         let certain = history.synced
         var batch = WriteBatch()
         try history.step(into: &batch)
         try history.fixture.store.write(batch, sync: false)
         history.fixture.store.crash()
         (history.model, history.base) = certain
-        for mark in history.marks.suffix(2) {
-            let reopened = history.fixture.reopened(mark: mark)
-            #expect(reopened.verdict == .clean)
-            try history.agree(reopened.log)
+        for watermark in history.watermarks.suffix(2) {
+            let reopened = history.fixture.reopened(watermark: watermark)
+            #expect(reopened.checkResult == .clean)
+            try history.expectMatchesModel(reopened.log)
         }
     }
 
     @Test(
-        "A log that forgot a synced turn is found out, unless that turn left no trace in it",
+        "The loss of a synced batch is detected, unless that batch did not change the watermark",
         arguments: 200...300 as ClosedRange<UInt64>
     )
-    func forgotten(seed: UInt64) throws {
+    func lostBatch(seed: UInt64) throws {
         var history = History(seed: seed, settings: MessageLogSettings())
-        for _ in 0..<2 + history.number(below: 40) { try history.turn() }
-        let before = history.marks[history.marks.count - 2]
-        let mark = try #require(history.marks.last)
+        for _ in 0..<2 + history.number(below: 40) { try history.writeRandomBatch() }
+        let before = history.watermarks[history.watermarks.count - 2]
+        let watermark = try #require(history.watermarks.last)
         history.fixture.store.crash(.init(tearsLastSynced: true))
-        let reopened = history.fixture.reopened(mark: mark)
-        if mark == before {
-            // Only a trim: what was promised is all there.
-            #expect(reopened.verdict == .clean)
+        let reopened = history.fixture.reopened(watermark: watermark)
+        if watermark == before {
+            // The batch only trimmed the log, so every acknowledged entry is still present.
+            #expect(reopened.checkResult == .clean)
         } else {
-            guard case .amnesia = reopened.verdict else {
-                Issue.record("seed \(seed): \(before) became \(mark) unnoticed")
+            guard case .durabilityViolation = reopened.checkResult else {
+                Issue.record("seed \(seed): \(before) became \(watermark) unnoticed")
                 return
             }
         }
-        #expect(history.fixture.reopened(mark: before).verdict == .clean)
+        #expect(history.fixture.reopened(watermark: before).checkResult == .clean)
     }
 }

@@ -4,6 +4,7 @@ import MessageLog
 import Primitives
 import Testing
 
+/// Tests of pruning entry bodies and of trimming a prefix of the log.
 @Suite("Pruning and trimming")
 struct PruningTests {
     private var uncached: MessageLogSettings {
@@ -13,7 +14,7 @@ struct PruningTests {
     }
 
     @Test(
-        "A pruned body is gone from the store, its record reads as blank and the chain verifies",
+        "A pruned body is deleted, its entry reads as blank, and the hash chain still verifies",
         arguments: [0, 1 << 20]
     )
     func prune(cacheBytes: Int) throws {
@@ -21,31 +22,31 @@ struct PruningTests {
         settings.cacheBytesMax = cacheBytes
         var fixture = LogFixture(settings: settings)
         try fixture.append(entries(from: 1, count: 20))
-        let passing = try fixture.log.passingRecords(in: 1...20, limit: 100)
-        #expect(passing == [5, 10, 15, 20])
-        try fixture.turn { log, batch in
-            let passed = try log.prune(passing.prefix(3), into: &batch)
+        let compactable = try fixture.log.compactableEntries(in: 1...20, limit: 100)
+        #expect(compactable == [5, 10, 15, 20])
+        try fixture.writeSynced { log, batch in
+            let compacted = try log.prune(compactable.prefix(3), into: &batch)
             let redacted = try log.prune([7], into: &batch)
-            #expect(passed == 3 && redacted == 1)
+            #expect(compacted == 3 && redacted == 1)
         }
-        #expect(try fixture.log.passingRecords(in: 1...20, limit: 100) == [20])
+        #expect(try fixture.log.compactableEntries(in: 1...20, limit: 100) == [20])
         #expect(fixture.row(7)?.count == 98)
-        for log in [fixture.log, fixture.reopened(mark: fixture.log.markEntry).log] {
+        for log in [fixture.log, fixture.reopened(watermark: fixture.log.watermarkEntry).log] {
             let report = try log.verify()
-            #expect(report.intact == 20 && report.blank == 4 && report.firstBad == nil)
+            #expect(report.intact == 20 && report.blank == 4 && report.firstCorrupt == nil)
             #expect(try log.record(at: 5).body == nil)
             #expect(try log.record(at: 7).entry.isBlank)
             #expect(try log.record(at: 20).body?.count == 40)
             let read = try log.entries(1..<21, maxBytes: .max)
             #expect(read.filter(\.isBlank).map(\.index) == [5, 7, 10, 15])
         }
-        try fixture.turn { log, batch in
+        try fixture.writeSynced { log, batch in
             let again = try log.prune([5, 7], into: &batch)
             #expect(again == 0, "nothing is left to prune")
         }
     }
 
-    @Test("A body that is not on disk yet is not pruned")
+    @Test("A body that is not yet durable cannot be pruned")
     func pruneInFlight() throws {
         var fixture = LogFixture()
         var batch = WriteBatch()
@@ -55,13 +56,13 @@ struct PruningTests {
         }
     }
 
-    @Test("A trimmed prefix is really gone, and the rest verifies from the base")
+    @Test("A trimmed prefix is deleted, and the remaining log verifies from the new base")
     func trim() throws {
         var fixture = LogFixture(settings: uncached)
         try fixture.append(entries(from: 1, count: 20))
-        try fixture.turn { log, batch in try log.truncatePrefix(through: 12, into: &batch) }
+        try fixture.writeSynced { log, batch in try log.truncatePrefix(through: 12, into: &batch) }
         #expect(fixture.log.firstIndex == 13)
-        for family in [LogFamilies.records, LogFamilies.passing] {
+        for family in [LogFamilies.records, LogFamilies.compactable] {
             for index in 1...12 as ClosedRange<UInt64> {
                 #expect(fixture.row(index, in: family) == nil)
             }
@@ -69,21 +70,21 @@ struct PruningTests {
         #expect(throws: LogError.compacted(first: 13)) { try fixture.log.record(at: 12) }
         #expect(fixture.log.term(at: 12) == .term(Term(1)))
         #expect(fixture.log.term(at: 11) == .compacted)
-        let reopened = fixture.reopened(mark: fixture.log.markEntry)
-        #expect(reopened.verdict == .clean)
+        let reopened = fixture.reopened(watermark: fixture.log.watermarkEntry)
+        #expect(reopened.checkResult == .clean)
         #expect(reopened.log.firstIndex == 13)
         #expect(try reopened.log.verify().intact == 8)
-        // The whole log may go; the next record still follows the chain.
-        try fixture.turn { log, batch in try log.truncatePrefix(through: 20, into: &batch) }
+        // Even after the whole log is trimmed, the next entry continues the hash chain.
+        try fixture.writeSynced { log, batch in try log.truncatePrefix(through: 20, into: &batch) }
         #expect(fixture.log.isEmpty)
         try fixture.append(entries(from: 21, count: 1))
         var straight = LogFixture()
         try straight.append(entries(from: 1, count: 21))
         #expect(fixture.log.tail == straight.log.tail)
-        #expect(fixture.reopened(mark: fixture.log.markEntry).verdict == .clean)
+        #expect(fixture.reopened(watermark: fixture.log.watermarkEntry).checkResult == .clean)
     }
 
-    @Test("A log cannot begin behind a damaged record; once that is given up, it can")
+    @Test("A log cannot be trimmed through a corrupt entry until its loss is accepted")
     func trimBehindLoss() throws {
         var fixture = LogFixture(settings: uncached)
         try fixture.append(entries(from: 1, count: 12))
@@ -91,7 +92,7 @@ struct PruningTests {
         var batch = WriteBatch()
         #expect(throws: LogError.self) { try fixture.log.truncatePrefix(through: 6, into: &batch) }
         #expect(batch.isEmpty && fixture.log.firstIndex == 1)
-        try fixture.turn { log, batch in
+        try fixture.writeSynced { log, batch in
             try log.acceptLoss(
                 of: 6...6,
                 term: Term(1),
@@ -100,14 +101,14 @@ struct PruningTests {
                 into: &batch
             )
         }
-        try fixture.turn { log, batch in try log.truncatePrefix(through: 6, into: &batch) }
-        for log in [fixture.log, fixture.reopened(mark: fixture.log.markEntry).log] {
+        try fixture.writeSynced { log, batch in try log.truncatePrefix(through: 6, into: &batch) }
+        for log in [fixture.log, fixture.reopened(watermark: fixture.log.watermarkEntry).log] {
             let report = try log.verify()
-            #expect(report.firstBad == nil && report.intact == 7, "\(report)")
+            #expect(report.firstCorrupt == nil && report.intact == 7, "\(report)")
         }
-        try fixture.turn { log, batch in try log.truncatePrefix(through: 7, into: &batch) }
-        let reopened = fixture.reopened(mark: fixture.log.markEntry)
-        #expect(reopened.verdict == .clean && reopened.log.losses.isEmpty)
+        try fixture.writeSynced { log, batch in try log.truncatePrefix(through: 7, into: &batch) }
+        let reopened = fixture.reopened(watermark: fixture.log.watermarkEntry)
+        #expect(reopened.checkResult == .clean && reopened.log.losses.isEmpty)
         #expect(try reopened.log.verify().intact == 6)
     }
 }

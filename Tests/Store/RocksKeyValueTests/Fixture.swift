@@ -10,7 +10,7 @@ func bytes(_ text: String) -> [UInt8] { Array(text.utf8) }
 
 func dataKey(_ seed: UInt8) -> [UInt8] { (0..<32).map { seed &+ UInt8($0) } }
 
-/// A keyring whose key of epoch n is `dataKey(n)`.
+/// Creates a key ring whose key for epoch n is `dataKey(n + keySeed)`.
 func keyring(
     epochs: [UInt32] = [1],
     current: UInt32? = nil,
@@ -26,7 +26,7 @@ func keyring(
     )
 }
 
-/// A directory that goes away with the test.
+/// A temporary directory for one test's databases. `remove()` deletes it.
 struct Scratch {
     let path: String
 
@@ -59,7 +59,7 @@ struct Scratch {
         try RocksKeyValueStore(options(.keyring(keyring), name: name))
     }
 
-    /// The files of a database, name → content.
+    /// Returns the contents of a database's files by file name.
     func files(_ name: String = "db") throws -> [String: [UInt8]] {
         var files: [String: [UInt8]] = [:]
         for file in try FileManager.default.subpathsOfDirectory(atPath: self(name)) {
@@ -75,8 +75,8 @@ struct Scratch {
 }
 
 func isDirectory(_ path: String) -> Bool {
-    var answer: ObjCBool = false
-    return FileManager.default.fileExists(atPath: path, isDirectory: &answer) && answer.boolValue
+    var flag: ObjCBool = false
+    return FileManager.default.fileExists(atPath: path, isDirectory: &flag) && flag.boolValue
 }
 
 func readFile(_ path: String) throws -> [UInt8] {

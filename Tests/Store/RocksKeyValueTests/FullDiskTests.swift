@@ -3,18 +3,22 @@ import KeyValue
 import RocksKeyValue
 import Testing
 
+/// Tests of the RocksDB store on a small file system that fills up.
 @Suite(
-    "A full disk stops the store and loses nothing it promised",
+    "A full disk stops writes but loses no acknowledged data",
     .serialized,
     .enabled(if: SmallDisk.isPossible, "Cannot mount a file system. Run the tests as root.")
 )
 struct FullDiskTests {
-    @Test("The first failure is final, in every call that writes", arguments: [true, false])
+    @Test(
+        "After the disk fills, every write operation fails until the store is reopened",
+        arguments: [true, false]
+    )
     func full(_ hasLog: Bool) throws {
         let disk = try SmallDisk(megabytes: 6)
         defer { disk.remove() }
-        let place = disk.path
-        let path = place + "/db"
+        let mountPath = disk.path
+        let path = mountPath + "/db"
         var options = RocksOptions(
             path: path,
             families: [RocksFamily(rooms, compression: .none)],
@@ -22,8 +26,8 @@ struct FullDiskTests {
             encryption: .keyring(try keyring())
         )
         options.writeBufferBytes = 1 << 20
-        // Even reading the log again takes room: what a ballast file is for.
-        let ballast = place + "/ballast"
+        // Even replaying the write-ahead log needs free space, which the ballast file reserves.
+        let ballast = mountPath + "/ballast"
         try writeFile(ballast, [UInt8](repeating: 0, count: 2 << 20))
         var store = try RocksKeyValueStore(options)
         var written = 0

@@ -4,11 +4,12 @@ import Primitives
 import RocksKeyValue
 import Testing
 
-/// Bytes made by another implementation of Specs/Reference/Formats/EncryptedFile.md, with the key of
-/// epoch 1 and the store ID of `keyring()`. They must open for as long as version 1 is read.
-@Suite("Files of version 1 open in every release")
+/// Golden bytes produced by an independent implementation of
+/// Specs/Reference/Formats/EncryptedFile.md, with the key of epoch 1 and the store ID of
+/// `keyring()`. They must decrypt for as long as version 1 is supported.
+@Suite("Encrypted files of version 1 remain readable")
 struct GoldenTests {
-    @Test("A sealed file")
+    @Test("A golden sealed file decrypts to its plaintext")
     func sealed() throws {
         let file =
             Self.header(
@@ -21,7 +22,7 @@ struct GoldenTests {
         #expect(try keyring().open(file, as: .media) == bytes("One file, sealed once."))
     }
 
-    @Test("A database file: a CURRENT that names MANIFEST-000001")
+    @Test("A database opens with a golden CURRENT file that names MANIFEST-000001")
     func database() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }

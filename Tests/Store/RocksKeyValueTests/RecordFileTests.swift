@@ -4,11 +4,12 @@ import Primitives
 import RocksKeyValue
 import Testing
 
-@Suite("RocksDB's record files, read around their damage")
+/// Tests of `RecordFile`, which reads RocksDB's record format and skips corrupt parts.
+@Suite("Reading corrupt RocksDB record files")
 struct RecordFileTests {
     private static let blockBytes = 32_768
 
-    /// Records of all sizes that matter to a block, each with bytes of its own.
+    /// Returns records with distinct contents, in all sizes that matter for block boundaries.
     private static func records(_ count: Int = 60) -> [[UInt8]] {
         let sizes = [0, 1, 600, 32_754, 32_761, 32_762, 40_000, 100, 7, 90_000, 3_000]
         return (0..<count).map { number in
@@ -16,16 +17,16 @@ struct RecordFileTests {
         }
     }
 
-    @Test("What was encoded is read")
+    @Test("Records survive an encoding round trip")
     func roundTrip() {
         let records = Self.records()
         let file = RecordFile(reading: RecordFile.encode(records))
         #expect(file.records == records)
-        #expect(file.damagedAt == nil)
+        #expect(file.corruptAt == nil)
         #expect(RecordFile(reading: []).records.isEmpty)
     }
 
-    @Test("RocksDB's own files are read, and written byte for byte")
+    @Test("A file written by RocksDB is read and re-encoded byte for byte")
     func asRocksDBWrites() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
@@ -40,53 +41,53 @@ struct RecordFileTests {
         for content in files.values {
             let file = RecordFile(reading: content)
             #expect(file.records.count == 50)
-            #expect(file.damagedAt == nil)
+            #expect(file.corruptAt == nil)
             #expect(RecordFile.encode(file.records) == content)
         }
     }
 
-    @Test("A file cut off anywhere holds the records before the cut, and is not damaged")
+    @Test("A truncated file yields the records before the cut and is not reported as corrupt")
     func cutOff() {
         let records = Self.records(9)
         let whole = RecordFile.encode(records)
         for length in stride(from: 0, to: whole.count, by: 997) {
             let file = RecordFile(reading: Array(whole[..<length]))
             #expect(file.records == Array(records[..<file.records.count]), "at \(length)")
-            #expect(file.damagedAt == nil, "at \(length)")
+            #expect(file.corruptAt == nil, "at \(length)")
         }
     }
 
-    @Test("A flipped bit costs at most the records that reach into its block")
+    @Test("A flipped bit loses at most the records that overlap its block")
     func flippedBit() {
         let records = (0..<150).map { number in
             (0..<(300 + number * 3)).map { UInt8(truncatingIfNeeded: $0 ^ number) }
         }
         let whole = RecordFile.encode(records)
-        /// The first and the last block of a record.
+        /// Returns the range of blocks that a record occupies.
         func blocks(_ number: Int) -> ClosedRange<Int> {
             let begin = RecordFile.encode(Array(records[..<number])).count
             let end = RecordFile.encode(Array(records[...number])).count - 1
             return (begin / Self.blockBytes)...(end / Self.blockBytes)
         }
-        var chance = SeededGenerator(seed: 7)
-        var costs: [Int] = []
+        var generator = SeededGenerator(seed: 7)
+        var lossCounts: [Int] = []
         for _ in 0..<40 {
-            let place = Int.random(in: whole.indices, using: &chance)
+            let offset = Int.random(in: whole.indices, using: &generator)
             var content = whole
-            content[place] ^= 1 << UInt8.random(in: 0..<8, using: &chance)
+            content[offset] ^= 1 << UInt8.random(in: 0..<8, using: &generator)
             let file = RecordFile(reading: content)
             let left = Set(file.records)
             let lost = records.indices.filter { !left.contains(records[$0]) }
-            #expect(file.records.count + lost.count == records.count, "byte \(place)")
+            #expect(file.records.count + lost.count == records.count, "byte \(offset)")
             #expect(
                 [lost.first, lost.last].compactMap { $0 }.allSatisfy {
-                    blocks($0).contains(place / Self.blockBytes)
+                    blocks($0).contains(offset / Self.blockBytes)
                 }
             )
-            #expect(lost.isEmpty || lost.last == 149 || file.damagedAt != nil, "byte \(place)")
-            costs.append(lost.count)
+            #expect(lost.isEmpty || lost.last == 149 || file.corruptAt != nil, "byte \(offset)")
+            lossCounts.append(lost.count)
         }
-        // Mostly the one record that was hit.
-        #expect(costs.sorted()[20] <= 1)
+        // In the median case, a flipped bit loses at most one record.
+        #expect(lossCounts.sorted()[20] <= 1)
     }
 }

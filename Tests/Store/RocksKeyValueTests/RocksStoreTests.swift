@@ -5,9 +5,10 @@ import Primitives
 import RocksKeyValue
 import Testing
 
-@Suite("RocksDB behind the seam")
+/// Tests of the behaviour that is specific to the RocksDB implementation of `KeyValueStore`.
+@Suite("The RocksDB key-value store")
 struct RocksStoreTests {
-    @Test("A second opener is told the database is busy")
+    @Test("Opening a database that is already open fails as busy")
     func busy() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
@@ -17,7 +18,7 @@ struct RocksStoreTests {
         try scratch.open(keyring()).close()
     }
 
-    @Test("One sync per synced batch, none for the others")
+    @Test("The write-ahead log is synced once per synced batch and never for other batches")
     func syncs() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
@@ -41,7 +42,7 @@ struct RocksStoreTests {
         try state.close()
     }
 
-    @Test("A family's number is fixed; one can be added, none forgotten")
+    @Test("Column families can be added, but not omitted or renumbered")
     func families() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
@@ -75,7 +76,7 @@ struct RocksStoreTests {
         try store.close()
     }
 
-    @Test("Insert hints and range deletions go together, also in recovery")
+    @Test("Insert hints work together with range deletions, including during recovery")
     func hintsAndRanges() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
@@ -110,7 +111,7 @@ struct RocksStoreTests {
         try store.close()
     }
 
-    @Test("No bytes make the C face abort")
+    @Test("A malformed write batch never aborts the C interface")
     func garbageBatches() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
@@ -144,7 +145,7 @@ struct RocksStoreTests {
         try store.close()
     }
 
-    @Test("Options that make no sense are errors")
+    @Test("Invalid options cause errors instead of crashes")
     func badOptions() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
@@ -172,7 +173,7 @@ struct RocksStoreTests {
         try store.close()
     }
 
-    @Test("Closing waits for readers on other threads and cuts nobody off half way")
+    @Test("Closing a store waits for concurrent reads to finish")
     func closingUnderLoad() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
@@ -206,7 +207,7 @@ struct RocksStoreTests {
         #expect(try scratch.open(keyring()).keys().count == 200)
     }
 
-    @Test("Flushes that come by themselves keep all families at one batch")
+    @Test("Automatic flushes are atomic across column families")
     func atomicFlush() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
@@ -231,7 +232,7 @@ struct RocksStoreTests {
         try store.close()
     }
 
-    @Test("Live files say what they hold")
+    @Test("Live file metadata gives the column family, key range, entry count and size")
     func liveFiles() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }

@@ -3,9 +3,10 @@ import KeyValue
 import RocksKeyValue
 import Testing
 
-@Suite("Data keys rotate while the store runs")
+/// Tests of rotating the data key of an open RocksDB store.
+@Suite("Online data key rotation")
 struct RotationTests {
-    @Test("New files take the new epoch, old ones are rewritten, the old key can go")
+    @Test("After a rotation and a rewrite of the old files, the store opens without the old key")
     func rotation() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
@@ -30,7 +31,7 @@ struct RotationTests {
         #expect(left.allSatisfy { $0.fileClass == .manifest }, "no table, no log: \(left)")
         try store.close()
 
-        // What RocksDB rewrites only at opening.
+        // RocksDB rewrites the manifest only when the database is opened.
         store = try scratch.open(ring)
         #expect(Set(try store.bytesByEpoch().keys) == [2])
         try store.close()
@@ -41,7 +42,7 @@ struct RotationTests {
         try store.close()
     }
 
-    @Test("Two files never share an ID or a first block")
+    @Test("No two distinct files share a file ID")
     func fileIDs() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
@@ -59,7 +60,7 @@ struct RotationTests {
             seen[id] = name
         }
         for (name, content) in try scratch.files("copy") where content.count >= 4096 {
-            // A hard link is the same file; a copy has an ID of its own.
+            // A hard link is the same file, whereas a copy has its own ID.
             let id = Array(content[32..<64])
             if let original = seen[id] {
                 #expect(try scratch.files()[original] == content, "\(name)")

@@ -2,7 +2,8 @@ import KeyValue
 import RocksKeyValue
 import Testing
 
-@Suite("A sealed file opens whole or not at all")
+/// Tests of the authenticated encryption of whole files.
+@Suite("Sealed files")
 struct SealedFileTests {
     private static let sizes = [0, 1, 100, 65_535, 65_536, 65_537, 131_072, 200_001]
 
@@ -10,7 +11,7 @@ struct SealedFileTests {
         (0..<count).map { UInt8(truncatingIfNeeded: $0 &* 7 &+ $0 >> 8) }
     }
 
-    @Test("What was sealed is opened, at every size", arguments: sizes)
+    @Test("A sealed file of any size decrypts to its plaintext", arguments: sizes)
     func roundTrip(_ count: Int) throws {
         let ring = try keyring()
         let plain = Self.content(count)
@@ -20,7 +21,7 @@ struct SealedFileTests {
         #expect(try ring.seal(plain, as: .media) != sealed, "each file has its own key")
     }
 
-    @Test("Altered, cut, extended, reordered or moved to another class: corruption")
+    @Test("A file that is modified, truncated, extended, reordered or of another class is rejected")
     func tampering() throws {
         let ring = try keyring()
         let plain = Self.content(150_000)
@@ -46,7 +47,7 @@ struct SealedFileTests {
         #expect(try code { _ = try ring.open(header, as: .media) } == .wrongKey)
     }
 
-    @Test("The wrong key, epoch or no header at all have their own names")
+    @Test("A wrong key, an unknown epoch and a missing header each have their own error code")
     func keys() throws {
         let sealed = try keyring().seal(bytes("secret"), as: .spool)
         #expect(try code { _ = try keyring(keySeed: 3).open(sealed, as: .spool) } == .wrongKey)
@@ -58,16 +59,19 @@ struct SealedFileTests {
         #expect(try code { _ = try keyring().open(text, as: .spool) } == .plaintext)
     }
 
-    @Test("Written in pieces and read by frames it is the same file", arguments: sizes)
+    @Test(
+        "A file written in chunks and read frame by frame yields the same plaintext",
+        arguments: sizes
+    )
     func streaming(_ count: Int) throws {
         let ring = try keyring()
         let plain = Self.content(count)
-        for piece in [1000, 65_536, 100_000] {
+        for chunkSize in [1000, 65_536, 100_000] {
             var file: [UInt8] = []
             var writer = try SealedFileWriter(ring, as: .media, header: &file)
             var start = 0
             while start < plain.count {
-                let end = min(start + piece, plain.count)
+                let end = min(start + chunkSize, plain.count)
                 file += try writer.append(plain[start..<end])
                 start = end
             }

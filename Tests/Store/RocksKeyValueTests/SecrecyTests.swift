@@ -4,11 +4,12 @@ import RocksKeyValue
 import Synchronization
 import Testing
 
-@Suite("No text of a row can be read from the disk")
+/// Tests that an encrypted RocksDB store never exposes keys or values in plaintext.
+@Suite("No plaintext leaks from an encrypted store")
 struct SecrecyTests {
     private static let marker = "WARBLERMARKER"
 
-    @Test("Not in any file, not in the info log; a plain store shows that the search works")
+    @Test("Row contents appear in no file or info log of an encrypted store, unlike a plain store")
     func noMarker() throws {
         let hits = try Self.search(encrypted: true)
         #expect(hits.files == [])
@@ -19,7 +20,7 @@ struct SecrecyTests {
         #expect(control.files.count > 3)
     }
 
-    @Test("An error message does not quote keys")
+    @Test("A corruption error message does not contain row keys")
     func messages() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }

@@ -2,11 +2,13 @@ import Foundation
 import Programs
 import Testing
 
-/// A file system of a few megabytes that may be filled. It is mounted in the mount namespace of a
-/// process that does nothing else, reached through `/proc`, and gone when that process is: nothing
-/// else on the machine sees it, and nothing is left behind.
+/// A temporary file system of a few megabytes that a test can fill.
+///
+/// It is mounted in the mount namespace of a helper process and accessed through `/proc`. It
+/// disappears when that process exits, so the rest of the machine does not see it and nothing is
+/// left behind.
 struct SmallDisk {
-    /// Where it is reached.
+    /// The path through which the file system is accessed.
     let path: String
     private let mountPoint: String
     private let holder: Program
@@ -15,44 +17,47 @@ struct SmallDisk {
         var description: String
     }
 
-    /// Whether this machine lets us mount one.
+    /// Whether this machine permits the mount.
     static let isPossible: Bool = {
         guard let disk = try? SmallDisk(megabytes: 1) else { return false }
         disk.remove()
         return true
     }()
 
-    /// Throws where neither root nor user namespaces allow a mount.
+    /// Mounts the file system. Throws if neither root privileges nor user namespaces permit a
+    /// mount.
     init(megabytes: Int) throws {
         let point = NSTemporaryDirectory() + "small-\(UUID().uuidString)"
         try FileManager.default.createDirectory(atPath: point, withIntermediateDirectories: true)
-        var refusals: [String] = []
+        var failures: [String] = []
         for namespaces in [["--user", "--map-root-user", "--mount"], ["--mount"]] {
-            let (holder, answer) = try Self.hold(namespaces, point, megabytes)
-            if answer.hasPrefix("mounted") {
+            let (holder, output) = try Self.startHolder(namespaces, point, megabytes)
+            if output.hasPrefix("mounted") {
                 mountPoint = point
                 path = "/proc/\(holder.id)/root\(point)"
                 self.holder = holder
                 return
             }
             holder.finish()
-            refusals.append(answer)
+            failures.append(output)
         }
         try? FileManager.default.removeItem(atPath: point)
-        throw NoMount(description: "no file system can be mounted here: \(refusals)")
+        throw NoMount(description: "no file system can be mounted here: \(failures)")
     }
 
-    /// The process lives until its input ends. It says whether the mount succeeded.
-    private static func hold(
+    /// Starts the helper process and returns it with its output, which shows whether the mount
+    /// succeeded. The process runs until its standard input is closed.
+    private static func startHolder(
         _ namespaces: [String],
         _ point: String,
         _ megabytes: Int
     ) throws -> (Program, String) {
-        // The shell becomes `cat`, so that the process that is known is the one that lives on.
+        // The shell replaces itself with `cat`, so the process that keeps running has the known
+        // process ID.
         let script =
             "mount -t tmpfs -o size=\(megabytes)m none '\(point)' 2>&1 && echo mounted && exec cat"
-        let words = ["unshare"] + namespaces + ["sh", "-c", script]
-        let holder = try Program(words, readsErrors: true)
+        let arguments = ["unshare"] + namespaces + ["sh", "-c", script]
+        let holder = try Program(arguments, readsErrors: true)
         return (holder, String(decoding: holder.read(), as: UTF8.self))
     }
 

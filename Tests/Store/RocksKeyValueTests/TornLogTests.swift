@@ -3,14 +3,18 @@ import KeyValue
 import RocksKeyValue
 import Testing
 
-@Suite("A log cut anywhere opens to a prefix of what was written")
+/// Tests of RocksDB recovery from torn or corrupt files, mainly the write-ahead log.
+@Suite("Recovery from a torn write-ahead log")
 struct TornLogTests {
-    /// Every length around the header, and steps elsewhere.
+    /// The lengths to test: every length near the start and end of the header, and samples
+    /// elsewhere.
     private static let lengths =
         Array(0...20) + Array(stride(from: 21, to: 4060, by: 211)) + Array(4060...4180)
         + Array(stride(from: 4181, through: 5000, by: 31))
 
-    @Test("At every length from 0 to 5,000")
+    @Test(
+        "A write-ahead log truncated to between 0 and 5,000 bytes recovers a prefix of the writes"
+    )
     func everyLength() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
@@ -39,7 +43,7 @@ struct TornLogTests {
         #expect(lengthsSeen.count > 5, "some cuts keep some batches")
     }
 
-    @Test("A header of zeros is an empty log")
+    @Test("A write-ahead log that contains only zeros is treated as empty")
     func zeroHeader() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
@@ -58,7 +62,7 @@ struct TornLogTests {
         }
     }
 
-    @Test("A flipped byte ends the log there, or is corruption where that was asked for")
+    @Test("A flipped byte ends the write-ahead log or is reported as corruption, by recovery mode")
     func flippedByte() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
@@ -84,7 +88,7 @@ struct TornLogTests {
         }
     }
 
-    @Test("A torn table that nobody refers to is swept, not fatal")
+    @Test("Unreferenced files with torn headers are quarantined and the store opens")
     func tornOrphans() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
@@ -105,7 +109,7 @@ struct TornLogTests {
         #expect(swept.count == 4)
     }
 
-    @Test("A torn CURRENT is corruption, never a new database")
+    @Test("A torn CURRENT file is reported as corruption, never treated as a new database")
     func tornCurrent() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
@@ -123,11 +127,12 @@ struct TornLogTests {
         #expect(try scratch.open(keys).keys() == Self.batches)
     }
 
-    // MARK: helpers
+    // MARK: Helpers
 
     private static let batches = (0..<40).map { "key-\(100 + $0)" }
 
-    /// A database with `batches` in its log only, closed as by a crash, and that log.
+    /// Creates a database with `batches` only in its write-ahead log, closes it without a flush as
+    /// a crash would, and returns that log.
     private static func logOf(
         _ scratch: Scratch,
         _ keys: DataKeyring

@@ -2,21 +2,21 @@ package import MatrixModel
 import Testing
 
 extension Browser {
-    /// What the page's script would have a passkey do.
-    package func wish() throws -> JSONValue {
+    /// Returns the WebAuthn options that the page's script would pass to the authenticator.
+    package func passkeyOptions() throws -> JSONValue {
         let start = try #require(text.ranges(of: "data-wish=\"").first?.upperBound, "\(text)")
         var json = String(text[start...].prefix { $0 != "\"" })
-        for (name, letter) in [("&quot;", "\""), ("&#39;", "'"), ("&lt;", "<"), ("&amp;", "&")] {
-            json = json.replacing(name, with: letter)
+        for (name, character) in [("&quot;", "\""), ("&#39;", "'"), ("&lt;", "<"), ("&amp;", "&")] {
+            json = json.replacing(name, with: character)
         }
         return try JSONValue(parsing: Array(json.utf8))
     }
 
-    /// Adds a passkey in My account, where somebody is logged in.
+    /// Adds a passkey in My account. A user must be logged in.
     package mutating func add(_ passkey: SoftPasskey, named name: String) async throws {
         try await send(["do": "beginPasskey"], to: "account")
         page.expect(200)
-        let answer = passkey.made(for: try wish())
-        try await send(["do": "addPasskey", "name": name, "passkey": answer], to: "account")
+        let credential = passkey.made(for: try passkeyOptions())
+        try await send(["do": "addPasskey", "name": name, "passkey": credential], to: "account")
     }
 }

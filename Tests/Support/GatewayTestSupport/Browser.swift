@@ -2,30 +2,31 @@ import Glibc
 import MatrixModel
 import Testing
 
-/// An app that logs people in by OAuth, as Element X does.
+/// A test OAuth client that logs users in as Element X does.
 package struct OAuthApp: Sendable {
     package static let redirect = "com.example.pigeon:/"
-    /// Of RFC 7636, appendix B.
+    /// The PKCE code verifier from RFC 7636, appendix B.
     package static let verifier = "dBjftJeZ4CVP-mB92K27uhbUJU1p1r_wW1gFWFOEjXk"
 
     package let server: TestServer
     package let id: String
 
     package init(at server: TestServer, named name: String = "Pigeon") async throws {
-        let wish: JSONValue = [
+        let metadata: JSONValue = [
             "client_name": .string(name), "client_uri": "https://example.com",
             "application_type": "native", "redirect_uris": [.string(Self.redirect)],
         ]
         let answer = try await server.ask(
             "POST",
             "/_matrix/client/unstable/warbler/clients",
-            String(decoding: wish.serialized(), as: UTF8.self)
+            String(decoding: metadata.serialized(), as: UTF8.self)
         ).expect(201)
         self.server = server
         id = try #require(answer["client_id"]?.string)
     }
 
-    /// What it sends a browser to the login page with.
+    /// Returns the parameters of the authorisation request. An empty value in `changes` removes a
+    /// parameter.
     package func request(_ changes: [String: String] = [:]) -> [String: String] {
         [
             "response_type": "code", "client_id": id, "redirect_uri": Self.redirect,
@@ -35,7 +36,7 @@ package struct OAuthApp: Sendable {
         ].merging(changes) { $1 }.filter { !$1.isEmpty }
     }
 
-    /// Asks for tokens with the code that the browser came back with.
+    /// Exchanges an authorisation code for tokens.
     package func tokens(
         for code: String,
         _ changes: [String: String] = [:],
@@ -64,11 +65,11 @@ package struct OAuthApp: Sendable {
     }
 }
 
-/// A browser in front of our pages: has their cookies, reads a page, and fills in its forms.
+/// A test browser for the web interface that stores cookies, loads pages and submits forms.
 package struct Browser: Sendable {
     package var server: TestServer
     private var cookies: [String: String] = [:]
-    /// As it is sent.
+    /// The value of the `Cookie` header. Assigning an empty string clears the cookies.
     package var cookie: String {
         get { cookies.sorted { $0.key < $1.key }.map { "\($0)=\($1)" }.joined(separator: "; ") }
         set {
@@ -83,16 +84,16 @@ package struct Browser: Sendable {
 
     package var text: String { String(decoding: page.body, as: UTF8.self) }
 
-    /// What a header says.
+    /// Returns the value of a header of the last response.
     package func header(_ name: String) -> String? {
         page.head.split(separator: "\r\n").first { $0.hasPrefix(name + ": ") }
             .map { String($0.dropFirst(name.count + 2)) }
     }
 
-    /// The field that the page hides in its form.
+    /// The value of the form's hidden `login` field.
     package var hidden: String {
-        let mark = #"name="login" value=""#
-        guard let start = text.ranges(of: mark).first?.upperBound else { return "" }
+        let marker = #"name="login" value=""#
+        guard let start = text.ranges(of: marker).first?.upperBound else { return "" }
         return String(text[start...].prefix { $0 != "\"" })
     }
 
@@ -106,12 +107,11 @@ package struct Browser: Sendable {
         keepCookies()
     }
 
-    package mutating func send(_ answers: [String: String], to page: String = "login") async throws
-    {
+    package mutating func send(_ values: [String: String], to page: String = "login") async throws {
         self.page = try await server.ask(
             "POST",
             "/_matrix/client/unstable/warbler/" + page,
-            form(answers.merging(["login": hidden]) { one, _ in one }),
+            form(values.merging(["login": hidden]) { one, _ in one }),
             fields: headers
         )
         keepCookies()
@@ -119,33 +119,34 @@ package struct Browser: Sendable {
 
     private mutating func keepCookies() {
         for line in page.head.split(separator: "\r\n") where line.hasPrefix("Set-Cookie: ") {
-            let words = line.dropFirst(12).split(separator: ";").map { $0.drop { $0 == " " } }
-            let pair = words[0].split(
+            let attributes = line.dropFirst(12).split(separator: ";").map { $0.drop { $0 == " " } }
+            let pair = attributes[0].split(
                 separator: "=",
                 maxSplits: 1,
                 omittingEmptySubsequences: false
             )
-            cookies[String(pair[0])] = words.contains("Max-Age=0") ? nil : String(pair[1])
+            cookies[String(pair[0])] = attributes.contains("Max-Age=0") ? nil : String(pair[1])
         }
     }
 
     private var headers: [String] { (cookie.isEmpty ? [] : ["Cookie: a=b; \(cookie)"]) + fields }
 
-    /// What the address holds that the browser is sent to.
+    /// Returns a query or fragment parameter of the redirect URL in the last response.
     package func answer(_ name: String) -> String? {
         header("Location")?.split(whereSeparator: { "?#&".contains($0) })
             .first { $0.hasPrefix(name + "=") }.map { String($0.dropFirst(name.count + 1)) }
     }
 
-    /// Comes to somebody's account by their password.
+    /// Logs in with the user's password and opens My account.
     package mutating func logIn(_ name: String) async throws {
         try await open([:], at: "account")
         try await send(["user": name, "password": "secret-\(name)"])
         try await open([:], at: "account")
     }
 
-    /// Logs in by password, lets the app in, and returns the code that it gets.
-    package mutating func letIn(
+    /// Logs in with the user's password, grants consent to the app, and returns the authorisation
+    /// code.
+    package mutating func authorize(
         _ app: OAuthApp,
         _ name: String,
         _ changes: [String: String] = [:]
@@ -157,7 +158,7 @@ package struct Browser: Sendable {
     }
 }
 
-/// As browsers write a form.
+/// Encodes fields as `application/x-www-form-urlencoded`.
 package func form(_ fields: [String: String]) -> String {
     fields.sorted { $0.key < $1.key }.map { name, value in
         let escaped = value.utf8.map { byte in

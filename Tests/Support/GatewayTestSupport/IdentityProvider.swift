@@ -6,10 +6,11 @@ package import Providers
 import Synchronization
 import Testing
 
-/// Another system that people log in at, on this machine. It knows whoever a test says.
+/// A fake OpenID Connect provider on the loopback interface, which logs in any user that a test
+/// names.
 package final class IdentityProvider: Sendable {
     private struct State: Sendable {
-        /// What each code is worth: once.
+        /// The claims for each authorisation code. A code can be used once.
         var codes: [String: JSONValue] = [:]
         var isDown = false
     }
@@ -23,7 +24,7 @@ package final class IdentityProvider: Sendable {
     package let id: String
     package let issuer: String
 
-    /// As the server's settings name it.
+    /// Returns the server's configuration for this provider.
     package func settings(_ adjust: (inout OpenIDProvider) -> Void = { _ in }) -> OpenIDProvider {
         var provider = OpenIDProvider(
             id: id,
@@ -32,7 +33,7 @@ package final class IdentityProvider: Sendable {
             clientID: "warbler",
             clientSecret: "s3"
         )
-        provider.isInside = true
+        provider.allowsPrivateAddress = true
         adjust(&provider)
         return provider
     }
@@ -63,8 +64,8 @@ package final class IdentityProvider: Sendable {
                 method,
                 "/{path...}",
                 HTTPRoute { request, responder in
-                    let answer = box.provider.withLock { $0 }?.answer(request)
-                    responder.respond(answer ?? HTTPResponse(status: 500, json: []))
+                    let response = box.provider.withLock { $0 }?.response(request)
+                    responder.respond(response ?? HTTPResponse(status: 500, json: []))
                 }
             )
         }
@@ -80,7 +81,7 @@ package final class IdentityProvider: Sendable {
 
     package func setDown(_ isDown: Bool) { state.withLock { $0.isDown = isDown } }
 
-    private func answer(_ request: HTTPRequest) -> HTTPResponse {
+    private func response(_ request: HTTPRequest) -> HTTPResponse {
         let isDown = state.withLock { $0.isDown }
         let body: JSONValue? =
             switch request.parameters["path"] ?? "" {
@@ -123,7 +124,7 @@ package final class IdentityProvider: Sendable {
         Self.claims(of: subject, by: issuer, now: now)
     }
 
-    /// What a provider claims in each of its tokens.
+    /// Returns the claims that every token of a provider contains.
     package static func claims(of subject: String, by issuer: String, now: Int64) -> JSONValue {
         [
             "iss": .string(issuer), "aud": "warbler", "sub": .string(subject),
@@ -131,7 +132,7 @@ package final class IdentityProvider: Sendable {
         ]
     }
 
-    /// Its word that somebody has logged out there.
+    /// Returns a signed back-channel logout token for `subject`.
     package static func logoutToken(
         of subject: String,
         by issuer: String,
@@ -145,7 +146,8 @@ package final class IdentityProvider: Sendable {
         return sign(claims)
     }
 
-    /// Logs somebody in whose browser was sent here, and returns what it goes back with.
+    /// Logs in the user of a browser that was redirected to this provider, and returns the callback
+    /// parameters.
     package func logIn(
         _ subject: String,
         named name: String,

@@ -3,18 +3,18 @@ import Platform
 import Primitives
 import Testing
 
-/// An authenticator app that has read the page that a browser shows.
+/// A fake TOTP authenticator app that reads its secret from the page in a browser.
 package struct Phone: Sendable {
     package let secret: [UInt8]
 
     package init(reading browser: Browser) throws {
-        let mark = "<code>"
-        let start = try #require(browser.text.ranges(of: mark).last?.upperBound)
+        let marker = "<code>"
+        let start = try #require(browser.text.ranges(of: marker).last?.upperBound)
         let text = browser.text[start...].prefix { $0 != "<" }.filter { $0 != " " }
-        let letters = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZ234567")
+        let alphabet = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZ234567")
         var (bytes, held, bits) = ([UInt8](), 0, 0)
-        for letter in text {
-            held = held << 5 | (try #require(letters.firstIndex(of: letter)))
+        for character in text {
+            held = held << 5 | (try #require(alphabet.firstIndex(of: character)))
             bits += 5
             guard bits >= 8 else { continue }
             bits -= 8
@@ -24,9 +24,9 @@ package struct Phone: Sendable {
         secret = bytes
     }
 
-    /// What it shows so many half-minutes from now. Each works once.
+    /// Returns the code for the time `steps` 30-second intervals from now. Each code works once.
     package func code(in steps: Int = 0) -> String {
-        let now = AuthenticatorCode.step(at: WallTime.now)
-        return AuthenticatorCode.code(secret, step: UInt64(Int(now) + steps))
+        let now = TOTP.step(at: WallTime.now)
+        return TOTP.code(secret, step: UInt64(Int(now) + steps))
     }
 }

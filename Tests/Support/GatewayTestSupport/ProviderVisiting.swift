@@ -9,7 +9,7 @@ package protocol ProviderVisiting {}
 extension ProviderVisiting {
     package var now: Int64 { Int64(WallTime.now.milliseconds / 1_000) }
 
-    /// Goes to the provider by the page's link, logs in there, and comes back to the page after.
+    /// Follows the page's link to the provider, logs in there, and follows the redirects back.
     package func visit(
         _ provider: IdentityProvider,
         as subject: String,
@@ -24,8 +24,8 @@ extension ProviderVisiting {
             at: "provider/\(provider.id)"
         )
         browser.page.expect(303)
-        let answer = try provider.logIn(subject, named: name, browser, now: now, more)
-        try await browser.open(answer, at: "callback/\(provider.id)")
+        let callback = try provider.logIn(subject, named: name, browser, now: now, more)
+        try await browser.open(callback, at: "callback/\(provider.id)")
         browser.page.expect(303)
         try await follow(&browser)
     }
@@ -40,8 +40,8 @@ extension ProviderVisiting {
     }
 
     package func linkInAccount(_ browser: Browser) -> String {
-        let mark = "link=yes&amp;login="
-        guard let start = browser.text.ranges(of: mark).first?.upperBound else { return "" }
+        let marker = "link=yes&amp;login="
+        guard let start = browser.text.ranges(of: marker).first?.upperBound else { return "" }
         return String(browser.text[start...].prefix { $0 != "\"" })
     }
 }

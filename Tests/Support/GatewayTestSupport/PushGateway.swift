@@ -6,45 +6,45 @@ package import MatrixModel
 import MultiRaft
 import Partitions
 import Primitives
-package import Pushing
-import Reading
+package import PushDelivery
+import Queries
 import Synchronization
 import Testing
 
-/// The world outside: a push gateway that keeps what it was told, and answers as it is asked to.
+/// A fake push gateway that stores the notifications it receives and returns scripted responses.
 package final class PushGateway: Sendable {
-    private final class Records: Sendable {
+    private final class NotificationInbox: Sendable {
         struct State {
-            var answers: [HTTPResponse] = []
-            var told: [JSONValue] = []
+            var responses: [HTTPResponse] = []
+            var received: [JSONValue] = []
             var waiting: CheckedContinuation<JSONValue, Never>?
-            /// Whoever is told next waits for an answer.
+            /// Whether the response to the next notification is held back.
             var isBusy = false
-            var unanswered: Responder?
+            var heldResponder: Responder?
         }
 
         let state = Mutex(State())
 
         func take(_ notification: JSONValue, _ responder: Responder) {
-            let usual = HTTPResponse(json: Array(#"{"rejected":[]}"#.utf8))
-            let (answer, waiting) = state.withLock { state in
+            let accepted = HTTPResponse(json: Array(#"{"rejected":[]}"#.utf8))
+            let (reply, waiting) = state.withLock { state in
                 let waiting = state.waiting
                 state.waiting = nil
-                if waiting == nil { state.told.append(notification) }
+                if waiting == nil { state.received.append(notification) }
                 if state.isBusy {
                     state.isBusy = false
-                    state.unanswered = responder
+                    state.heldResponder = responder
                     return (HTTPResponse?.none, waiting)
                 }
-                let answer = state.answers.isEmpty ? usual : state.answers.removeFirst()
-                return (answer, waiting)
+                let reply = state.responses.isEmpty ? accepted : state.responses.removeFirst()
+                return (reply, waiting)
             }
-            if let answer { responder.respond(answer) }
+            if let reply { responder.respond(reply) }
             waiting?.resume(returning: notification)
         }
     }
 
-    private let records = Records()
+    private let inbox = NotificationInbox()
     private let server: HTTPServer
     package let url: String
 
@@ -54,9 +54,9 @@ package final class PushGateway: Sendable {
         router.add(
             .post,
             path,
-            HTTPRoute { [records] request, responder in
-                let told = (try? JSONValue(parsing: request.body))?["notification"] ?? .null
-                records.take(told, responder)
+            HTTPRoute { [inbox] request, responder in
+                let received = (try? JSONValue(parsing: request.body))?["notification"] ?? .null
+                inbox.take(received, responder)
             }
         )
         var logger = Logger(label: "gateway")
@@ -71,35 +71,35 @@ package final class PushGateway: Sendable {
 
     package func stop() async { await server.stop(withinMilliseconds: 100) }
 
-    /// What it is told next, or was told and nobody asked for yet.
+    /// Returns the oldest unread notification, or waits for the next one.
     package func next() async -> JSONValue {
         await withCheckedContinuation { continuation in
-            let told = records.state.withLock { state -> JSONValue? in
-                guard state.told.isEmpty else { return state.told.removeFirst() }
+            let received = inbox.state.withLock { state -> JSONValue? in
+                guard state.received.isEmpty else { return state.received.removeFirst() }
                 state.waiting = continuation
                 return nil
             }
-            if let told { continuation.resume(returning: told) }
+            if let received { continuation.resume(returning: received) }
         }
     }
 
-    /// Its next answers; after them it takes everything.
-    package func answer(_ answers: HTTPResponse...) {
-        records.state.withLock { $0.answers += answers }
+    /// Queues the next responses. After these, the gateway accepts every notification.
+    package func reply(_ responses: HTTPResponse...) {
+        inbox.state.withLock { $0.responses += responses }
     }
 
-    /// Its next answer waits until `answerLast`.
-    package func waitWithAnswer() { records.state.withLock { $0.isBusy = true } }
+    /// Holds back the next response until `releaseResponse` is called.
+    package func holdNextResponse() { inbox.state.withLock { $0.isBusy = true } }
 
-    package func answerLast(_ answer: HTTPResponse) {
-        let responder = records.state.withLock { state in
-            defer { state.unanswered = nil }
-            return state.unanswered
+    package func releaseResponse(_ reply: HTTPResponse) {
+        let responder = inbox.state.withLock { state in
+            defer { state.heldResponder = nil }
+            return state.heldResponder
         }
-        responder?.respond(answer)
+        responder?.respond(reply)
     }
 
-    /// The body of `POST /pushers/set`.
+    /// Returns a request body for `POST /pushers/set` that points to this gateway.
     package func pusher(key: String = "key", append: Bool = false) -> String {
         #"{"kind":"http","app_id":"app","pushkey":"\#(key)","app_display_name":"App","#
             + #""device_display_name":"Phone","lang":"en","append":\#(append),"#
@@ -108,21 +108,21 @@ package final class PushGateway: Sendable {
 }
 
 extension TestServer {
-    /// What pushes for this server's users, until it is stopped.
+    /// Returns a push service for this server's users, which runs until it is stopped.
     package func pushing(
         _ settings: PushService.Settings = PushService.Settings()
     ) -> PushService {
         var egress = EgressClient.Settings()
         egress.timeoutMilliseconds = 60_000
-        egress.isAllowedInside = { $0 == IPAddress("127.0.0.1") }
+        egress.isAllowedPrivateAddress = { $0 == IPAddress("127.0.0.1") }
         let (node, gateway) = (node, gateway)
         return PushService(
             settings,
-            reading: gateway.reading,
+            readService: gateway.reading,
             feed: feed,
             client: EgressClient(egress),
             leads: { Set(node.partitions().filter(\.isLeader).map(\.partition)) },
-            isAlone: { true },
+            isSingleNode: { true },
             perform: { (try? await gateway.perform($0, in: $1)) != nil }
         )
     }

@@ -3,21 +3,23 @@ package import MatrixModel
 import Primitives
 import Testing
 
-/// A security key without a case, and the browser in front of it. Both can be told to do wrong, and sign that.
+/// A software WebAuthn authenticator combined with the browser's part of the protocol. Tests can
+/// introduce faults in either, and the faulty data is still correctly signed.
 package struct SoftPasskey: Sendable {
     package var origin = "http://localhost:8008"
     package var host = "localhost"
-    /// Somebody touched it, and typed its PIN.
+    /// The authenticator flags. The defaults are user presence and user verification.
     package var flags: UInt8 = 0b101
     package var id: [UInt8]
-    /// Rises with each answer; nil for one that does not count.
+    /// The signature counter, which increases with each assertion, or nil for an authenticator
+    /// without one.
     package var signCount: UInt32? = 0
     package var type: String?
-    /// More members of the client data.
+    /// Additional JSON members for the client data.
     package var more = ""
-    /// Behind what the data should end with.
+    /// Extra bytes to append to the authenticator data.
     package var trailing: [UInt8] = []
-    /// Takes the place of its own key.
+    /// A COSE key to register instead of the authenticator's own.
     package var publicKey: [UInt8]?
     private let key: SigningKey
 
@@ -28,15 +30,15 @@ package struct SoftPasskey: Sendable {
         )
     }
 
-    /// An Ed25519 key as COSE has it.
+    /// The Ed25519 public key in COSE encoding.
     private var cose: [UInt8] {
         [0xA4, 0x01, 0x01, 0x03, 0x27, 0x20, 0x06, 0x21, 0x58, 0x20] + key.publicKey
     }
 
-    private func clientData(_ wish: JSONValue, _ usual: String) -> [UInt8] {
-        let question = wish["challenge"]?.string ?? ""
+    private func clientData(_ options: JSONValue, _ defaultType: String) -> [UInt8] {
+        let challenge = options["challenge"]?.string ?? ""
         return Array(
-            #"{"type":"\#(type ?? usual)","challenge":"\#(question)","origin":"\#(origin)"\#(more)}"#
+            #"{"type":"\#(type ?? defaultType)","challenge":"\#(challenge)","origin":"\#(origin)"\#(more)}"#
                 .utf8
         )
     }
@@ -48,18 +50,18 @@ package struct SoftPasskey: Sendable {
             + passkey + trailing
     }
 
-    /// What the page's script sends for `navigator.credentials.create`.
-    package func made(for wish: JSONValue) -> String {
+    /// Returns the value that the page's script submits after `navigator.credentials.create`.
+    package func made(for options: JSONValue) -> String {
         let made =
             [UInt8](repeating: 0, count: 16)
             + [UInt8(id.count >> 8), UInt8(truncatingIfNeeded: id.count)] + id + (publicKey ?? cose)
-        return text(clientData(wish, "webauthn.create"), data(1 << 6, made))
+        return text(clientData(options, "webauthn.create"), data(1 << 6, made))
     }
 
-    /// And for `navigator.credentials.get`.
-    package mutating func answer(to wish: JSONValue) throws -> String {
+    /// Returns the value that the page's script submits after `navigator.credentials.get`.
+    package mutating func assertion(to options: JSONValue) throws -> String {
         signCount = signCount.map { $0 + 1 }
-        let (client, data) = (clientData(wish, "webauthn.get"), data(0))
+        let (client, data) = (clientData(options, "webauthn.get"), data(0))
         return text(id, client, data, try key.sign(data + Cipher.sha256(client)))
     }
 

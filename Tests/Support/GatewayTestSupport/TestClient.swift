@@ -1,11 +1,12 @@
 import CNIOLinux
 import Glibc
 
+/// An error of the test HTTP clients.
 package struct ClientError: Error {
     package var message: String
 }
 
-/// A body that is no JSON, with its type.
+/// A request body that is not JSON, with its content type.
 package struct TestFile: Sendable {
     package var type: String
     package var bytes: [UInt8]
@@ -16,7 +17,7 @@ package struct TestFile: Sendable {
     }
 }
 
-/// One HTTP/1.1 exchange over a connection of its own, blocking.
+/// Performs one blocking HTTP/1.1 exchange on a new connection.
 package func exchange(
     _ port: Int,
     _ method: String,
@@ -74,7 +75,8 @@ package func exchange(
     return try response(received)
 }
 
-/// A server that answers nothing fails its test instead of holding it up.
+/// Sets a 30-second receive timeout, so that a server that never responds fails the test instead of
+/// hanging it.
 func giveUpAfterHalfAMinute(_ descriptor: Int32) {
     var limit = timeval(tv_sec: 30, tv_usec: 0)
     setsockopt(

@@ -7,29 +7,29 @@ package import MessageLog
 import MultiRaft
 import Partitions
 package import Primitives
-import Reading
+import Queries
 import Synchronization
 
-/// Three whole servers in this process that were founded together. What their nodes say to each other goes
-/// from memory to memory, unless one is cut off.
+/// An in-process cluster of three complete servers that were bootstrapped together. Peer messages
+/// are delivered in memory unless a node is cut off.
 package final class TestCluster: Sendable {
     package typealias Store = MemoryKeyValueStore
 
-    /// Where a server is in the cluster.
-    package struct Place: Sendable {
+    /// The identity, storage and network connection of one server in the cluster.
+    package struct ServerSlot: Sendable {
         package let id: NodeID
         package let log = Store(families: LogFamilies.all + [.default], durability: .synced)
         package let ring: ClusterRing
-        package fileprivate(set) var mark = Mark(incarnation: 0)
-        fileprivate let wires: Wires
+        package fileprivate(set) var watermark = DurabilityWatermark(bootEpoch: 0)
+        fileprivate let network: MemoryNetwork
 
-        func join(_ node: Node<Store>) { wires.join(node, as: id) }
-        func send(_ letters: [(to: NodeID, message: PeerMessage)]) {
-            wires.carry(letters, from: id)
+        func join(_ node: Node<Store>) { network.join(node, as: id) }
+        func send(_ envelopes: [(to: NodeID, message: PeerMessage)]) {
+            network.carry(envelopes, from: id)
         }
     }
 
-    fileprivate final class Wires: Sendable {
+    fileprivate final class MemoryNetwork: Sendable {
         private struct State: Sendable {
             var nodes: [NodeID: Node<Store>] = [:]
             var cutOff: Set<NodeID> = []
@@ -40,28 +40,28 @@ package final class TestCluster: Sendable {
 
         func cut(_ nodes: Set<NodeID>) { state.withLock { $0.cutOff = nodes } }
 
-        func carry(_ letters: [(to: NodeID, message: PeerMessage)], from sender: NodeID) {
-            for letter in letters {
+        func carry(_ envelopes: [(to: NodeID, message: PeerMessage)], from sender: NodeID) {
+            for envelope in envelopes {
                 let receiver = state.withLock { state in
-                    state.cutOff.contains(sender) || state.cutOff.contains(letter.to)
-                        ? nil : state.nodes[letter.to]
+                    state.cutOff.contains(sender) || state.cutOff.contains(envelope.to)
+                        ? nil : state.nodes[envelope.to]
                 }
-                receiver?.receive(letter.message)
+                receiver?.receive(envelope.message)
             }
         }
     }
 
     package let servers: [TestServer]
-    private let wires: Wires
+    private let network: MemoryNetwork
 
     package static func run(
         _ adjust: (inout GatewaySettings) -> Void = { _ in },
         _ body: (TestCluster) async throws -> Void
     ) async throws {
-        var settings = GatewaySettings(serverName: TestServer.name, rates: .lifted)
+        var settings = GatewaySettings(serverName: TestServer.name, rates: .unlimited)
         settings.registration = .open
         settings.passwordCost = PasswordCost(passes: 1, memoryKiB: 64, lanes: 1)
-        settings.tellsPeople = false
+        settings.sendsServerNotices = false
         adjust(&settings)
         let cluster = try await TestCluster(settings)
         do {
@@ -74,38 +74,39 @@ package final class TestCluster: Sendable {
     }
 
     private init(_ settings: GatewaySettings) async throws {
-        let wires = Wires()
-        self.wires = wires
+        let network = MemoryNetwork()
+        self.network = network
         let ring = ClusterRing.create(
             root: SecretKey([UInt8](repeating: 7, count: 32)),
             milliseconds: 1_700_000_000_000,
             random: { randomBytes($0) }
         )
         let ids = (1...3 as ClosedRange<UInt32>).map { NodeID($0) }
-        let places = try ids.map { id in
-            var place = Place(id: id, ring: ring, wires: wires)
-            var founding = Founding(
+        let slots = try ids.map { id in
+            var slot = ServerSlot(id: id, ring: ring, network: network)
+            var bootstrap = Bootstrap(
                 ClusterID(bytes: ring.clusterID),
                 clock: HybridTimestamp(milliseconds: 1_700_000_000_000)
             )
             for partition in PartitionMap(count: 4).groups {
-                var log = try MessageLog.recover(partition, from: place.log, mark: nil).log
-                try founding.begin(
+                var log = try MessageLog.recover(partition, from: slot.log, watermark: nil).log
+                try bootstrap.begin(
                     &log,
                     as: ReplicaID(of: id),
                     voters: ids.map { ReplicaID(of: $0) }
                 )
             }
-            try place.log.write(founding.rows, sync: true)
-            for entry in founding.marks { place.mark.set(entry) }
-            return place
+            try slot.log.write(bootstrap.rows, sync: true)
+            for entry in bootstrap.watermarks { slot.watermark.set(entry) }
+            return slot
         }
         let reading = ReadSettings(serverName: TestServer.name, incarnation: 1)
-        // Each serves only once there is a majority.
+        // The servers start concurrently, because each one serves requests only once there is a
+        // quorum.
         servers = try await withThrowingTaskGroup(of: (NodeID, TestServer).self) { group in
-            for place in places {
+            for slot in slots {
                 group.addTask {
-                    (place.id, try await TestServer(settings, reading, AccountLimits(), in: place))
+                    (slot.id, try await TestServer(settings, reading, AccountLimits(), in: slot))
                 }
             }
             var started: [(NodeID, TestServer)] = []
@@ -114,16 +115,17 @@ package final class TestCluster: Sendable {
         }
     }
 
-    /// Nothing reaches this server from the others any more, nor them from it.
+    /// Partitions the server with the given index from the others, or heals the partition if
+    /// `number` is nil.
     package func cutOff(_ number: Int?) {
-        wires.cut(number.map { [NodeID(UInt32($0 + 1))] } ?? [])
+        network.cut(number.map { [NodeID(UInt32($0 + 1))] } ?? [])
     }
 
     private func stop() async { for server in servers { await server.stop() } }
 }
 
 extension TestUser {
-    /// The same user, with the same token, at another server of the cluster.
+    /// Returns the same user, with the same token, on another server of the cluster.
     package func at(_ server: TestServer) -> TestUser {
         TestUser(server: server, id: id, token: token)
     }

@@ -1,7 +1,7 @@
 import CNIOLinux
 import Glibc
 
-/// A kept-alive HTTP/1.1 connection, blocking. Not safe for two threads at once.
+/// A blocking HTTP/1.1 keep-alive connection. It is not thread-safe.
 package final class TestConnection {
     private let port: Int
     private var descriptor: Int32 = -1
@@ -11,7 +11,8 @@ package final class TestConnection {
 
     deinit { if descriptor >= 0 { close(descriptor) } }
 
-    /// Throws where the server resets the connection or closes it without an answer.
+    /// Sends a request and returns the response. Throws if the server resets the connection or
+    /// closes it without responding.
     package func ask(
         _ method: String,
         _ path: String,
@@ -23,13 +24,13 @@ package final class TestConnection {
         if let token { head += "Authorization: Bearer \(token)\r\n" }
         if let body { head += "Content-Length: \(body.count)\r\n" }
         send(Array((head + "\r\n").utf8) + (body ?? []))
-        let answer = try read()
-        if answer.closes {
+        let response = try read()
+        if response.closes {
             close(descriptor)
             descriptor = -1
             received = []
         }
-        return (answer.status, answer.body)
+        return (response.status, response.body)
     }
 
     private func open() throws {
@@ -61,7 +62,7 @@ package final class TestConnection {
             let count = bytes[sent...].withUnsafeBytes {
                 Glibc.send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL))
             }
-            // A refused body is not taken to its end: the answer is there to read.
+            // The server may stop reading a body that it rejects. The response can still be read.
             guard count > 0 else { return }
             sent += count
         }

@@ -6,13 +6,15 @@ import Partitions
 package import Primitives
 import Projections
 
-/// What a server has recorded, seen from below.
+/// Direct access to a server's stored state.
 extension TestServer {
     private var partitions: [PartitionID] { node.map.groups }
 
-    /// Returns once the partitions owe each other nothing: every message in an outbox is folded by
-    /// its target, those that are due to be forgotten are, and nobody asks for keys. From then on
-    /// only a client can change a row.
+    /// Waits until the partitions have no pending work.
+    ///
+    /// On return, every outbox message has been applied by its target, the messages that are due
+    /// for deletion are deleted, and no partition needs more keys. After that, only a client
+    /// request can change a row.
     package func settle() async throws {
         for _ in 0..<50_000 {
             try await node.readBarrier(partitions)
@@ -21,8 +23,8 @@ extension TestServer {
         throw ClientError(message: "the partitions never came to rest")
     }
 
-    /// Messages that an outbox forgets together.
-    private static let forgottenAtOnce = 64
+    /// The number of delivered messages that an outbox deletes in one batch.
+    private static let deletionBatchSize = 64
 
     private func isSettled() throws -> Bool {
         let view = node.view()
@@ -38,15 +40,15 @@ extension TestServer {
                 kept[target, default: 0] += 1
                 return true
             }
-            guard kept.values.allSatisfy({ $0 < Self.forgottenAtOnce }) else { return false }
+            guard kept.values.allSatisfy({ $0 < Self.deletionBatchSize }) else { return false }
             guard node.map.all.contains(source) else { continue }
             let keys = try from.keyBlock().ranges.reduce(0) { $0 + $1.count }
-            guard keys >= HostSettings().keysLow else { return false }
+            guard keys >= SchedulerSettings().keysLow else { return false }
         }
         return true
     }
 
-    /// Every row there is, the applied positions of all partitions among them.
+    /// Returns all rows of the state store, including the applied index of each partition.
     package func rows() throws -> [[UInt8]: [UInt8]] {
         var rows: [[UInt8]: [UInt8]] = [:]
         try state.scan(
@@ -61,7 +63,7 @@ extension TestServer {
         return rows
     }
 
-    /// How far each partition has come: any entry that was recorded shows here.
+    /// Returns the applied index of each partition. Every applied log entry changes the result.
     package func positions() -> [PartitionID: LogIndex] {
         Dictionary(uniqueKeysWithValues: partitions.map { ($0, node.applied($0)) })
     }

@@ -18,12 +18,13 @@ import Partitions
 import Platform
 import Primitives
 import Projections
-package import Reading
+package import Queries
 import Synchronization
 package import Testing
 import WebUI
 
-/// A whole server in this process: a node on in-memory stores, its gateway, and HTTP on loopback.
+/// A complete in-process server for tests: a node with in-memory stores, its gateway, and an HTTP
+/// listener on the loopback interface.
 package final class TestServer: Sendable {
     package static let name = "test.example"
 
@@ -34,8 +35,8 @@ package final class TestServer: Sendable {
     package let accounts: AccountService
     package let services: ClientServices
     package let port: Int
-    /// Failures the server called its own.
-    package let troubles: Troubles
+    /// The internal errors that the server reported. `run` fails the test if any remain.
+    package let internalErrors: ErrorLog
     private let http: HTTPServer
     package let node: Node<MemoryKeyValueStore>
     package let feed: ChangeFeed
@@ -43,16 +44,17 @@ package final class TestServer: Sendable {
     private let client = WorkerPool(threads: 4)
     private let files = NSTemporaryDirectory() + "/media-\(UUID().uuidString)"
 
-    /// Uploaded files on its disk.
+    /// The digests of the uploaded files on the server's disk.
     package var storedFiles: [Digest] {
-        (0...UInt8.max).flatMap { BlobFolder(of: files).names(beginningWith: $0) }
+        (0...UInt8.max).flatMap { BlobDirectory(of: files).names(beginningWith: $0) }
     }
 
-    package final class Troubles: Sendable {
+    /// A thread-safe list of the internal errors that a server reported.
+    package final class ErrorLog: Sendable {
         private let list = Mutex<[String]>([])
         package func add(_ text: String) { list.withLock { $0.append(text) } }
         package var all: [String] { list.withLock { $0 } }
-        /// What a test expected.
+        /// Removes and returns all errors. A test calls this for errors that it expects.
         package func take() -> [String] {
             list.withLock { list in
                 defer { list = [] }
@@ -61,7 +63,7 @@ package final class TestServer: Sendable {
         }
     }
 
-    /// Runs `body` with a fresh server and stops it after.
+    /// Runs `body` with a new server and then stops the server.
     package static func run(
         _ adjust: (inout GatewaySettings) -> Void = { _ in },
         accounts: AccountLimits = AccountLimits(),
@@ -69,12 +71,12 @@ package final class TestServer: Sendable {
         hasPresence: Bool = false,
         _ body: (TestServer) async throws -> Void
     ) async throws {
-        var settings = GatewaySettings(serverName: name, rates: .lifted)
+        var settings = GatewaySettings(serverName: name, rates: .unlimited)
         settings.registration = .open
         settings.passwordCost = PasswordCost(passes: 1, memoryKiB: 64, lanes: 1)
         settings.publicBaseURL = "http://localhost:8008"
-        // Most people here log in twice, and none of them wants one more room for it.
-        settings.tellsPeople = false
+        // Many tests log a user in twice, and a new-device notice would add an unexpected room.
+        settings.sendsServerNotices = false
         adjust(&settings)
         var readSettings = ReadSettings(serverName: name, incarnation: 1)
         adjustReading(&readSettings)
@@ -90,16 +92,18 @@ package final class TestServer: Sendable {
             await server.stop()
             throw error
         }
-        #expect(server.troubles.all.isEmpty)
+        #expect(server.internalErrors.all.isEmpty)
         await server.stop()
     }
 
-    /// - Parameter place: Its own in a cluster; nil for a server by itself.
+    /// Creates and starts a server.
+    ///
+    /// - Parameter slot: The server's slot in a cluster, or nil for a single node.
     package init(
         _ settings: GatewaySettings,
         _ readSettings: ReadSettings,
         _ accounts: AccountLimits,
-        in place: TestCluster.Place? = nil,
+        in slot: TestCluster.ServerSlot? = nil,
         hasPresence: Bool = false
     ) async throws {
         let pool = WorkerPool(threads: 3)
@@ -109,18 +113,18 @@ package final class TestServer: Sendable {
         nodeSettings.accounts = accounts
         node = Node(
             settings: nodeSettings,
-            log: place?.log
+            log: slot?.log
                 ?? MemoryKeyValueStore(families: LogFamilies.all + [.default], durability: .synced),
             state: state,
-            ring: place?.ring
+            ring: slot?.ring
                 ?? ClusterRing.create(
                     root: SecretKey([UInt8](repeating: 7, count: 32)),
                     milliseconds: 1_700_000_000_000,
                     random: { randomBytes($0) }
                 ),
             entropy: { randomBytes($0) },
-            writeMark: { _ in },
-            send: { place?.send($0) },
+            writeWatermark: { _ in },
+            send: { slot?.send($0) },
             publish: { applied in
                 for one in applied {
                     feed.publish(one.changes, partition: one.partition, applied: one.applied)
@@ -128,13 +132,14 @@ package final class TestServer: Sendable {
             },
             failed: { Issue.record("the node failed: \($0)") }
         )
-        place?.join(node)
-        let (starting, mark) = (node, place?.mark)
-        // One of three that begin together waits for another, and must not have the threads that start that one.
+        slot?.join(node)
+        let (starting, watermark) = (node, slot?.watermark)
+        // In a cluster, starting a node blocks until another node has started. It uses its own
+        // thread so that it does not occupy the threads that the other node needs.
         let started: Result<Void, any Error> = await withCheckedContinuation { continuation in
-            let thread = OwnThread {
+            let thread = DedicatedThread {
                 continuation.resume(
-                    returning: Result { _ = try starting.start(mark: mark) { _ in } }
+                    returning: Result { _ = try starting.start(watermark: watermark) { _ in } }
                 )
             }
             thread.start()
@@ -148,24 +153,24 @@ package final class TestServer: Sendable {
             node,
             settings: readSettings,
             feed: feed,
-            presence: hasPresence ? PresenceBoard(node) : nil
+            presence: hasPresence ? PresenceTracker(node) : nil
         )
-        let troubles = Troubles()
-        self.troubles = troubles
+        let internalErrors = ErrorLog()
+        self.internalErrors = internalErrors
         gateway = Gateway(
             settings: settings,
             node: GatewayNode(node),
             pool: pool,
             reading: reading,
-            report: { troubles.add("\($1): \($0)") }
+            report: { internalErrors.add("\($1): \($0)") }
         )
         self.accounts = AccountService(gateway)
         services = ClientServices(
             self.accounts,
             media: MediaLibrary(
-                try BlobFolder(files),
+                try BlobDirectory(files),
                 Thumbnailer(
-                    in: try BlobFolder(files + "/thumbnails"),
+                    in: try BlobDirectory(files + "/thumbnails"),
                     under: SecretKey(drawnBy: randomBytes)
                 )
             )
@@ -195,7 +200,7 @@ package final class TestServer: Sendable {
         try? FileManager.default.removeItem(atPath: files)
     }
 
-    // MARK: Asking
+    // MARK: Requests
 
     package func ask(
         _ method: String,
@@ -228,30 +233,30 @@ package final class TestServer: Sendable {
         }
     }
 
-    /// Registers a user of a server that wants the token "tea".
+    /// Registers a user on a server that requires the registration token "tea".
     package func registered(_ name: String) async throws -> TestUser {
         try await user(name, auth: #"{"type":"m.login.registration_token","token":"tea"}"#)
     }
 
-    /// Registers a user and returns what they do everything with.
+    /// Registers a user with the password `secret-NAME` and returns a client for that user.
     package func user(
         _ name: String,
         auth: String = #"{"type":"m.login.dummy"}"#
     ) async throws -> TestUser {
-        let answer = try await ask(
+        let response = try await ask(
             "POST",
             "/_matrix/client/v3/register",
             #"{"username":"\#(name)","password":"secret-\#(name)","auth":\#(auth)}"#
         ).expect(200)
         return TestUser(
             server: self,
-            id: try #require(answer["user_id"]?.string),
-            token: try #require(answer["access_token"]?.string)
+            id: try #require(response["user_id"]?.string),
+            token: try #require(response["access_token"]?.string)
         )
     }
 }
 
-/// Somebody with a token.
+/// A test client for one user and one access token.
 package struct TestUser: Sendable {
     package let server: TestServer
     package let id: String
@@ -290,10 +295,10 @@ package struct TestUser: Sendable {
         try #require(try await post("/createRoom", body)["room_id"]?.string)
     }
 
-    /// The same user on another device.
+    /// Logs the same user in on a new device.
     package func secondDevice() async throws -> TestUser {
         let name = id.dropFirst().prefix { $0 != ":" }
-        let answer = try await server.ask(
+        let response = try await server.ask(
             "POST",
             "/_matrix/client/v3/login",
             #"{"type":"m.login.password","user":"\#(name)","password":"secret-\#(name)"}"#
@@ -301,7 +306,7 @@ package struct TestUser: Sendable {
         return TestUser(
             server: server,
             id: id,
-            token: try #require(answer["access_token"]?.string)
+            token: try #require(response["access_token"]?.string)
         )
     }
 
@@ -311,14 +316,15 @@ package struct TestUser: Sendable {
         in room: String,
         transaction: String = "t1"
     ) async throws -> String {
-        let answer = try await put(
+        let response = try await put(
             "/rooms/\(room)/send/m.room.message/\(transaction)",
             #"{"msgtype":"m.text","body":"\#(text)"}"#
         )
-        return try #require(answer["event_id"]?.string)
+        return try #require(response["event_id"]?.string)
     }
 }
 
+/// An HTTP response that a test client received.
 package struct TestResponse: Sendable {
     package let status: Int
     package let head: String
@@ -326,7 +332,7 @@ package struct TestResponse: Sendable {
 
     package var json: JSONValue { (try? JSONValue(parsing: body)) ?? .null }
     package var text: String { "\(status) \(String(decoding: body, as: UTF8.self))" }
-    /// For people, not for clients.
+    /// Whether the body is an HTML page rather than JSON.
     package var isPage: Bool { body.starts(with: Array("<!doctype html>".utf8)) }
     package var errorCode: String { json["errcode"]?.string ?? "" }
 

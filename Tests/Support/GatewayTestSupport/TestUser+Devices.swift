@@ -8,7 +8,7 @@ extension TestUser {
         }
     }
 
-    /// What puts a device to sleep.
+    /// Returns a request body that uploads a dehydrated device.
     package func dehydrated(_ device: String) -> String {
         let keys = #""algorithms":[],"dehydrated":true,"keys":{},"signatures":{}"#
         return

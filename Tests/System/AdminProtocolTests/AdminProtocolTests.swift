@@ -3,10 +3,11 @@ import Foundation
 import Synchronization
 import Testing
 
-@Suite("Administration values")
+/// Tests of the JSON encoding of admin values and messages.
+@Suite("Admin protocol JSON")
 struct AdminValueTests {
     @Test(
-        "What is written reads back",
+        "A value survives a round trip through compact and indented JSON",
         arguments: [
             AdminValue.null, true, 0, -5, .number(1.5), "", "a\"\\\n\u{1}ä𝄞\u{7F}", [],
             [1, [2, nil]],
@@ -20,7 +21,7 @@ struct AdminValueTests {
     }
 
     @Test(
-        "Escapes",
+        "The parser decodes JSON escape sequences, including surrogate pairs",
         arguments: [
             (#""\u0041\n\/""#, "A\n/"), (#""\ud834\udd1e""#, "𝄞"),
             (#""\b\f\r\t""#, "\u{8}\u{C}\r\t"),
@@ -31,7 +32,7 @@ struct AdminValueTests {
     }
 
     @Test(
-        "What is no JSON",
+        "The parser rejects invalid or too deeply nested JSON",
         arguments: [
             "", "{", "[1,]", "{\"a\"}", "{\"a\":1,}", "tru", "1 2", "\"a", "\"\\x\"", "\"\\ud800\"",
             "\"\\ud800\\u0041\"", "-", "\"\u{1}\"", "{a:1}", "\"\\u12", "\"\\u+123\"", "nan",
@@ -42,7 +43,7 @@ struct AdminValueTests {
         #expect(throws: AdminParseError.self) { try AdminValue(parsing: text) }
     }
 
-    @Test("Messages read back")
+    @Test("Requests and replies survive a round trip, and malformed requests are rejected")
     func messages() throws {
         let request = AdminRequest(command: "user.create", arguments: ["name": "alice"])
         #expect(try AdminRequest(line: Array(request.line.utf8)) == request)
@@ -57,14 +58,14 @@ struct AdminValueTests {
     }
 }
 
-@Suite("Administration socket")
+@Suite("Admin socket")
 struct AdminSocketTests {
     private func path() -> String {
         NSTemporaryDirectory() + "/w\(UUID().uuidString.prefix(8)).sock"
     }
 
-    @Test("A request is answered, with progress before")
-    func conversation() throws {
+    @Test("A client receives the progress lines and then the result of its request")
+    func progressAndResult() throws {
         let path = path()
         let server = try AdminSocketServer(path: path) { request, progress in
             progress(["step": 1])
@@ -74,26 +75,26 @@ struct AdminSocketTests {
         server.start()
         defer { server.stop() }
         var steps: [AdminValue] = []
-        let answer = try AdminClient(socketPath: path).call(
+        let response = try AdminClient(socketPath: path).call(
             AdminRequest(command: "status", arguments: ["x": 1])
         ) { steps.append($0) }
-        #expect(answer["echo"]?.string == "status")
-        #expect(answer["arguments"] == ["x": 1])
+        #expect(response["echo"]?.string == "status")
+        #expect(response["arguments"] == ["x": 1])
         #expect(steps == [["step": 1], ["step": 2]])
     }
 
-    @Test("A list is read however long it is: users may have filled it")
-    func longAnswer() throws {
+    @Test("A client reads a response that exceeds the size limit for requests")
+    func longResponse() throws {
         let path = path()
         let long = AdminValue.string(String(repeating: "𝄞", count: 5 << 20))
         let server = try AdminSocketServer(path: path) { _, _ in long }
         server.start()
         defer { server.stop() }
-        let answer = try AdminClient(socketPath: path).call(AdminRequest(command: "report.list"))
-        #expect(answer.string?.utf8.count == 20 << 20)
+        let response = try AdminClient(socketPath: path).call(AdminRequest(command: "report.list"))
+        #expect(response.string?.utf8.count == 20 << 20)
     }
 
-    @Test("A failure keeps its code")
+    @Test("A handler's failure reaches the client with its error code")
     func failure() throws {
         let path = path()
         let server = try AdminSocketServer(path: path) {
@@ -114,25 +115,25 @@ struct AdminSocketTests {
         }
     }
 
-    @Test("Many clients at once are all answered")
+    @Test("Each of 40 concurrent requests receives its own response")
     func manyClients() throws {
         let path = path()
         let server = try AdminSocketServer(path: path) { request, _ in request.arguments }
         server.start()
         defer { server.stop() }
-        let answered = Mutex(0)
+        let succeeded = Mutex(0)
         DispatchQueue.concurrentPerform(iterations: 40) { number in
             let request = AdminRequest(
                 command: "echo",
                 arguments: ["n": .integer(Int64(number))]
             )
-            let answer = try? AdminClient(socketPath: path).call(request)
-            if answer == request.arguments { answered.withLock { $0 += 1 } }
+            let response = try? AdminClient(socketPath: path).call(request)
+            if response == request.arguments { succeeded.withLock { $0 += 1 } }
         }
-        #expect(answered.withLock(\.self) == 40)
+        #expect(succeeded.withLock(\.self) == 40)
     }
 
-    @Test("The socket belongs to its owner, and goes away with the server")
+    @Test("The socket file has mode 0600 and is deleted when the server stops")
     func mode() throws {
         let path = path()
         let server = try AdminSocketServer(path: path) { _, _ in nil }
@@ -143,8 +144,8 @@ struct AdminSocketTests {
         #expect(!FileManager.default.fileExists(atPath: path))
     }
 
-    @Test("A left-over socket is replaced; one in use is not")
-    func leftOver() throws {
+    @Test("A new server replaces a stale socket file but not one that is in use")
+    func staleSocket() throws {
         let path = path()
         do { _ = try UnixSocket.listen(at: path) }
         #expect(FileManager.default.fileExists(atPath: path))
@@ -155,7 +156,7 @@ struct AdminSocketTests {
         #expect(try AdminClient(socketPath: path).call(AdminRequest(command: "x")) == .null)
     }
 
-    @Test("Nobody listening is told apart from a broken conversation")
+    @Test("A missing socket is reported as unreachable, and an overlong socket path is rejected")
     func unreachable() throws {
         do throws(AdminClient.Problem) {
             _ = try AdminClient(socketPath: path()).call(AdminRequest(command: "x"))
@@ -170,7 +171,7 @@ struct AdminSocketTests {
         #expect(throws: SocketError.self) { try AdminSocketServer(path: long) { _, _ in nil } }
     }
 
-    @Test("Garbage is answered and does not end the conversation")
+    @Test("A malformed request returns an error and leaves the connection usable")
     func garbage() throws {
         let path = path()
         let server = try AdminSocketServer(path: path) { _, _ in "fine" }

@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Configuration")
 struct ConfigurationTests {
-    /// Loads `yaml` as if it were the file `warbler.yaml` in a folder of its own.
+    /// Loads `yaml` as if it were the file `warbler.yaml` in its own directory.
     private func load(
         _ yaml: String,
         environment: [String: String] = [:],
@@ -25,10 +25,10 @@ struct ConfigurationTests {
         }
     }
 
-    @Test("The printed default file reads back as the defaults")
+    @Test("The printed default file loads as the default configuration")
     func defaultsRoundTrip() {
-        let (configuration, complaints) = load(Configuration.defaultText)
-        #expect(complaints == [])
+        let (configuration, errors) = load(Configuration.defaultText)
+        #expect(errors == [])
         #expect(configuration == Configuration())
         #expect(load(Configuration().text(commented: false)).configuration == Configuration())
     }
@@ -41,7 +41,7 @@ struct ConfigurationTests {
         }
     }
 
-    @Test("Every key is documented, or stands beside one that is, and shown in the file")
+    @Test("Every setting is documented and appears in the default file")
     func everyKeyIsShown() {
         let text = Configuration.defaultText
         for section in ConfigurationSchema.sections {
@@ -54,7 +54,7 @@ struct ConfigurationTests {
         }
     }
 
-    @Test("Every number of a setting has its unit in its name or is a count")
+    @Test("Every numeric setting has its unit in its name or is a count")
     func numbersHaveUnits() {
         let units = ["bytes", "seconds", "days", "per_second", "characters", "port"]
         let counts = [
@@ -69,9 +69,9 @@ struct ConfigurationTests {
         }
     }
 
-    @Test("Values of each kind are read")
+    @Test("Values of every type are parsed")
     func kinds() {
-        let (configuration, complaints) = load(
+        let (configuration, errors) = load(
             """
             server:
               name: chat.example.org:8448
@@ -85,7 +85,7 @@ struct ConfigurationTests {
             metrics: {serve: "off"}
             """
         )
-        #expect(complaints == [])
+        #expect(errors == [])
         #expect(configuration.server.name == "chat.example.org:8448")
         #expect(configuration.server.defaultRoomVersion == .v12)
         #expect(
@@ -103,24 +103,24 @@ struct ConfigurationTests {
     }
 
     @Test(
-        "Clients are told of OAuth where they find the login page by HTTPS, or on this machine",
+        "OAuth is advertised only if the public base URL uses HTTPS or a loopback host",
         arguments: [
             (nil, false), ("http://chat.example.org", false), ("http://localhost.evil.org", false),
             ("https://chat.example.org", true), ("http://localhost:8008", true),
             ("http://[::1]", true), ("http://127.0.0.1/matrix", true),
         ] as [(String?, Bool)]
     )
-    func oauth(address: String?, isTold: Bool) {
+    func oauth(address: String?, isAdvertised: Bool) {
         var configuration = Configuration()
         configuration.server.publicBaseURL = address
-        #expect((configuration.oauthObstacle == nil) == isTold)
+        #expect((configuration.oauthDisabledReason == nil) == isAdvertised)
     }
 
-    @Test("As many partitions may be configured as can be numbered, and not one more")
+    @Test("The partition count is accepted up to its maximum and rejected above it")
     func partitionsMax() {
         let max = PartitionMap.countMax
-        let (most, complaints) = load("server:\n  name: a.example\npartitions:\n  count: \(max)")
-        #expect(complaints == [])
+        let (most, errors) = load("server:\n  name: a.example\npartitions:\n  count: \(max)")
+        #expect(errors == [])
         #expect(PartitionMap(count: most.partitions.count).all.count == max)
         #expect(
             load("server:\n  name: a.example\npartitions:\n  count: \(max + 1)").complaints == [
@@ -130,7 +130,7 @@ struct ConfigurationTests {
     }
 
     @Test(
-        "A mistake is named with its line and the nearest key",
+        "A configuration error gives the line and suggests the nearest key",
         arguments: [
             (
                 "server:\n  nmae: x",
@@ -195,32 +195,35 @@ struct ConfigurationTests {
             ),
         ]
     )
-    func mistakes(yaml: String, complaint: String) {
-        #expect(load(yaml).complaints == [complaint])
+    func mistakes(yaml: String, message: String) {
+        #expect(load(yaml).complaints == [message])
     }
 
-    @Test("Broken YAML names its line", arguments: ["server: {", "a: b: c", "server:\n\tname: x"])
+    @Test(
+        "A YAML syntax error gives its location",
+        arguments: ["server: {", "a: b: c", "server:\n\tname: x"]
+    )
     func brokenYAML(yaml: String) {
-        let complaints = load(yaml).complaints
-        #expect(complaints.count == 1)
-        #expect(complaints[0].hasPrefix("warbler.yaml:"))
-        #expect(complaints[0].contains("invalid YAML"))
+        let errors = load(yaml).complaints
+        #expect(errors.count == 1)
+        #expect(errors[0].hasPrefix("warbler.yaml:"))
+        #expect(errors[0].contains("invalid YAML"))
     }
 
-    @Test("A key given twice is an error")
+    @Test("A duplicate key is an error")
     func duplicateKeys() {
-        let complaints = load("server:\n  name: a\n  name: b\n").complaints
-        #expect(complaints.count == 1)
-        #expect(complaints[0].contains("duplicate keys in a mapping: name"))
+        let errors = load("server:\n  name: a\n  name: b\n").complaints
+        #expect(errors.count == 1)
+        #expect(errors[0].contains("duplicate keys in a mapping: name"))
     }
 
-    @Test("All mistakes are told at once")
+    @Test("All configuration errors are reported together")
     func allAtOnce() {
-        let complaints = load("server: {nmae: x}\nlogging: {level: loud}\nkyes: {}").complaints
-        #expect(complaints.count == 3)
+        let errors = load("server: {nmae: x}\nlogging: {level: loud}\nkyes: {}").complaints
+        #expect(errors.count == 3)
     }
 
-    @Test("The environment wins over the file, and flags over both")
+    @Test("Environment variables override the file, and flags override both")
     func precedence() {
         let yaml = "server: {name: file.example}"
         let environment = [
@@ -228,8 +231,8 @@ struct ConfigurationTests {
             "WARBLER_ROOT_KEY": "not a setting", "PATH": "/bin",
             "WARBLER_NETWORK__TRUSTED_PROXIES": "10.0.0.1, 10.0.0.2",
         ]
-        let (configuration, complaints) = load(yaml, environment: environment)
-        #expect(complaints == [])
+        let (configuration, errors) = load(yaml, environment: environment)
+        #expect(errors == [])
         #expect(configuration.server.name == "env.example")
         #expect(configuration.limits.bodyBytes == 2 << 20)
         #expect(configuration.network.trustedProxies.count == 2)
@@ -250,17 +253,17 @@ struct ConfigurationTests {
         #expect(load("", overrides: [("keys.command", "[unclosed")]).complaints.count == 1)
     }
 
-    @Test("A misspelt variable is an error too")
+    @Test("A misspelt environment variable is an error")
     func misspeltVariable() {
-        let complaints = load("", environment: ["WARBLER_SERVER__NMAE": "x"]).complaints
+        let errors = load("", environment: ["WARBLER_SERVER__NMAE": "x"]).complaints
         #expect(
-            complaints == [
+            errors == [
                 "WARBLER_SERVER__NMAE: unknown setting `server.nmae`; did you mean `server.name`?"
             ]
         )
     }
 
-    @Test("Listeners can be changed and added from outside, without gaps")
+    @Test("Environment variables can change and add listeners, but cannot skip an index")
     func listenersByVariable() {
         let changed = load(
             "",
@@ -273,7 +276,7 @@ struct ConfigurationTests {
     }
 
     @Test(
-        "Plain HTTP is for loopback, or for behind a proxy",
+        "Plain HTTP is allowed only on a loopback address or behind a proxy",
         arguments: [
             ("127.0.0.1", false, true), ("127.5.0.1", false, true), ("::1", false, true),
             ("localhost", false, true), ("0.0.0.0", false, false), ("::", false, false),
@@ -281,27 +284,27 @@ struct ConfigurationTests {
             ("0.0.0.0", true, true),
         ]
     )
-    func plainHTTP(address: String, behindProxy: Bool, isFine: Bool) {
+    func plainHTTP(address: String, behindProxy: Bool, isValid: Bool) {
         let yaml = "listen: [{address: \"\(address)\", behind_proxy: \(behindProxy)}]"
-        #expect(load(yaml).complaints.isEmpty == isFine)
+        #expect(load(yaml).complaints.isEmpty == isValid)
     }
 
-    @Test("Whoever serves behind a proxy says which one; by default one on the same machine")
+    @Test("A listener behind a proxy requires trusted proxies, which default to loopback")
     func proxies() {
         let listen = "listen: [{address: 0.0.0.0, behind_proxy: true}]"
-        let (configuration, complaints) = load(listen)
-        #expect(complaints == [])
+        let (configuration, errors) = load(listen)
+        #expect(errors == [])
         #expect(configuration.network.trustedProxies.contains { "\($0)" == "127.0.0.0/8" })
         #expect(load(listen + "\nnetwork: {trusted_proxies: []}").complaints.count == 1)
     }
 
-    @Test("All people may come through one proxy")
+    @Test("By default, one trusted proxy may use all connections")
     func proxiedConnections() {
         let limits = Configuration().limits
         #expect(limits.connectionsPerTrustedAddress >= limits.connections)
     }
 
-    @Test("TLS needs both halves")
+    @Test("TLS requires both a certificate and a key")
     func tlsHalves() {
         let half = load("listen: [{address: 0.0.0.0, tls_certificate_file: c.pem}]")
         #expect(half.complaints.count == 1)
@@ -312,7 +315,7 @@ struct ConfigurationTests {
         #expect(whole.configuration.listen[0].usesTLS)
     }
 
-    @Test("Nothing named like switching encryption off exists")
+    @Test("No setting has a name that suggests disabling encryption")
     func encryptionCannotBeSwitchedOff() {
         // The first exception enables encryption. The second is restricted to loopback LDAP servers.
         let exceptions = ["server.encrypt_new_rooms", "ldap.allow_plaintext"]
@@ -323,7 +326,7 @@ struct ConfigurationTests {
     }
 
     @Test(
-        "Server names",
+        "Only valid server names are accepted",
         arguments: [
             ("example.org", true), ("localhost", true), ("10.0.0.1:8448", true), ("[::1]", true),
             ("[::1]:443", true), ("a:0", false), ("a:b", false), ("", false), ("a b", false),
@@ -331,22 +334,22 @@ struct ConfigurationTests {
             (String(repeating: "a", count: 231), false),
         ]
     )
-    func serverNames(name: String, isFine: Bool) {
-        #expect(load("server: {name: \"\(name)\"}").complaints.isEmpty == isFine)
+    func serverNames(name: String, isValid: Bool) {
+        #expect(load("server: {name: \"\(name)\"}").complaints.isEmpty == isValid)
     }
 }
 
 @Suite("Configuration files")
 struct ConfigurationFileTests {
-    private func withFolder(_ body: (String) throws -> Void) throws {
-        let folder = FileManager.default.temporaryDirectory
+    private func withDirectory(_ body: (String) throws -> Void) throws {
+        let directory = FileManager.default.temporaryDirectory
             .appendingPathComponent("configuration-\(UUID().uuidString)").path
         try FileManager.default.createDirectory(
-            atPath: folder,
+            atPath: directory,
             withIntermediateDirectories: true
         )
-        defer { try? FileManager.default.removeItem(atPath: folder) }
-        try body(folder)
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        try body(directory)
     }
 
     private func write(_ text: String, to path: String, mode: Int = 0o600) throws {
@@ -354,24 +357,24 @@ struct ConfigurationFileTests {
         try FileManager.default.setAttributes([.posixPermissions: mode], ofItemAtPath: path)
     }
 
-    @Test("Relative paths start at the file's folder")
+    @Test("Relative paths are resolved against the file's directory")
     func relativePaths() throws {
-        try withFolder { folder in
-            try write("data: {directory: d}\nkeys: {path: /k}", to: folder + "/w.yaml")
-            let configuration = try Configuration.load(file: folder + "/w.yaml")
-            #expect(configuration.data.directory == folder + "/d")
+        try withDirectory { directory in
+            try write("data: {directory: d}\nkeys: {path: /k}", to: directory + "/w.yaml")
+            let configuration = try Configuration.load(file: directory + "/w.yaml")
+            #expect(configuration.data.directory == directory + "/d")
             #expect(configuration.keys.path == "/k")
-            #expect(configuration.adminSocketPath == folder + "/d/admin.sock")
+            #expect(configuration.adminSocketPath == directory + "/d/admin.sock")
         }
     }
 
-    @Test("A registration token comes from its file and shows nowhere")
+    @Test("A registration token is read from its file and never printed")
     func tokenFile() throws {
-        try withFolder { folder in
-            try write("s3cret-token\nmore", to: folder + "/token")
+        try withDirectory { directory in
+            try write("s3cret-token\nmore", to: directory + "/token")
             let yaml = "server: {registration: token, registration_token_file: token}"
-            try write(yaml, to: folder + "/w.yaml")
-            let configuration = try Configuration.load(file: folder + "/w.yaml")
+            try write(yaml, to: directory + "/w.yaml")
+            let configuration = try Configuration.load(file: directory + "/w.yaml")
             #expect(configuration.server.registrationToken?.revealed == "s3cret-token")
             var dumped = ""
             dump(configuration, to: &dumped)
@@ -381,27 +384,27 @@ struct ConfigurationFileTests {
         }
     }
 
-    @Test("A token file that others can read is refused")
+    @Test("A token file that other users can read is rejected")
     func openTokenFile() throws {
-        try withFolder { folder in
-            try write("t", to: folder + "/token", mode: 0o644)
+        try withDirectory { directory in
+            try write("t", to: directory + "/token", mode: 0o644)
             let yaml = "server: {registration: token, registration_token_file: token}"
-            try write(yaml, to: folder + "/w.yaml")
+            try write(yaml, to: directory + "/w.yaml")
             #expect(throws: ConfigurationErrors.self) {
-                try Configuration.load(file: folder + "/w.yaml")
+                try Configuration.load(file: directory + "/w.yaml")
             }
         }
     }
 
-    @Test("A missing file, a folder and bad UTF-8 are named")
+    @Test("A missing file, a directory and invalid UTF-8 each cause a configuration error")
     func unreadable() throws {
-        try withFolder { folder in
-            for path in [folder + "/none.yaml", folder] {
+        try withDirectory { directory in
+            for path in [directory + "/none.yaml", directory] {
                 #expect(throws: ConfigurationErrors.self) { try Configuration.load(file: path) }
             }
-            try Data([0xFF, 0xFE, 0x00]).write(to: URL(fileURLWithPath: folder + "/bad.yaml"))
+            try Data([0xFF, 0xFE, 0x00]).write(to: URL(fileURLWithPath: directory + "/bad.yaml"))
             #expect(throws: ConfigurationErrors.self) {
-                try Configuration.load(file: folder + "/bad.yaml")
+                try Configuration.load(file: directory + "/bad.yaml")
             }
         }
     }

@@ -1,19 +1,19 @@
 import Configuration
 import Testing
 
-@Suite("Settings of an LDAP directory")
+@Suite("LDAP settings")
 struct LDAPConfigurationTests {
-    private func complaints(_ settings: String) -> [String] {
+    private func errorMessages(_ settings: String) -> [String] {
         do throws(ConfigurationErrors) {
             _ = try Configuration.load(yaml: "ldap: {\(settings)}", named: "warbler.yaml")
             return []
         } catch { return error.errors.map(\.message) }
     }
 
-    private let enough = "base: \"dc=a\", uris"
+    private let requiredSettings = "base: \"dc=a\", uris"
 
     @Test(
-        "An address says where, and whether TLS begins at once",
+        "An LDAP URI is parsed into a host, a port and whether it uses implicit TLS",
         arguments: [
             ("ldaps://ldap.example.org", "ldap.example.org", 636, true),
             ("ldap://ldap.example.org/", "ldap.example.org", 389, false),
@@ -24,11 +24,11 @@ struct LDAPConfigurationTests {
     func addresses(text: String, host: String, port: UInt16, isTLS: Bool) throws {
         let address = try #require(Configuration.LDAP.Address(text))
         #expect(address.host == host && address.port == port && address.isTLS == isTLS)
-        #expect(complaints("\(enough): [\"\(text)\"]") == [])
+        #expect(errorMessages("\(requiredSettings): [\"\(text)\"]") == [])
     }
 
     @Test(
-        "What is no address is named",
+        "An invalid LDAP URI is rejected with the expected format",
         arguments: [
             "ldap.example.org", "http://a", "ldap://", "ldaps://:636", "ldaps://a:0", "ldaps://a:x",
             "ldaps://a:65536", "ldaps://a/dc=b", "ldap://a b", "ldapi:///run/slapd", "ldap://[::1",
@@ -37,30 +37,45 @@ struct LDAPConfigurationTests {
     )
     func noAddress(text: String) {
         #expect(Configuration.LDAP.Address(text) == nil)
-        #expect(complaints("\(enough): [\"\(text)\"]").first?.contains("ldaps://HOST") == true)
+        #expect(
+            errorMessages("\(requiredSettings): [\"\(text)\"]").first?.contains("ldaps://HOST")
+                == true
+        )
     }
 
-    @Test("Passwords go in the clear on this machine only")
+    @Test("Plaintext LDAP is allowed only for loopback addresses")
     func plain() {
         for address in ["ldap://127.0.0.1:389", "ldap://[::1]"] {
-            #expect(complaints("allow_plaintext: true, \(enough): [\"\(address)\"]") == [])
+            #expect(
+                errorMessages("allow_plaintext: true, \(requiredSettings): [\"\(address)\"]") == []
+            )
         }
         for address in [
             "ldap://127.0.0.1.example.org", "ldap://ldap.example.org", "ldaps://127.0.0.1",
         ] {
-            #expect(complaints("allow_plaintext: true, \(enough): [\"\(address)\"]").count == 1)
+            #expect(
+                errorMessages("allow_plaintext: true, \(requiredSettings): [\"\(address)\"]").count
+                    == 1
+            )
         }
     }
 
     @Test("Settings that are incomplete or that contradict each other are rejected")
     func together() {
-        #expect(complaints("bind_dn: \"cn=a\"").count == 1)
-        #expect(complaints("uris: [\"ldaps://a\"]").count == 1)
-        #expect(complaints("bind_dn: \"cn=a\", \(enough): [\"ldaps://a\"]").count == 1)
-        #expect(complaints("bind_dn: \"cn=a\", bind_password: b, \(enough): [\"ldaps://a\"]") == [])
-        #expect(complaints("filter: \"objectClass=person\"").count == 1)
-        #expect(complaints("username_attribute: \"uid)(uid\"").count == 1)
+        #expect(errorMessages("bind_dn: \"cn=a\"").count == 1)
+        #expect(errorMessages("uris: [\"ldaps://a\"]").count == 1)
+        #expect(errorMessages("bind_dn: \"cn=a\", \(requiredSettings): [\"ldaps://a\"]").count == 1)
+        #expect(
+            errorMessages(
+                "bind_dn: \"cn=a\", bind_password: b, \(requiredSettings): [\"ldaps://a\"]"
+            ) == []
+        )
+        #expect(errorMessages("filter: \"objectClass=person\"").count == 1)
+        #expect(errorMessages("username_attribute: \"uid)(uid\"").count == 1)
         let both = "bind_password: b, bind_password_file: /nowhere"
-        #expect(complaints("bind_dn: \"cn=a\", \(both), \(enough): [\"ldaps://a\"]").count == 1)
+        #expect(
+            errorMessages("bind_dn: \"cn=a\", \(both), \(requiredSettings): [\"ldaps://a\"]").count
+                == 1
+        )
     }
 }

@@ -2,7 +2,7 @@ import Configuration
 import Foundation
 import Testing
 
-@Suite("Configuration of providers")
+@Suite("OpenID provider settings")
 struct OpenIDProviderTests {
     private func load(
         _ providers: String,
@@ -23,13 +23,16 @@ struct OpenIDProviderTests {
     private static let whole =
         "{idp_id: company, issuer: \"https://login.example.org\", client_id: warbler, client_secret: s3}"
 
-    @Test("A provider is read, also when a variable holds its secret")
+    @Test("A provider is loaded with its secret from the file or from an environment variable")
     func read() throws {
-        let (providers, complaints) = load("[\(Self.whole)]")
-        #expect(complaints == [])
+        let (providers, errors) = load("[\(Self.whole)]")
+        #expect(errors == [])
         let provider = try #require(providers.first)
         #expect(provider.id == "company" && provider.clientSecret?.revealed == "s3")
-        #expect(!provider.inside && !provider.logoutEndsChats && provider.newAccounts)
+        #expect(
+            !provider.allowsPrivateAddress && !provider.logoutRevokesDevices
+                && provider.autoCreatesUsers
+        )
         let bySecret = load(
             "[\(Self.whole.replacingOccurrences(of: ", client_secret: s3", with: ""))]",
             environment: ["WARBLER_OIDC_PROVIDERS__0__CLIENT_SECRET": "other"]
@@ -38,7 +41,7 @@ struct OpenIDProviderTests {
     }
 
     @Test(
-        "What is wrong with a provider is said with what to do",
+        "An invalid provider causes an error that says how to fix it",
         arguments: [
             ("[{}]", "requires `issuer`"),
             ("[\(Self.whole), \(Self.whole)]", "have the `idp_id` \"company\""),
@@ -51,33 +54,36 @@ struct OpenIDProviderTests {
         ]
     )
     func mistakes(text: String, words: String) {
-        let complaints = load(text).complaints
-        #expect(complaints.contains { $0.contains(words) }, "\(complaints)")
+        let errors = load(text).complaints
+        #expect(errors.contains { $0.contains(words) }, "\(errors)")
     }
 
-    @Test("Providers need a login page")
+    @Test("Configuring a provider requires the login page")
     func page() {
-        let (_, complaints) = load("[\(Self.whole)]", base: "http://chat.example.org")
-        #expect(complaints.count == 1 && complaints[0].contains("requires the login page"))
+        let (_, errors) = load("[\(Self.whole)]", base: "http://chat.example.org")
+        #expect(errors.count == 1 && errors[0].contains("requires the login page"))
     }
 
-    @Test("The secret of a provider is in no text, and its file must be its owner's")
+    @Test("A client secret is never printed, and its file must be readable only by its owner")
     func secrets() throws {
-        let folder = FileManager.default.temporaryDirectory
+        let directory = FileManager.default.temporaryDirectory
             .appendingPathComponent(UUID().uuidString).path
-        try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(atPath: folder) }
-        let file = folder + "/secret"
+        try FileManager.default.createDirectory(
+            atPath: directory,
+            withIntermediateDirectories: true
+        )
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let file = directory + "/secret"
         let entry = Self.whole.replacingOccurrences(
             of: "client_secret: s3",
             with: "client_secret_file: \"\(file)\""
         )
-        for (mode, isFine) in [(0o600, true), (0o644, false)] {
+        for (mode, isValid) in [(0o600, true), (0o644, false)] {
             try Data("hushhush\n".utf8).write(to: URL(fileURLWithPath: file))
             try FileManager.default.setAttributes([.posixPermissions: mode], ofItemAtPath: file)
-            let (providers, complaints) = load("[\(entry)]")
-            #expect(complaints.isEmpty == isFine, "\(complaints)")
-            guard isFine else { continue }
+            let (providers, errors) = load("[\(entry)]")
+            #expect(errors.isEmpty == isValid, "\(errors)")
+            guard isValid else { continue }
             #expect(providers[0].clientSecret?.revealed == "hushhush")
             var configuration = Configuration()
             configuration.openIDProviders = providers
@@ -89,7 +95,7 @@ struct OpenIDProviderTests {
         }
     }
 
-    @Test("Who changes one line of a file keeps the secrets in it, and printing shows none")
+    @Test("Rewriting the configuration file keeps its secrets, and printing it omits them")
     func secretsStay() throws {
         var configuration = Configuration()
         configuration.server.publicBaseURL = "https://chat.example.org"
@@ -102,7 +108,7 @@ struct OpenIDProviderTests {
         #expect(!configuration.text(commented: true).contains("hush"))
     }
 
-    @Test("A printed list reads back, and each key of its entries is explained")
+    @Test("A printed provider list loads again, and the default file documents every list key")
     func text() throws {
         var configuration = Configuration()
         configuration.server.publicBaseURL = "https://chat.example.org"

@@ -74,7 +74,7 @@ struct SecuritySettingTests {
     @Test("The default MFA policy covers administrators, and warns if there is no login page")
     func defaultPolicy() throws {
         let without = try load(Configuration.defaultText)
-        #expect(without.effectiveSecondFactorPolicy == .nobody && without.mfaWarning != nil)
+        #expect(without.effectiveSecondFactorPolicy == .noUsers && without.mfaWarning != nil)
         let with = try load("server: {public_base_url: 'https://chat.example.org'}")
         #expect(with.effectiveSecondFactorPolicy == .administrators && with.mfaWarning == nil)
         #expect(try load("server: {mfa_required_for: none}").mfaWarning == nil)

@@ -26,10 +26,10 @@ struct StructuredLogHandlerTests {
             .map(String.init)
     }
 
-    @Test("A line of text")
+    @Test("The text format writes the time, level, label, message and fields on one line")
     func text() throws {
         let lines = try lines(.text) {
-            $0.record(.info, "listening", [.port: 8008, .address: "127.0.0.1", .reason: "a b"])
+            $0.log(.info, "listening", [.port: 8008, .address: "127.0.0.1", .reason: "a b"])
         }
         #expect(
             lines == [
@@ -39,10 +39,10 @@ struct StructuredLogHandlerTests {
         )
     }
 
-    @Test("A line of JSON is JSON")
+    @Test("The JSON format writes each line as valid JSON")
     func json() throws {
         let lines = try lines(.json) {
-            $0.record(.error, "failed", [.code: "E-DISK-IO", .reason: "quote \" and \\ and \n"])
+            $0.log(.error, "failed", [.code: "E-DISK-IO", .reason: "quote \" and \\ and \n"])
         }
         let object =
             try JSONSerialization.jsonObject(with: Data(lines[0].utf8)) as? [String: String]
@@ -52,7 +52,7 @@ struct StructuredLogHandlerTests {
         #expect(object?["time"] == "2026-11-21T10:15:02.031Z")
     }
 
-    @Test("A key that nobody listed does not show its value", arguments: ["text", "json"])
+    @Test("The value of an unlisted metadata key is not logged", arguments: ["text", "json"])
     func unlistedKeys(format: String) throws {
         let lines = try lines(#require(.init(rawValue: format))) {
             $0.info("x", metadata: ["password": "hunter2", "body": ["nested": "hunter2"]])
@@ -61,39 +61,39 @@ struct StructuredLogHandlerTests {
         #expect(!lines[0].contains("hunter2"))
     }
 
-    @Test("Users and rooms are pseudonyms, equal for equal values")
+    @Test("User IDs are logged as pseudonyms that are equal for equal IDs")
     func pseudonyms() throws {
         let lines = try lines(.text) {
-            $0.record(.info, "x", [.user: "@alice:example.org"])
-            $0.record(.info, "x", [.user: "@alice:example.org"])
-            $0.record(.info, "x", [.user: "@bob:example.org"])
+            $0.log(.info, "x", [.user: "@alice:example.org"])
+            $0.log(.info, "x", [.user: "@alice:example.org"])
+            $0.log(.info, "x", [.user: "@bob:example.org"])
         }
         #expect(!lines.joined().contains("alice"))
         #expect(lines[0] == lines[1])
         #expect(lines[0] != lines[2])
     }
 
-    @Test("A value cannot forge a line or flood the log")
+    @Test("A field value cannot forge a line or flood the log")
     func forgery() throws {
         let lines = try lines(.text) {
-            $0.record(.info, "x", [.reason: "a\n2026 critical b\u{2028}\u{1B}[2J"])
-            $0.record(.info, "x", [.reason: .init(String(repeating: "a", count: 100_000))])
+            $0.log(.info, "x", [.reason: "a\n2026 critical b\u{2028}\u{1B}[2J"])
+            $0.log(.info, "x", [.reason: .init(String(repeating: "a", count: 100_000))])
         }
         #expect(lines.count == 2)
         #expect(!lines[0].contains("\u{1B}"))
         #expect(lines[1].count < 500)
     }
 
-    @Test("Lines below the level are not written")
+    @Test("Messages below the log level are not written")
     func level() throws {
         let lines = try lines(.text, level: .warning) {
-            $0.record(.info, "quiet")
-            $0.record(.warning, "loud")
+            $0.log(.info, "quiet")
+            $0.log(.warning, "loud")
         }
         #expect(lines.count == 1)
     }
 
-    @Test("After a rotation the new file gets the lines")
+    @Test("After a rotation, messages are written to the new file")
     func rotation() throws {
         let path = NSTemporaryDirectory() + "/log-\(UUID().uuidString)"
         defer {
@@ -152,7 +152,7 @@ struct MetricsTests {
         )
     }
 
-    @Test("Label sets are bounded; the rest is counted together")
+    @Test("Label sets above the limit are counted together as other")
     func boundedLabels() {
         let metrics = Metrics()
         for number in 0..<Metrics.labelSetsMax + 50 {
@@ -164,7 +164,7 @@ struct MetricsTests {
         #expect(sets.count == Metrics.labelSetsMax + 1)
     }
 
-    @Test("Counts from many threads add up")
+    @Test("Concurrent updates from many threads are not lost")
     func threads() {
         let metrics = Metrics()
         DispatchQueue.concurrentPerform(iterations: 8) { _ in
@@ -179,7 +179,7 @@ struct MetricsTests {
         #expect(metrics.histogram(.httpRequestDuration, "/a").count == 80_000)
     }
 
-    @Test("Names are unique, listed, in base units, and labels are few")
+    @Test("Metric names are unique, follow the naming conventions and have at most three labels")
     func names() {
         let names = MetricName.all
         #expect(Set(names.map(\.name)).count == names.count)
@@ -195,19 +195,19 @@ struct MetricsTests {
         }
     }
 
-    @Test("The kernel's figures are there")
+    @Test("Process metrics are read from the kernel")
     func process() {
         let metrics = Metrics()
         metrics.registerProcess(version: "1.2.3")
-        #expect(ProcessFigures.residentBytes > 1 << 20)
-        #expect(ProcessFigures.openFiles >= 3)
+        #expect(ProcessUsage.residentBytes > 1 << 20)
+        #expect(ProcessUsage.openFiles >= 3)
         #expect(metrics.prometheusText().contains("warbler_build_info{version=\"1.2.3\"} 1\n"))
     }
 }
 
 @Suite("Error catalogue")
 struct ErrorCatalogueTests {
-    @Test("Codes are unique, well formed and explained")
+    @Test("Error codes are unique, well formed and explained")
     func entries() throws {
         let codes = ErrorCatalogue.all.map(\.code)
         #expect(Set(codes).count == codes.count)

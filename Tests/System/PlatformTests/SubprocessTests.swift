@@ -92,7 +92,7 @@ struct SubprocessTests {
     func parentDeath() throws {
         let (reader, writer) = try Subprocess.makePipe()
         defer { close(reader) }
-        let thread = OwnThread {
+        let thread = DedicatedThread {
             let command = ["sh", "-c", "printf '%10d' $$; exec sleep 60"]
             let child = try? Subprocess(command, output: .descriptor(writer), diesWithThread: true)
             close(writer)

@@ -5,7 +5,7 @@ import Platform
 
 @Suite("Threads")
 struct ThreadTests {
-    @Test("A full pool refuses, and a stopped one finishes what it took")
+    @Test("A full worker pool rejects jobs, and a stopped pool finishes the jobs that it accepted")
     func pool() async {
         let pool = WorkerPool(threads: 1, waitingMax: 2)
         let gate = Semaphore()
@@ -33,7 +33,7 @@ struct ThreadTests {
         #expect(ran.load(ordering: .relaxed) == 3)
     }
 
-    @Test("The threads of a pool stand back as far as they are told, and nobody else does")
+    @Test("A pool's niceness applies only to its own threads")
     func niceness() {
         let process = __priority_which_t(PRIO_PROCESS.rawValue)
         let own = getpriority(process, 0)
@@ -50,14 +50,14 @@ struct ThreadTests {
         #expect(getpriority(process, 0) == own)
     }
 
-    @Test("Alarms ring in the order of their times, and not when cancelled")
-    func alarms() async {
-        let alarms = Alarms()
+    @Test("Timers fire in deadline order, and cancelled timers do not fire")
+    func timers() async {
+        let timers = TimerQueue()
         let order = Mutex<[Int]>([])
         let done = Semaphore()
-        let cancel = alarms.schedule(afterMilliseconds: 150) { order.withLock { $0.append(-1) } }
+        let cancel = timers.schedule(afterMilliseconds: 150) { order.withLock { $0.append(-1) } }
         for number in [3, 1, 2] {
-            alarms.schedule(afterMilliseconds: UInt64(100 * number)) {
+            timers.schedule(afterMilliseconds: UInt64(100 * number)) {
                 order.withLock { $0.append(number) }
                 if number == 3 { done.signal() }
             }
@@ -65,14 +65,15 @@ struct ThreadTests {
         cancel()
         done.wait()
         #expect(order.withLock { $0 } == [1, 2, 3])
-        alarms.stop()
+        timers.stop()
     }
 
-    @Test("Jobs that come together run on all threads")
+    @Test("Jobs submitted together run on all threads")
     func together() {
         let pool = WorkerPool(threads: 2)
         let (begun, gate, done) = (Semaphore(), Semaphore(), Semaphore())
-        // More than one thread takes at a time: each half would wait for the other on one thread.
+        // There are more jobs than one thread takes at a time. On a single thread, the first and
+        // last jobs would deadlock.
         let jobs = (0..<40).map { number -> WorkerPool.Job in
             switch number {
             case 0:
@@ -91,8 +92,8 @@ struct ThreadTests {
         pool.stop()
     }
 
-    @Test("Who comes after many jobs waits for a few of them only, and none is left out")
-    func turns() {
+    @Test("A job submitted after a large batch waits for only part of it, and every job runs")
+    func fairness() {
         let pool = WorkerPool(threads: 1)
         let (entered, gate, done) = (Semaphore(), Semaphore(), Semaphore())
         let order = Mutex<[Int]>([])
@@ -112,9 +113,9 @@ struct ThreadTests {
         pool.submit { order.withLock { $0.append(-1) } }
         gate.signal()
         done.wait()
-        let places = order.withLock { $0 }
-        #expect(places.filter { $0 >= 0 } == Array(0..<100))
-        #expect(try! #require(places.firstIndex(of: -1)) < 32)
+        let executionOrder = order.withLock { $0 }
+        #expect(executionOrder.filter { $0 >= 0 } == Array(0..<100))
+        #expect(try! #require(executionOrder.firstIndex(of: -1)) < 32)
         pool.stop()
     }
 }

@@ -1,4 +1,4 @@
-// LZ4 blocks, as liblz4 packs them: RocksDB links it already.
+// LZ4 block compression from liblz4, which RocksDB already links.
 #ifndef WARBLER_CLZ4_H
 #define WARBLER_CLZ4_H
 #include <lz4.h>

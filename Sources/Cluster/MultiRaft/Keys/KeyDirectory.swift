@@ -7,28 +7,30 @@ import Primitives
 import Projections
 import Synchronization
 
-/// Room, user and server keys in memory on this node, over the rows of its replica of the key
-/// partition (architecture 2.6).
+/// An in-memory cache of unwrapped room, user and server keys, backed by this node's replica of the
+/// key partition.
 package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
     private struct State: Sendable {
         var ring: ClusterRing
         var rows: StateReader
         var known: [UInt64: KeyLookup] = [:]
         var signer: SigningKey?
-        /// Counts calls of `forget`: what was read before one is not remembered after it.
-        var forgotten: UInt64 = 0
+        /// The number of calls to `forget`. A key that was read before such a call must not be
+        /// cached after it.
+        var invalidationCount: UInt64 = 0
     }
 
     private let store: Store
     private let state: Mutex<State>
-    private static var knownMax: Int { 65_536 }
+    private static var cacheSizeMax: Int { 65_536 }
 
     package init(store: Store, ring: ClusterRing) {
         self.store = store
         state = Mutex(State(ring: ring, rows: StateReader(.first(of: .keys), store)))
     }
 
-    /// Where the key partition's rows are, once a start knows.
+    /// Sets the location of the key partition's rows, once startup has determined it, and clears
+    /// the cache.
     package func use(_ space: RowSpace) {
         state.withLock {
             $0.rows = StateReader(space, store)
@@ -38,8 +40,10 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
 
     private var rows: StateReader { state.withLock { $0.rows } }
 
-    /// After a change of the cluster's ring: new keys are wrapped under its newest epoch in use. An
-    /// older generation than the one here is ignored: two changes may arrive the wrong way round.
+    /// Installs a changed cluster key ring. New keys are wrapped with its newest active epoch.
+    ///
+    /// A generation that is not newer than the current one is ignored, because two changes can
+    /// arrive out of order.
     package func replace(_ ring: ClusterRing) {
         state.withLock {
             guard ring.generation > $0.ring.generation else { return }
@@ -49,17 +53,20 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
 
     package var ring: ClusterRing { state.withLock { $0.ring } }
 
-    /// Nil while the key partition was restated under a younger epoch than any in use here: the
-    /// ring lacks what others hold, and they may drop the epochs it would wrap under.
+    /// The key that wraps new content keys.
+    ///
+    /// It is nil while the key partition has been re-wrapped under an epoch that is newer than this
+    /// node's active epoch. The local key ring is then out of date, and other nodes may drop the
+    /// epoch that it would use.
     package var wrapper: WrapKey? {
-        let wrapper = state.withLock { $0.ring.wrapper }
+        let wrapper = state.withLock { $0.ring.currentWrapKey }
         guard let restated = try? rows.keyErasure().epoch, restated <= wrapper.epoch.number else {
             return nil
         }
         return wrapper
     }
 
-    /// Nil until the server's own keys are in the rows.
+    /// The server's signing key, or nil until the server keys are in the state store.
     package var signer: SigningKey? {
         if let known = state.withLock({ $0.signer }) { return known }
         guard case .found(let seed) = key(ServerSecret.signingSeed.rawValue) else { return nil }
@@ -73,7 +80,7 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
     }
 
     package func key(_ id: UInt64) -> KeyLookup {
-        let (known, before) = state.withLock { ($0.known[id], $0.forgotten) }
+        let (known, before) = state.withLock { ($0.known[id], $0.invalidationCount) }
         if let known { return known }
         let found = load(id)
         switch found {
@@ -81,8 +88,8 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
         case .found, .destroyed: break
         }
         state.withLock {
-            guard $0.forgotten == before else { return }
-            if $0.known.count >= Self.knownMax { $0.known = [:] }
+            guard $0.invalidationCount == before else { return }
+            if $0.known.count >= Self.cacheSizeMax { $0.known = [:] }
             $0.known[id] = found
         }
         return found
@@ -95,20 +102,20 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
 
     package func forget(_ ids: [UInt64]) {
         state.withLock {
-            $0.forgotten += 1
+            $0.invalidationCount += 1
             for id in ids { $0.known[id] = nil }
         }
     }
 
     private func load(_ id: UInt64) -> KeyLookup {
         let rows = self.rows
-        let isMade: Bool
+        let wasCreated: Bool
         let row: [UInt8]?
         do {
-            isMade = try rows.isKeyMade(id)
+            wasCreated = try rows.wasKeyCreated(id)
             row = try rows.wrappedKey(id)
         } catch { return .absent }
-        guard let wrapped = row else { return isMade ? .lost : .absent }
+        guard let wrapped = row else { return wasCreated ? .lost : .absent }
         guard !wrapped.isEmpty else { return .destroyed }
         guard let header = try? WrappedHeader(of: wrapped[...]), header.id == KeyID(id),
             let secret = unwrap(wrapped)
@@ -116,6 +123,7 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
         return .found(secret)
     }
 
+    /// Decrypts a wrapped key. Returns nil if it is invalid or if the key ring lacks its epoch.
     package func unwrap(_ wrapped: [UInt8]) -> SecretKey? {
         guard let header = try? WrappedHeader(of: wrapped[...]),
             let key = state.withLock({ $0.ring.key(of: header.wrapEpoch) })

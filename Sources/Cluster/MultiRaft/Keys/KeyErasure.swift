@@ -2,110 +2,120 @@ package import Encryption
 package import Homeserver
 package import Primitives
 
-/// How destroyed keys become unrecoverable (architecture 2.6): says what one node does next.
+/// A state machine that chooses a node's next action in making destroyed keys unrecoverable
+/// (crypto-shredding).
 ///
-/// A destroyed key leaves rows and memory at once. Its wrapped form still stands in the key
-/// partition's log and in tables that were not compacted yet, so somebody with old bytes, the
-/// cluster's ring and a root key could unwrap it. So a new wrap epoch begins and, once a majority
-/// holds it, the key partition states its live keys again under it. Then each node removes what
-/// lies before that from its log and files, and drops the older epochs from its ring: when every
-/// node has, nothing unwraps the key any more.
+/// A destroyed key is removed from the state store and from memory immediately. Its wrapped form
+/// remains in the key partition's log and in uncompacted table files, so an attacker with those
+/// bytes, the cluster key ring and a root key could unwrap it. The leader therefore creates a new
+/// wrap epoch. Once a majority holds that epoch, the key partition re-wraps its live keys under it.
+/// Each node then removes the earlier data from its log and files, and drops the older epochs from
+/// its key ring. When every node has done so, the key can no longer be unwrapped.
 ///
-/// What comes next follows from rows and rings, so a crash at any point costs nothing but the step
-/// it interrupted. Kept here is only what may be done twice. Keys destroyed before a round begins
-/// share it.
+/// The next action is derived from the state store and the key rings, so a crash only loses the
+/// step that it interrupts. This type only tracks steps that are safe to repeat. All keys that were
+/// destroyed before a round begins share that round.
 package struct KeyErasure: Sendable {
-    /// What a node knows.
-    package struct Situation: Sendable {
-        /// How far the key partition is, by this node's rows.
+    /// The node's current view of the cluster, from which the next action is derived.
+    package struct Input: Sendable {
+        /// The erasure progress of the key partition, according to this node's state store.
         package var rows: KeyErasureRow
         package var ring: ClusterRing
-        /// Who holds what, this node included.
-        package var census: RingCensus
+        /// The epochs that each member holds, including this node.
+        package var tracker: KeyEpochTracker
         /// Whether this node leads the key partition.
-        package var leads: Bool
+        package var isLeader: Bool
         package var now: MonotonicTime
 
         package init(
             _ rows: KeyErasureRow,
             _ ring: ClusterRing,
-            _ census: RingCensus,
-            leads: Bool,
+            _ tracker: KeyEpochTracker,
+            isLeader: Bool,
             now: MonotonicTime
         ) {
             self.rows = rows
             self.ring = ring
-            self.census = census
-            self.leads = leads
+            self.tracker = tracker
+            self.isLeader = isLeader
             self.now = now
         }
     }
 
+    /// The next action for this node.
     package enum Action: Hashable, Sendable {
         /// Nothing is left to do on this node.
         case nothing
-        /// One node begins an epoch: whoever would wrap under it.
+        /// Creates a new epoch. Only the leader does this, because the leader wraps keys under it.
         case beginEpoch(above: UInt32)
-        /// Too few voters are known to hold an epoch that was begun.
+        /// The epoch has been created, but too few voters are known to hold it.
         case awaitMajority(WrapEpoch)
         case useEpoch(WrapEpoch)
-        /// The rows are wrapped under an epoch that is not in use here yet: others hand it over.
-        case awaitRing(epoch: UInt32)
-        /// What comes next is for whoever leads the key partition.
+        /// The stored keys are wrapped under an epoch that is not yet active on this node. Other
+        /// nodes will transfer it.
+        case awaitKeyRing(epoch: UInt32)
+        /// The leader of the key partition performs the next step.
         case awaitLeader
-        case restateKeys(under: UInt32)
-        /// These would not find the records that they need.
+        case rewrapKeys(under: UInt32)
+        /// These members still need the log entries that are about to be removed.
         case awaitMembers([ReplicaID])
         case trimLog(through: LogIndex)
         case rewriteFiles
         case dropEpochs(before: UInt32)
     }
 
-    /// Records that a member still needs are kept for it so long, in nanoseconds: 10 minutes. The
-    /// erasure is not final without it anyway. After that it has to be given the log's new
-    /// beginning.
-    package static let patience: UInt64 = 600_000_000_000
+    /// The time for which log entries are retained for a lagging member, in nanoseconds (10
+    /// minutes).
+    ///
+    /// The erasure cannot complete without that member in any case. After the timeout, the member
+    /// must be sent the new start of the log.
+    package static let memberWaitTimeout: UInt64 = 600_000_000_000
 
-    /// Epochs for which this process trimmed the log and rewrote the files.
+    /// The latest epochs for which this process has trimmed the log and rewritten the files.
     private var trimmed: UInt32 = 0
     private var rewritten: UInt32 = 0
-    /// When this node had the restatement under an epoch, and others had not.
+    /// The time since which this node has waited for other members to apply the re-wrap under an
+    /// epoch.
     private var waiting: (epoch: UInt32, since: MonotonicTime)?
-    /// When to ask again although nothing was heard.
-    package var due: MonotonicTime? { waiting.map { $0.since.adding(nanoseconds: Self.patience) } }
+    /// The time at which to call `next` again, even if no message arrives.
+    package var due: MonotonicTime? {
+        waiting.map { $0.since.adding(nanoseconds: Self.memberWaitTimeout) }
+    }
 
     package init() {}
 
-    package mutating func next(_ situation: Situation) -> Action {
-        let action = decide(situation)
+    /// Returns the action that this node should perform next.
+    package mutating func next(_ input: Input) -> Action {
+        let action = decide(input)
         if case .awaitMembers = action { return action }
-        // Nobody is waited for, so nothing is due.
+        // The node is not waiting for any member, so no timeout applies.
         waiting = nil
         return action
     }
 
-    private mutating func decide(_ situation: Situation) -> Action {
-        let (rows, ring, census) = (situation.rows, situation.ring, situation.census)
-        let current = ring.wrapper.epoch.number
-        // This node was away, or has not heard yet: the others may drop what it would wrap under.
+    private mutating func decide(_ input: Input) -> Action {
+        let (rows, ring, tracker) = (input.rows, input.ring, input.tracker)
+        let current = ring.currentWrapKey.epoch.number
+        // This node was down or has not yet received the new epoch. Other nodes may drop the epoch
+        // that it would wrap keys under.
         guard rows.epoch <= current else {
-            let held = ring.begun(from: rows.epoch).last(where: census.isHeldByMajority)
-            return held.map { .useEpoch($0) } ?? .awaitRing(epoch: rows.epoch)
+            let held = ring.begun(from: rows.epoch).last(where: tracker.isHeldByMajority)
+            return held.map { .useEpoch($0) } ?? .awaitKeyRing(epoch: rows.epoch)
         }
         guard rows.destroyedUnder > 0, ring.floor <= rows.destroyedUnder else { return .nothing }
         guard current > rows.destroyedUnder else {
             let begun = ring.begun(from: rows.destroyedUnder + 1)
-            if let held = begun.last(where: census.isHeldByMajority) { return .useEpoch(held) }
+            if let held = begun.last(where: tracker.isHeldByMajority) { return .useEpoch(held) }
             if let last = begun.last { return .awaitMajority(last) }
-            return situation.leads ? .beginEpoch(above: rows.destroyedUnder) : .awaitLeader
+            return input.isLeader ? .beginEpoch(above: rows.destroyedUnder) : .awaitLeader
         }
         guard rows.epoch > rows.destroyedUnder, rows.isComplete else {
-            return situation.leads ? .restateKeys(under: current) : .awaitLeader
+            return input.isLeader ? .rewrapKeys(under: current) : .awaitLeader
         }
-        // From here on each node is on its own.
+        // Each node performs the remaining steps independently.
         if trimmed < rows.epoch {
-            let behind = census.behind(restatementUnder: rows.epoch)
-            guard behind.isEmpty || isPatienceOver(rows.epoch, situation.now) else {
+            let behind = tracker.behind(rewrapUnder: rows.epoch)
+            guard behind.isEmpty || hasWaitTimedOut(rows.epoch, input.now) else {
                 return .awaitMembers(behind)
             }
             return .trimLog(through: rows.begunAt.previous)
@@ -114,15 +124,16 @@ package struct KeyErasure: Sendable {
         return .dropEpochs(before: rows.epoch)
     }
 
-    private mutating func isPatienceOver(_ epoch: UInt32, _ now: MonotonicTime) -> Bool {
+    private mutating func hasWaitTimedOut(_ epoch: UInt32, _ now: MonotonicTime) -> Bool {
         if let waiting, waiting.epoch == epoch {
-            return now >= waiting.since.adding(nanoseconds: Self.patience)
+            return now >= waiting.since.adding(nanoseconds: Self.memberWaitTimeout)
         }
         waiting = (epoch, now)
         return false
     }
 
-    /// The log lies trimmed, or the files rewritten, behind the restatement of which `rows` tell.
+    /// Records that the log was trimmed, or the files were rewritten, for the re-wrap that `rows`
+    /// describes.
     package mutating func finished(_ action: Action, _ rows: KeyErasureRow) {
         switch action {
         case .trimLog: trimmed = max(trimmed, rows.epoch)

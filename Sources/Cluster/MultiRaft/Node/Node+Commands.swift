@@ -3,32 +3,40 @@ package import Partitions
 package import Primitives
 
 extension Node {
-    /// Sends a command to the leader of a partition. `done` is called once, within a turn: it
-    /// must be quick and must not block.
+    /// Sends a command to the leader of a partition. `done` is called once, in a scheduler
+    /// iteration, so it must be quick and must not block.
     package func submit(
         _ command: Command,
         to partition: PartitionID,
         _ done: @escaping @Sendable (CommandOutcome) -> Void
     ) {
-        submit(done) { host.inbox.put(.input(.command(partition, command, after: $0, token: $1))) }
+        submit(done) {
+            scheduler.inbox.put(.input(.command(partition, command, after: $0, token: $1)))
+        }
     }
 
-    /// The same from a thread that holds no lock, and has the time for a turn: where the host sleeps, that is run here.
-    package func bring(
+    /// Like `submit`, but runs a scheduler iteration on the calling thread if the scheduler is
+    /// idle. The caller must hold no lock and must have time for an iteration.
+    package func submitInline(
         _ command: Command,
         to partition: PartitionID,
         _ done: @escaping @Sendable (CommandOutcome) -> Void
     ) {
-        submit(done) { host.bring(.input(.command(partition, command, after: $0, token: $1))) }
+        submit(done) {
+            scheduler.submitInline(.input(.command(partition, command, after: $0, token: $1)))
+        }
     }
 
-    /// Sends receipts to the leader of their room's partition, which records them with others.
+    /// Sends receipts to the leader of their room's partition, which logs them in a batch with
+    /// other receipts.
     package func submit(
         _ set: ReceiptsSet,
         to partition: PartitionID,
         _ done: @escaping @Sendable (CommandOutcome) -> Void
     ) {
-        submit(done) { host.inbox.put(.input(.receipts(partition, set, after: $0, token: $1))) }
+        submit(done) {
+            scheduler.inbox.put(.input(.receipts(partition, set, after: $0, token: $1)))
+        }
     }
 
     package func submit(_ command: Command, to partition: PartitionID) async -> CommandOutcome {
@@ -37,14 +45,15 @@ extension Node {
         }
     }
 
-    /// - Parameter handOver: returns whether the host has it.
+    /// - Parameter enqueue: Passes the request to the scheduler and returns whether the scheduler
+    ///   accepted it.
     private func submit(
         _ done: @escaping @Sendable (CommandOutcome) -> Void,
-        _ handOver: (_ after: HybridTimestamp, _ token: UInt64) -> Bool
+        _ enqueue: (_ after: HybridTimestamp, _ token: UInt64) -> Bool
     ) {
         let token = shared.register(command: done)
-        if !handOver(shared.clock, token) {
-            shared.answer([.command(token: token, .unavailable("the node is stopping"))])
+        if !enqueue(shared.clock, token) {
+            shared.complete([.command(token: token, .unavailable("the node is stopping"))])
         }
     }
 }

@@ -1,46 +1,52 @@
 package import Partitions
 import Primitives
 
-/// Partitions that are out of service on this node while it goes on with the others
-/// (`PartitionFault`).
+/// Fault isolation: a partition can be out of service on this node while the node serves the
+/// others. See `PartitionFault`.
 extension Node {
-    /// What is damaged, by partition.
+    /// The current faults, sorted by partition.
     package var faults: [PartitionFault] {
         shared.faults.values.sorted { $0.partition < $1.partition }
     }
 
     func isServed(_ partition: PartitionID) -> Bool { shared.faults[partition] == nil }
 
-    /// Leaves partitions alone whose logs are not what was promised. Throws where one of them is
-    /// needed for anything at all, and nobody brings it.
-    func goOnWithout(
+    /// Takes partitions out of service whose logs have lost acknowledged writes.
+    ///
+    /// - Throws: `NodeError.logsLost` if the node cannot run without one of them and no other node
+    ///   can restore it.
+    func takeOutOfService(
         _ lost: [LogFinding],
-        beside served: Int,
+        servedCount served: Int,
         awaiting awaited: AwaitedReplicas
     )
         throws
     {
-        let lost = awaited.replicas.isEmpty ? lost : awaited.bearable(lost, beside: served)
+        let lost = awaited.replicas.isEmpty ? lost : awaited.tolerable(lost, servedCount: served)
         guard !lost.contains(where: { PartitionFault.isVital($0.partition) }) else {
             throw NodeError.logsLost(lost)
         }
         for finding in lost {
             let isShared = awaited.replicas.contains { $0.partition == finding.partition }
-            try serving(finding.partition, isShared: isShared) {
+            try isolatingFaults(finding.partition, isShared: isShared) {
                 throw NodeError.logsLost([finding])
             }
         }
     }
 
-    /// Does something for one partition. If that fails for its own reasons, it goes out of service.
-    func serving(_ partition: PartitionID, isShared: Bool = false, _ body: () throws -> Void) throws
-    {
+    /// Runs `body` for one partition. If the error is specific to that partition, the partition is
+    /// taken out of service; any other error is rethrown.
+    func isolatingFaults(
+        _ partition: PartitionID,
+        isShared: Bool = false,
+        _ body: () throws -> Void
+    ) throws {
         do { try body() } catch {
             guard let fault = PartitionFault(error, in: partition, isShared: isShared) else {
                 throw error
             }
-            shared.note([fault])
-            host.inbox.put(.control { $0.refuse(fault) })
+            shared.record([fault])
+            scheduler.inbox.put(.control { $0.refuse(fault) })
         }
     }
 }

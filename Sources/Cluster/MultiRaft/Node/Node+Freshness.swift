@@ -1,31 +1,36 @@
 import KeyValue
 package import Primitives
 
-/// How far this node may be behind. Reads need not ask: they wait for the latest (`readBarrier`).
+/// Bounds on the staleness of this node's replicas. Reads that use `readBarrier` do not need them,
+/// because they wait for the latest commit.
 extension Node {
-    /// Whether no other node has a replica of anything: then nothing here is ever behind.
-    package var isAlone: Bool { shared.isAlone }
+    /// Whether no other node has a replica of any partition, in which case this node is never
+    /// stale.
+    package var isSingleNode: Bool { shared.isSingleNode }
 
-    /// When this node's rows surely held all that had been answered of each partition, at whichever node: by
-    /// the clock of `time.monotonic`. Pulses say so a few times a second, and so does each read that asked the
-    /// leader. Empty on a node by itself.
-    package var fresh: [PartitionID: MonotonicTime] { shared.fresh }
+    /// For each partition, the latest time (on `time.monotonic`) at which the state store was known
+    /// to contain every write acknowledged by any node.
+    ///
+    /// Coalesced heartbeats update it several times per second, as does every read that contacts
+    /// the leader. It is empty on a single node.
+    package var upToDateAt: [PartitionID: MonotonicTime] { shared.upToDateAt }
 
-    /// The same as milliseconds that have passed since: 0 on a node by itself.
+    /// Returns the milliseconds since the partition was last known to be up to date, or 0 on a
+    /// single node.
     package func lagMilliseconds(_ partition: PartitionID) -> UInt64 {
-        guard !isAlone else { return 0 }
-        return time.monotonic().milliseconds(since: fresh[partition] ?? .zero)
+        guard !isSingleNode else { return 0 }
+        return time.monotonic().milliseconds(since: upToDateAt[partition] ?? .zero)
     }
 }
 
-/// When this node's last pulses left, by their numbers.
-struct PulseTimes: Sendable {
-    /// 20 s of them. What was said of older ones is no news.
+/// The send times of this node's recent coalesced heartbeats, by sequence number.
+struct HeartbeatTimes: Sendable {
+    /// Enough for 20 seconds of heartbeats. Responses to older heartbeats are too old to be useful.
     private static let countMax = 100
 
     private var sent: [(number: UInt64, time: MonotonicTime)] = []
 
-    mutating func note(_ number: UInt64, at time: MonotonicTime) {
+    mutating func record(_ number: UInt64, at time: MonotonicTime) {
         if sent.count == Self.countMax { sent.removeFirst() }
         sent.append((number, time))
     }

@@ -8,41 +8,43 @@ package import Primitives
 import Projections
 import Raft
 
-/// How this node's replica of the key partition stands.
-struct KeyReplicaStanding: Sendable {
+/// The identity and role of this node's replica of the key partition.
+struct KeyReplicaStatus: Sendable {
     var replica: ReplicaID
-    var leads: Bool
+    var isLeader: Bool
 }
 
-/// What keeping the cluster's ring asks of a node (`RingLoop`). The host is asked and answers
-/// later, on its own thread; the disks are waited for.
+/// The node operations that `KeyRingLoop` uses. Requests to the scheduler complete asynchronously
+/// on its thread, whereas disk operations block.
 extension Node {
-    /// How many keys one turn wraps anew: about a millisecond's work.
-    static var restatedPerTurn: Int { 128 }
+    /// The number of keys re-wrapped in one scheduler iteration, which is about a millisecond of
+    /// work.
+    static var rewrapBatchSize: Int { 128 }
 
-    /// How far making destroyed keys unrecoverable is, by the rows.
+    /// Returns the progress of key erasure from the state store.
     package func keyErasure() throws -> KeyErasureRow {
         try view().reader(.keys).keyErasure()
     }
 
-    /// Who holds copies of the key partition, by the rows; nobody before a start.
+    /// Returns the members of the key partition from the state store. The result is empty before
+    /// the node has started.
     func keyMembers() throws -> VoterConfiguration {
         guard let row = try view().reader(.keys).group else { return VoterConfiguration() }
         return try ReplicaGroup(decoding: row.group).members
     }
 
-    /// Nodes that were removed, and have not destroyed their rings as far as anybody knows.
+    /// Returns the removed nodes that are not known to have destroyed their key rings.
     func removedNodes() throws -> [NodeID] {
-        try view().reader(.control).nodes().filter { $0.row.standing == .removed }.map(\.id)
+        try view().reader(.control).nodes().filter { $0.row.state == .removed }.map(\.id)
     }
 
-    /// Calls `done`, which must be quick, once this node's rows say who holds which partition now; with
-    /// false where nobody can tell.
-    func askMembers(_ done: @escaping @Sendable (Bool) -> Void) {
+    /// Calls `done` with true once the state store has the current members of every partition, or
+    /// with false if that cannot be confirmed. `done` must be quick.
+    func confirmMembers(_ done: @escaping @Sendable (Bool) -> Void) {
         readBarrier(map.groups) { done($0 == nil) }
     }
 
-    /// Whether any partition has a replica of a node among its members, by the rows.
+    /// Returns whether any partition has a replica on `node`, according to the state store.
     func isMember(_ node: NodeID) throws -> Bool {
         let view = view()
         return try map.groups.contains { partition in
@@ -52,8 +54,9 @@ extension Node {
         }
     }
 
-    /// Whether these nodes are a majority of those that vote about a partition, by the rows: whatever elects a
-    /// leader later has one of them. False where the rows do not say.
+    /// Returns whether `nodes` contains a majority of a partition's voters, so that every later
+    /// election quorum includes one of them. Returns false if the state store does not list the
+    /// voters.
     package func isMajority(_ nodes: Set<NodeID>, of partition: PartitionID) -> Bool {
         guard let row = try? view().reader(partition).group,
             let members = try? ReplicaGroup(decoding: row.group).members
@@ -63,71 +66,76 @@ extension Node {
         }
     }
 
-    /// Notes that a node which was removed opens nothing any more.
-    func noteErased(_ node: NodeID, _ done: @escaping @Sendable (CommandOutcome) -> Void) {
+    /// Records that a removed node has destroyed its key rings.
+    func recordKeyRingsDestroyed(
+        _ node: NodeID,
+        _ done: @escaping @Sendable (CommandOutcome) -> Void
+    ) {
         let command = Command(
             id: mintCommandID(),
-            answerLifetime: 0,
-            action: .changeNode(ChangeNode(node, .ringsDestroyed))
+            resultLifetime: 0,
+            action: .changeNode(ChangeNode(node, .keyRingsDestroyed))
         )
         submit(command, to: .control, done)
     }
 
-    /// A ring of another cluster opens nothing here, and would be told to its members as this
-    /// one's.
-    func checkRing(against log: MessageLog?) throws {
-        // Where the record cannot be read, the log's own verdict says so.
+    /// Throws if the key ring belongs to another cluster. Such a key ring could not decrypt this
+    /// node's data, and the node would report it to its peers as this cluster's.
+    func checkKeyRing(against log: MessageLog?) throws {
+        // An unreadable entry is reported by the log check instead.
         guard let log, let group = try? ReplicaGroup(beginning: log) else { return }
-        let (cluster, ring) = (group.incarnation.cluster, ClusterID(bytes: keys.ring.clusterID))
+        let (cluster, ring) = (group.timeline.cluster, ClusterID(bytes: keys.ring.clusterID))
         guard cluster != ring else { return }
         throw KeyError(
-            .foreignRing,
+            .wrongCluster,
             "CLUSTER-KEYRING belongs to cluster \(ring), but the log belongs to cluster \(cluster)",
             remedy: "Restore keys/CLUSTER-KEYRING from a copy of this node's data directory"
         )
     }
 
-    /// Calls `done`, which must be quick, with nil where there is no replica.
-    func askKeyStanding(_ done: @escaping @Sendable (KeyReplicaStanding?) -> Void) {
-        host.inbox.put(
+    /// Calls `done` with the status of the key partition's replica, or with nil if there is no
+    /// replica. `done` must be quick.
+    func requestKeyReplicaStatus(_ done: @escaping @Sendable (KeyReplicaStatus?) -> Void) {
+        scheduler.inbox.put(
             .control { turn in
                 done(
                     turn.with(.keys) {
-                        KeyReplicaStanding(replica: $0.raft.id, leads: $0.raft.isLeader)
+                        KeyReplicaStatus(replica: $0.raft.id, isLeader: $0.raft.isLeader)
                     }
                 )
             }
         )
     }
 
-    /// Takes the key partition a step further in restating its keys under `epoch`.
-    func restateKeys(
+    /// Re-wraps the next batch of the key partition's keys under `epoch`.
+    func rewrapKeys(
         under epoch: UInt32,
         _ done: @escaping @Sendable (CommandOutcome) -> Void
     ) {
         let command = Command(
             id: mintCommandID(),
-            answerLifetime: 0,
-            action: .restateKeys(RestateKeys(epoch: epoch, limit: Self.restatedPerTurn))
+            resultLifetime: 0,
+            action: .rewrapKeys(RewrapKeys(epoch: epoch, limit: Self.rewrapBatchSize))
         )
         submit(command, to: .keys, done)
     }
 
-    /// Removes the key partition's records up to and including `index`. `done` hears whether that
-    /// is on disk.
+    /// Removes the key partition's log entries up to and including `index`. `done` receives whether
+    /// the removal is durable.
     func trimKeyLog(through index: LogIndex, _ done: @escaping @Sendable (Bool) -> Void) {
         let token = shared.register(read: { done($0 != nil) })
-        if !host.inbox.put(.input(.trimLog(.keys, through: index, token: token))) {
-            shared.answer([.read(token: token, nil)])
+        if !scheduler.inbox.put(.input(.trimLog(.keys, through: index, token: token))) {
+            shared.complete([.read(token: token, nil)])
         }
     }
 
-    /// Rewrites the files that hold wrapped keys, so that those which went leave the disk.
+    /// Rewrites the files that contain wrapped keys, so that deleted keys are removed from the
+    /// disk.
     func rewriteKeyFiles() throws {
-        // The write-ahead log goes with the flush, the tables with the compaction.
+        // The flush removes the write-ahead log, and the compaction removes the old table files.
         try logStore.flush(wait: true)
         let range = LogFamilies.keys(of: .keys)
-        for family in [LogFamilies.records, LogFamilies.passing] {
+        for family in [LogFamilies.records, LogFamilies.compactable] {
             try logStore.compactRange(
                 from: range.lower,
                 to: range.upper,
@@ -135,7 +143,7 @@ extension Node {
                 bottommost: true
             )
         }
-        // With what generations before this one left.
+        // The range includes rows left by earlier generations.
         let rows = RowSpace.everything(of: .keys)
         try stateStore.compactRange(
             from: rows.lower,
@@ -145,21 +153,21 @@ extension Node {
         )
     }
 
-    /// Those that wait for keys are tried again.
-    func keysMayOpen() { host.inbox.put(.input(.keysChanged([]))) }
+    /// Retries the work that is waiting for a key.
+    func retryKeyWaiters() { scheduler.inbox.put(.input(.keysChanged([]))) }
 
-    /// Calls `body`, which must be quick, with each message of another node that is about rings.
-    func whenRingMailComes(_ body: @escaping @Sendable (PeerMessage) -> Void) {
-        shared.whenRingMailComes(body)
+    /// Calls `body`, which must be quick, with each key ring message from another node.
+    func onKeyRingMessage(_ body: @escaping @Sendable (PeerMessage) -> Void) {
+        shared.onKeyRingMessage(body)
     }
 
-    /// Calls `body`, which must be quick, whenever the key partition's rows say more than before.
-    func whenKeyRowsMove(_ body: @escaping @Sendable () -> Void) {
-        shared.whenKeyRowsMove(body)
+    /// Calls `body`, which must be quick, whenever the key partition's rows change.
+    func onKeyRowsChange(_ body: @escaping @Sendable () -> Void) {
+        shared.onKeyRowsChange(body)
     }
 }
 
-/// Why destroyed keys could not be made unrecoverable yet.
+/// An error that delays making destroyed keys unrecoverable.
 package struct KeyErasureError: Error, CustomStringConvertible {
     package let description: String
     init(_ description: String) { self.description = description }

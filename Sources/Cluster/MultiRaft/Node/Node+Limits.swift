@@ -1,14 +1,16 @@
 package import Partitions
 
-/// Limits that hold for the cluster: gateways tell each other what they let pass.
+/// Cluster-wide rate limits: each gateway reports the usage that it has admitted to the other
+/// gateways.
 extension Node {
-    package func tell(_ spent: SpentLimit) {
+    package func broadcast(_ spent: SpentLimit) {
         let others = shared.others
         if !others.isEmpty { send(others.map { ($0, .spent(spent)) }) }
     }
 
-    /// Hears what people used up at other nodes, on any thread.
-    package func whenSpent(_ note: @escaping @Sendable (SpentLimit) -> Void) {
-        shared.whenSpent(note)
+    /// Registers a handler for rate limit usage on other nodes. The handler can be called on any
+    /// thread.
+    package func onLimitUsage(_ handler: @escaping @Sendable (SpentLimit) -> Void) {
+        shared.onLimitUsage(handler)
     }
 }

@@ -3,37 +3,39 @@ package import Primitives
 import Raft
 
 extension Node {
-    /// Another node's process has ended, as its machine says: nobody has to wait until what was promised to it
-    /// is over, and nobody is told that another node may stop as well.
-    package func noteEnd(of peer: NodeID) {
+    /// Reports that a peer's process has exited, according to the peer's machine. This node then
+    /// need not wait for the support that it granted to expire, and does not report that another
+    /// node can safely be stopped too.
+    package func recordExit(of peer: NodeID) {
         liveness.inbox.put(.ended(peer))
-        host.inbox.put(.input(.ended(peer)))
+        scheduler.inbox.put(.input(.ended(peer)))
     }
 
-    /// Takes what another node says.
+    /// Handles a message from another node.
     ///
-    /// - Parameter isAlone: nothing else came with it, and this thread has the time for a turn.
-    package func receive(_ message: PeerMessage, isAlone: Bool = false) {
-        if let input = HostInput.peer(message) {
-            if isAlone, message.isAboutEntries {
-                host.bring(.input(input))
+    /// - Parameter mayRunInline: Whether the message arrived on its own and the calling thread has
+    ///   time for a scheduler iteration.
+    package func receive(_ message: PeerMessage, mayRunInline: Bool = false) {
+        if let input = SchedulerInput.peer(message) {
+            if mayRunInline, message.isAppendOrResponse {
+                scheduler.submitInline(.input(input))
             } else {
-                host.inbox.put(.input(input))
+                scheduler.inbox.put(.input(input))
             }
         }
         switch message {
         case .support(let message): liveness.inbox.put(.message(message))
-        // Rings are files: no turn waits for them.
-        case .ring, .ringFarewell: shared.ringMailCame(message)
-        case .spent(let spent): shared.note(spent)
-        case .presence(let letter): shared.note(letter)
+        // Key ring messages cause file I/O, which must not block the scheduler.
+        case .keyRingSync, .keyDestruction: shared.receiveKeyRingMessage(message)
+        case .spent(let spent): shared.record(spent)
+        case .presence(let update): shared.record(update)
         default: break
         }
     }
 }
 
 extension PeerMessage {
-    fileprivate var isAboutEntries: Bool {
+    fileprivate var isAppendOrResponse: Bool {
         guard case .raft(_, let message) = self else { return false }
         return message.kind == .append || message.kind == .appendResponse
     }

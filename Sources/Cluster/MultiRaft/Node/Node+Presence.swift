@@ -4,16 +4,17 @@ import Partitions
 import Primitives
 
 extension Node {
-    /// The other nodes of its cluster.
+    /// The other nodes of the cluster.
     var others: [NodeID] { shared.others }
 
-    /// Hears what other nodes know of who is there, on any thread.
-    func whenPresenceComes(_ hear: @escaping @Sendable (PeerPresence) -> Void) {
-        shared.whenPresenceComes(hear)
+    /// Registers a handler for presence messages from other nodes. The handler can be called on any
+    /// thread.
+    func onPresenceMessage(_ handler: @escaping @Sendable (PeerPresence) -> Void) {
+        shared.onPresenceMessage(handler)
     }
 }
 
-extension PresenceBoard {
+extension PresenceTracker {
     /// Creates the presence tracker of a running node and connects it to the node's peers.
     package convenience init<Store: KeyValueStore>(
         _ node: Node<Store>,
@@ -23,13 +24,13 @@ extension PresenceBoard {
         let (wall, begun) = (time.wall(), time.monotonic())
         self.init(
             of: node.number,
-            life: node.random(4).reduce(0) { $0 << 8 | UInt32($1) },
+            instanceID: node.random(4).reduce(0) { $0 << 8 | UInt32($1) },
             intervalMilliseconds: intervalMilliseconds,
             // The wall clock can move backwards, which would delay every presence timeout.
             now: { wall.adding(milliseconds: time.monotonic().milliseconds(since: begun)) },
             others: { node.others },
             send: { node.send($0) }
         )
-        node.whenPresenceComes { [weak self] in self?.hear($0) }
+        node.onPresenceMessage { [weak self] in self?.receive($0) }
     }
 }

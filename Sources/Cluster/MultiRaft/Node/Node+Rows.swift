@@ -3,38 +3,38 @@ import Keyspace
 import Primitives
 import Projections
 
-/// Which generation of the rows a node goes on with (`RowGenerations`).
+/// The selection and removal of state store generations. See `RowGenerations`.
 extension Node {
-    /// Finds the rows of this node's layout. Where a partition has none, it begins a generation for
-    /// them: its log is then folded from its first record.
+    /// Finds the row spaces that have this node's layout. A partition without one gets a new
+    /// generation, and its log is then replayed from the first entry.
     ///
-    /// - Parameter isBeginning: The replicas begin with nothing. What their predecessors folded stays
-    ///   beside the new rows until those are complete.
-    func placeRows(
+    /// - Parameter isNewReplica: Whether the replicas start empty. The rows of their predecessors
+    ///   are retained until the new rows are complete.
+    func assignRowSpaces(
         _ partitions: [PartitionID],
-        isBeginning: Bool = false,
+        isNewReplica: Bool = false,
         _ progress: (String) -> Void
     ) throws -> RowSpaces {
         var spaces = RowSpaces()
         var batch = WriteBatch()
-        var foldedAnew = 0
-        var isSucceeding = false
+        var replayedCount = 0
+        var replacesRows = false
         for partition in partitions {
             var generations = try RowGenerations(of: partition, in: stateStore)
             if let generation = generations.generation(of: settings.layout) {
                 let space = RowSpace(partition, generation)
-                let isLeft = try isBeginning && space.isUsed(in: stateStore)
-                if !isLeft {
+                let isLeftOver = try isNewReplica && space.isUsed(in: stateStore)
+                if !isLeftOver {
                     spaces.use(space)
                     continue
                 }
-                isSucceeding = true
+                replacesRows = true
             } else if !generations.layouts.isEmpty {
-                foldedAnew += 1
+                replayedCount += 1
             }
             let space = RowSpace(partition, generations.begin(settings.layout))
-            // A generation of this number may have been given up in the middle. A range that is
-            // deleted costs every read after it, so only where there is something.
+            // An abandoned generation may have had the same number. A range deletion slows down all
+            // later reads, so it is only issued if rows exist.
             let leftovers = try stateStore.rows(
                 from: space.prefix,
                 to: space.end,
@@ -48,28 +48,30 @@ extension Node {
             spaces.use(space)
         }
         if !batch.isEmpty { try stateStore.write(batch, sync: false) }
-        // Or rows that are older than the new log would be taken for its own after a crash.
-        if isSucceeding { try stateStore.flush(wait: true) }
-        if foldedAnew > 0 {
+        // Without the flush, rows that are older than the new log could be mistaken for its rows
+        // after a crash.
+        if replacesRows { try stateStore.flush(wait: true) }
+        if replayedCount > 0 {
             progress(
-                "replaying \(foldedAnew) partitions because the state store format has changed"
+                "replaying \(replayedCount) partitions because the state store format has changed"
             )
         }
         return spaces
     }
 
-    /// Deletes the generations that the ones in use have replaced, once those are on disk. Blocks
-    /// while the files are rewritten; does nothing where there are none. What it did not get
-    /// through is left to the next start.
+    /// Deletes replaced generations, after flushing the generations in use to disk.
     ///
-    /// - Returns: how many partitions had one.
+    /// The call blocks while files are rewritten, and does nothing if there are no replaced
+    /// generations. Unfinished work is resumed at the next start.
+    ///
+    /// - Returns: The number of partitions that had a replaced generation.
     @discardableResult
     package func dropOldRows() throws -> Int {
         let spaces = shared.spaces
         var ranges = WriteBatch()
         var rows = WriteBatch()
         var replaced: [RowSpace] = []
-        // Whose log is damaged cannot fold its rows anew yet: the old ones are all there is.
+        // A partition with a corrupt log cannot be replayed yet, so its old rows are the only copy.
         for partition in map.groups where isServed(partition) {
             var generations = try RowGenerations(of: partition, in: stateStore)
             let others = generations.keepOnly(spaces[partition].generation)
@@ -82,12 +84,13 @@ extension Node {
             rows.put(RowGenerations.key(of: partition), generations.encoded, in: .state)
         }
         guard !replaced.isEmpty else { return 0 }
-        // What replaces them is on disk first.
+        // The replacement rows must be durable first.
         try flush()
         try stateStore.write(ranges, sync: false)
         try stateStore.flush(wait: true)
         for space in replaced {
-            // Nothing would rewrite files of which nothing is left: nobody writes there any more.
+            // No further writes go to this range, so automatic compaction would never remove its
+            // files.
             try stateStore.compactRange(
                 from: space.prefix,
                 to: space.end,

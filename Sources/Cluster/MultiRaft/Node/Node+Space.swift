@@ -3,11 +3,15 @@ import Partitions
 package import Primitives
 
 extension Node {
-    /// Says what this node's disk has room for. The partitions that it leads go by it from now on.
-    package func note(_ space: StorageSpace) { host.inbox.put(.input(.space(space))) }
+    /// Reports the free space on this node's disk. The partitions that this node leads use it from
+    /// now on.
+    package func updateStorageSpace(_ space: StorageSpace) {
+        scheduler.inbox.put(.input(.space(space)))
+    }
 
-    /// Wishes that a node led all that it votes on.
+    /// Requests that the leadership of every partition in which `node` is a voter moves to that
+    /// node.
     package func transferLeads(to node: NodeID) {
-        host.inbox.put(.control { $0.transferLeads(to: node) })
+        scheduler.inbox.put(.control { $0.transferLeaderships(to: node) })
     }
 }

@@ -1,27 +1,32 @@
 package import Partitions
 package import Primitives
 
-/// What is wrong with the time of this node or of others, since somebody last looked.
-package struct ClockTrouble: Sendable {
-    /// Of each node the last clock that was not taken over, being too far ahead.
+/// A report of the clock skew between this node and its peers that was detected since the previous
+/// report.
+package struct ClockSkewReport: Sendable {
+    /// For each node, the last timestamp that was rejected because it was too far ahead.
     package var refused: [RefusedClock]
-    /// How far most nodes are ahead of this one, below zero where they are behind, if it is so much that it
-    /// goes by their time.
+    /// The offset of the majority's clocks from this node's clock, negative if they are behind. It
+    /// is set only if the skew is so large that this node uses the majority's time.
     package var aheadMilliseconds: Int64?
 }
 
 extension Node {
-    /// Whoever reads this node's rows of a partition after this call sees all that it recorded up to this
-    /// clock, and nothing will ever be recorded there at or before it (architecture 2.7). Zero on a node by
-    /// itself.
-    package func closed(_ partition: PartitionID) -> HybridTimestamp { shared.closed(partition) }
+    /// Returns the closed timestamp of a partition, or zero on a single node.
+    ///
+    /// A read of this node's state store after this call sees all of the partition's entries up to
+    /// the timestamp, and the partition will never commit another entry at or before it.
+    package func closedTimestamp(_ partition: PartitionID) -> HybridTimestamp {
+        shared.closed(partition)
+    }
 
-    /// What most nodes take for the time, where this one's clock is far off theirs: else it would give out tokens that
-    /// have ended elsewhere.
+    /// Returns `now`, corrected to the majority's time if this node's clock is badly skewed.
+    /// Without the correction, the node could issue tokens that have already expired on other
+    /// nodes.
     package func agreedMilliseconds(at now: WallTime) -> WallTime {
-        let agreed = Int64(clamping: now.milliseconds) + shared.offTimeMilliseconds
+        let agreed = Int64(clamping: now.milliseconds) + shared.clockSkewMilliseconds
         return WallTime(milliseconds: UInt64(clamping: agreed))
     }
 
-    package func takeClockTrouble() -> ClockTrouble { shared.takeClockTrouble() }
+    package func takeClockSkewReport() -> ClockSkewReport { shared.takeClockSkewReport() }
 }

@@ -3,10 +3,10 @@ package import MatrixModel
 import Partitions
 
 extension Node {
-    /// Tells the other nodes that somebody types in a room for so long, or has stopped (0). Nobody answers for
-    /// it.
-    package func tellTyping(_ userID: UserID, in roomID: RoomID, milliseconds: UInt64) {
+    /// Notifies the other nodes that a user is typing in a room for `milliseconds`, or has stopped
+    /// (0). Delivery is not acknowledged.
+    package func broadcastTyping(_ userID: UserID, in roomID: RoomID, milliseconds: UInt64) {
         let typing = PeerTyping(roomID: roomID, userID: userID, milliseconds: milliseconds)
-        host.inbox.put(.input(.typing(map.partition(of: roomID), typing)))
+        scheduler.inbox.put(.input(.typing(map.partition(of: roomID), typing)))
     }
 }

@@ -11,29 +11,30 @@ import Raft
 import Synchronization
 import Platform
 
-/// Secrets of the server itself: the first keys of the key partition.
+/// The IDs of the server keys, which are the first keys in the key partition.
 package enum ServerSecret: UInt64, Sendable, CaseIterable {
     case signingSeed = 1
     case pepper = 2
     case tokenMAC = 3
 }
 
-/// What a node needs to start.
+/// The settings with which a node starts.
 package struct NodeSettings: Sendable {
     package var serverName: String
     package var partitions: Int
-    package var host = HostSettings()
+    package var scheduler = SchedulerSettings()
     package var accounts = AccountLimits()
-    /// Rows of another one are folded anew at the start.
+    /// The state store layout. Partitions whose rows have another layout are replayed at startup.
     package var layout = RowLayout.current
-    /// Its number in the cluster. What is stored knows better.
+    /// The node's ID in the cluster. A stored ID takes precedence.
     package var node = NodeID(1)
-    /// Other nodes of the cluster, to be asked as long as no rows name any. A node without anybody to
-    /// ask, and with empty disks, founds a cluster.
+    /// The other nodes to contact until the state store lists any. A node with no peers and empty
+    /// disks bootstraps a new cluster.
     package var peers: [NodeID] = []
-    /// Its logs were filled before its first start: its replicas go on from there.
+    /// Whether the logs were pre-filled before the first start, in which case the replicas continue
+    /// from them.
     package var isSeeded = false
-    /// Entries in one message to a follower.
+    /// The maximum size of the entries in one append message, in bytes.
     package var appendBytes = NodeBounds.appendBytes
     package init(serverName: String, partitions: Int) {
         self.serverName = serverName
@@ -41,49 +42,57 @@ package struct NodeSettings: Sendable {
     }
 }
 
-/// What a node finds of each partition's log at start and must tell somebody about.
+/// The result of checking one partition's log, for reporting to an administrator.
 package struct LogFinding: Sendable {
     package var partition: PartitionID
-    package var verdict: MarkVerdict
+    package var result: LogCheckResult
 }
 
-/// What one partition may hold in memory: a node has dozens of them.
+/// Limits on the memory and work of each partition. They are small because a node has dozens of
+/// partitions.
 enum NodeBounds {
-    /// Recent entries kept for followers, beside what is not durable yet.
+    /// The size of the cache of recent entries for followers, in addition to entries that are not
+    /// yet durable.
     static let logCacheBytes = 1 << 20
-    /// Proposed and not committed: above it commands are refused until the disk catches up.
+    /// The maximum size of proposed but uncommitted entries. Above it, commands are rejected until
+    /// the disk catches up.
     static let uncommittedBytes = 8 << 20
-    /// Appends under way to one peer, of all partitions together: each has the same share of it. A
-    /// node that comes back is sent the tails of dozens of logs at once.
+    /// The maximum size of in-flight appends to one peer, shared equally by all partitions. A node
+    /// that returns is sent the tails of dozens of logs at once.
     static let inflightBytes = 64 << 20
     static let appendBytes = 256 << 10
-    /// Read from the disk for one message to a follower: all others wait while it is encoded and encrypted.
+    /// The maximum number of bytes read from disk for one message to a follower. All other messages
+    /// wait while it is encoded and encrypted.
     static let catchUpReadBytes = 128 << 10
-    /// Entries read at once in a replay.
+    /// The maximum size of the entries read at once during a replay.
     static let applyingBytes = 1 << 20
-    /// Fewer are folded once more in less time than their rows take to the disk.
-    static let refoldedEntries = 256
+    /// The number of replayed entries from which startup flushes the state store. Replaying fewer
+    /// entries again is faster than flushing their rows.
+    static let flushAfterReplayEntries = 256
 }
 
-/// Why a node cannot start or go on.
+/// An error that prevents a node from starting, continuing or serving a read.
 package enum NodeError: Error, Sendable {
-    /// Logs that are not what this node once promised, or that cannot be folded (architecture
-    /// 2.5). Nothing was changed.
+    /// These logs have lost acknowledged writes or cannot be applied. No data was modified.
     case logsLost([LogFinding])
     case invalidServerName(String)
     case outOfService(PartitionID)
-    /// What was lost was promised by the only node that votes: another one has copies, and may not lead. Nothing
-    /// was changed.
+    /// The only voter has lost acknowledged writes. Another node has replicas but cannot become
+    /// leader. No data was modified.
     case onlyVoterLost([LogFinding], copiesAt: NodeID)
-    /// The control plane's log does not say which cluster this is.
+    /// The control partition's log does not identify the cluster.
     case noIncarnation
-    /// Nobody could say in time how far a partition is: its leader cannot be reached, or there is none.
+    /// A partition's commit index could not be confirmed in time, because its leader is unreachable
+    /// or there is no leader.
     case unconfirmed
     case stopped
 }
 
-/// One `warblerd`'s partitions: commands in, answers out, views to read from. Everything behind it
-/// runs in turns on the host thread; everything in front of it may be called from anywhere.
+/// The multi-Raft runtime of one `warblerd` process. It hosts the replicas of all partitions,
+/// accepts commands and provides read views.
+///
+/// The replicas run in iterations of the Raft scheduler. The node's interface can be called from
+/// any thread.
 package final class Node<Store: KeyValueStore>: Sendable {
     package typealias Keys = KeyDirectory<Store>
 
@@ -93,27 +102,28 @@ package final class Node<Store: KeyValueStore>: Sendable {
     package let logStore: Store
     let stateStore: Store
     let settings: NodeSettings
-    let host: HostThread
+    let scheduler: SchedulerThread
     let storage: StorageThread
     let liveness: LivenessThread
     let catchUp = CatchUpThread()
     let shared: NodeShared
     package let time: NodeTime
-    let writeMark: @Sendable ([MarkEntry]) throws -> Void
+    let writeWatermark: @Sendable ([WatermarkEntry]) throws -> Void
     let send: @Sendable ([(to: NodeID, message: PeerMessage)]) -> Void
-    private let effects: HostLoop.Effects
+    private let effects: SchedulerLoop.Effects
     private let livenessEffects: LivenessLoop.Effects
 
-    /// - Parameters:
-    ///   - entropy: fresh bytes from the kernel.
-    ///   - time: what it takes for the time.
-    ///   - writeMark: brings the mark up to date after each sync.
-    ///   - send: takes what leaves for other nodes. Losing it costs time only.
-    ///   - publish: told what changed once it can be read, within a turn.
-    ///   - heard: told who types, as other nodes say, within a turn.
-    ///   - failed: called once when the node must stop: its disk cannot be trusted any more.
-    ///   - together: runs what calls back for all answers of one turn, so that whoever carries
-    ///     them can send them together.
+    /// - Parameter entropy: Returns fresh random bytes from the kernel.
+    /// - Parameter time: The source of the current time.
+    /// - Parameter writeWatermark: Updates the durability watermark after log syncs.
+    /// - Parameter send: Sends messages to other nodes. A lost message only causes a delay.
+    /// - Parameter publish: Receives changes once they are readable, in a scheduler iteration.
+    /// - Parameter onTyping: Receives typing notifications from other nodes, in a scheduler
+    ///   iteration.
+    /// - Parameter failed: Called once when the node must stop because its disk can no longer be
+    ///   trusted.
+    /// - Parameter batchResponses: Wraps the completion callbacks of one iteration, so that the
+    ///   transport can send their responses together.
     package init(
         settings: NodeSettings,
         log: Store,
@@ -121,12 +131,12 @@ package final class Node<Store: KeyValueStore>: Sendable {
         ring: ClusterRing,
         entropy: @escaping @Sendable (Int) -> [UInt8],
         time: NodeTime = .machine,
-        writeMark: @escaping @Sendable ([MarkEntry]) throws -> Void,
+        writeWatermark: @escaping @Sendable ([WatermarkEntry]) throws -> Void,
         send: @escaping @Sendable ([(to: NodeID, message: PeerMessage)]) -> Void = { _ in },
         publish: @escaping @Sendable ([AppliedChanges]) -> Void,
-        heard: @escaping @Sendable (PeerTyping) -> Void = { _ in },
+        onTyping: @escaping @Sendable (PeerTyping) -> Void = { _ in },
         failed: @escaping @Sendable (any Error) -> Void,
-        together: @escaping @Sendable (() -> Void) -> Void = { $0() }
+        batchResponses: @escaping @Sendable (() -> Void) -> Void = { $0() }
     ) {
         self.settings = settings
         serverName = settings.serverName
@@ -137,108 +147,112 @@ package final class Node<Store: KeyValueStore>: Sendable {
         let shared = NodeShared(entropy: entropy)
         self.shared = shared
         self.time = time
-        self.writeMark = writeMark
+        self.writeWatermark = writeWatermark
         self.send = send
         let keys = self.keys
-        let toHost = Relay()
+        let toScheduler = SchedulerRelay()
         let liveness = LivenessThread(failed: failed)
         self.liveness = liveness
         storage = StorageThread(
             write: { rows, sync in try log.write(rows, sync: sync) },
-            writeMark: writeMark,
+            writeWatermark: writeWatermark,
             synced: { batch in
-                liveness.diskAnswered()
-                toHost.send(.logSynced(batch: batch))
+                liveness.diskSynced()
+                toScheduler.send(.logSynced(batch: batch))
             },
             failed: failed
         )
         let storage = self.storage
-        effects = HostLoop.Effects(
+        effects = SchedulerLoop.Effects(
             store: { storage.submit($0) },
             send: { send($0.peers) },
             read: { [catchUp] in catchUp.inbox.put($0) },
             observe: { shared.observe($0) },
             rows: state,
             entropy: entropy,
-            fresh: { shared.noteFresh($0, at: $1) },
+            recordUpToDate: { shared.recordUpToDate($0, at: $1) },
             after: { output in
                 for applied in output.applied {
                     shared.setApplied(applied.partition, applied.applied)
                     for case .keysDestroyed(let ids) in applied.changes {
                         keys.forget(ids)
-                        toHost.send(.keysChanged(ids))
+                        toScheduler.send(.keysChanged(ids))
                     }
-                    // Who was removed stands in the control plane.
-                    if PartitionFault.isVital(applied.partition) { shared.keyRowsMoved() }
+                    // The control partition matters too, because it lists the removed nodes.
+                    if PartitionFault.isVital(applied.partition) { shared.keyRowsChanged() }
                 }
-                shared.note(output.faults)
-                shared.noteTime(of: output)
-                shared.noteFloor(output.floor)
+                shared.record(output.faults)
+                shared.recordClocks(of: output)
+                shared.setFloor(output.floor)
                 if let nodes = output.peerNodes {
                     shared.others = nodes
                     liveness.inbox.put(.peers(nodes))
                 }
                 if !output.applied.isEmpty { publish(output.applied) }
-                for typing in output.typing { heard(typing) }
-                shared.noteApplied(output.appliedEntries, bytes: output.state.byteSize)
-                if !output.answers.isEmpty { together { shared.answer(output.answers) } }
+                for typing in output.typing { onTyping(typing) }
+                shared.recordApplied(output.appliedEntries, bytes: output.state.byteSize)
+                if !output.responses.isEmpty {
+                    batchResponses { shared.complete(output.responses) }
+                }
             },
-            goesOn: { shared.noteStep() }
+            keepAlive: { shared.recordStep() }
         )
-        host = HostThread(failed: failed)
-        let host = self.host
-        toHost.connect { host.bring(.input($0)) }
+        scheduler = SchedulerThread(failed: failed)
+        let scheduler = self.scheduler
+        toScheduler.connect { scheduler.submitInline(.input($0)) }
         livenessEffects = LivenessLoop.Effects(
             send: send,
-            tell: { host.inbox.put(.support($0)) },
-            askDisk: {
+            updateSupport: { scheduler.inbox.put(.support($0)) },
+            probeDisk: {
                 liveness.awaitDisk()
                 storage.submit(.probe)
             },
             syncs: { storage.statistics.syncs },
-            steps: { shared.hostSteps },
+            steps: { shared.schedulerSteps },
             runningCommand: { shared.runningCommand },
             floor: { shared.floor }
         )
     }
 
-    // MARK: Commands
+    // MARK: =
 
-    /// An ID for a command that comes without a transaction of its own.
+    /// Returns a random ID for a command that has no transaction ID of its own.
     package func mintCommandID() -> CommandID { shared.mintCommandID() }
 
     package func random(_ count: Int) -> [UInt8] { shared.random(count) }
 
-    /// Whether this node takes commands on. Off, the cores of its replicas refuse every proposal,
-    /// from this call on; reads go on.
+    /// Enables or disables proposals. While they are disabled, the node's Raft replicas reject
+    /// every proposal, but reads continue.
     package func acceptProposals(_ accepts: Bool) {
-        host.inbox.put(.input(.acceptProposals(accepts)))
+        scheduler.inbox.put(.input(.acceptProposals(accepts)))
     }
 
-    // MARK: Reads
+    // MARK: =
 
-    /// Calls back once this node's rows hold everything that was committed when it was called, or with
-    /// the reason why nobody can say. `done` is called once, within a turn: it must be quick.
+    /// Calls `done` with nil once the state store contains everything that was committed at the
+    /// time of the call (ReadIndex), or with an error if that cannot be confirmed.
+    ///
+    /// `done` is called once, in a scheduler iteration, and must be quick.
     package func readBarrier(
         _ partitions: [PartitionID],
         _ done: @escaping @Sendable (NodeError?) -> Void
     ) {
         guard !partitions.isEmpty else { return done(nil) }
-        let began = isAlone ? .zero : time.monotonic()
+        let began = isSingleNode ? .zero : time.monotonic()
         let token = shared.register(read: { [self] index in
             guard index == nil else {
-                if began > .zero { for id in partitions { shared.noteFresh(id, at: began) } }
+                if began > .zero { for id in partitions { shared.recordUpToDate(id, at: began) } }
                 return done(nil)
             }
-            let damaged = partitions.first { !isServed($0) }
-            done(damaged.map { NodeError.outOfService($0) } ?? NodeError.unconfirmed)
+            let unavailable = partitions.first { !isServed($0) }
+            done(unavailable.map { NodeError.outOfService($0) } ?? NodeError.unconfirmed)
         })
-        if !host.inbox.put(.input(.read(partitions, token: token))) {
-            shared.answer([.read(token: token, nil)])
+        if !scheduler.inbox.put(.input(.read(partitions, token: token))) {
+            shared.complete([.read(token: token, nil)])
         }
     }
 
-    /// Returns once this node's rows hold everything that was committed when it was called.
+    /// Returns once the state store contains everything that was committed at the time of the call.
     package func readBarrier(_ partitions: [PartitionID]) async throws {
         let error: NodeError? = await withCheckedContinuation { continuation in
             readBarrier(partitions) { continuation.resume(returning: $0) }
@@ -246,9 +260,12 @@ package final class Node<Store: KeyValueStore>: Sendable {
         if let error { throw error }
     }
 
+    /// Returns a consistent snapshot of the state store. Reads of partitions that are out of
+    /// service fail.
     package func view() -> NodeView<Store.View> { view(isServed: true) { $0.view() } }
 
-    /// Also of partitions that are out of service: for who goes on with what is left.
+    /// Returns a snapshot that includes partitions that are out of service, for recovering the data
+    /// that remains.
     package func storedView() -> NodeView<Store.View> { view(isServed: false) { $0.view() } }
 
     package func key(_ id: UInt64) -> KeyLookup { keys.key(id) }
@@ -260,36 +277,37 @@ package final class Node<Store: KeyValueStore>: Sendable {
         return key
     }
 
-    /// At or past the clock of every record here, also where the machine's time was set back.
+    /// A timestamp at or after that of every log entry on this node, even if the system clock was
+    /// set back.
     package var clock: HybridTimestamp { shared.clock }
 
-    /// Which cluster this is, and which of its histories: stream tokens belong to it.
-    package var incarnation: Incarnation { shared.incarnation }
+    /// The cluster and its timeline. Sync tokens are tied to this value.
+    package var incarnation: Timeline { shared.incarnation }
 
-    /// Its number in the cluster.
+    /// The node's ID in the cluster.
     package var number: NodeID { shared.node }
 
     package var storageStatistics: StorageCounters { storage.statistics }
     package func applied(_ partition: PartitionID) -> LogIndex { shared.applied(partition) }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
-    /// Recovers every partition and returns once this node serves them: it leads what it can lead, and
-    /// has caught up with the leaders of the rest. Blocks.
+    /// Recovers every partition and blocks until this node serves them all: it leads the partitions
+    /// that it can lead, and has caught up with the leaders of the rest.
     ///
-    /// - Parameters:
-    ///   - mark: As it was found.
-    ///   - willBegin: Called once every log was judged and before anything is written, with what
-    ///     the mark is to say of each: it may lag behind what was found.
+    /// - Parameter watermark: The durability watermark as it was found on disk.
+    /// - Parameter willBegin: Called after all logs have been checked and before anything is
+    ///   written. It receives the new watermark entries, because the stored watermark can lag
+    ///   behind the logs.
     package func start(
-        mark: Mark?,
-        willBegin: ([MarkEntry]) throws -> Void = { _ in },
+        watermark: DurabilityWatermark?,
+        willBegin: ([WatermarkEntry]) throws -> Void = { _ in },
         progress: @Sendable (String) -> Void
     ) throws -> [LogFinding] {
-        let stored = try recover(mark: mark, willBegin: willBegin, progress: progress)
+        let stored = try recover(watermark: watermark, willBegin: willBegin, progress: progress)
         storage.start()
-        host.start { [self] in loop(floor: stored.floor) }
-        catchUp.start { [host] in host.inbox.put(.input($0)) }
+        scheduler.start { [self] in loop(floor: stored.floor) }
+        catchUp.start { [scheduler] in scheduler.inbox.put(.input($0)) }
         liveness.start { [self] in livenessLoop(stored) }
         try open(stored, progress)
         let isServing = Semaphore()
@@ -299,76 +317,76 @@ package final class Node<Store: KeyValueStore>: Sendable {
         return stored.findings
     }
 
-    /// What a start found on the disks and goes on with.
-    struct StoredNode {
+    /// The state that startup recovered from the disks.
+    struct RecoveredNode {
         fileprivate var logs: [PartitionID: RecoveredLog]
         let findings: [LogFinding]
-        /// Replicas to be made anew.
+        /// The replicas that must be recreated.
         let awaited: AwaitedReplicas
         let floor: HybridTimestamp
-        /// The number of this start.
-        let life: UInt64
+        /// The sequence number of this start.
+        let bootEpoch: UInt64
 
-        /// Which node this is, by its replicas or by those that it asks for.
+        /// The ID of this node, taken from its existing or awaited replicas.
         var node: NodeID {
             (logs[.control]?.log.hardState.replica ?? awaited.replicas.first?.id)?.node ?? NodeID(0)
         }
     }
 
-    /// Reads and judges what is stored. On new disks it founds a cluster first.
+    /// Reads and validates the stored state. If the disks are empty, it bootstraps a cluster first.
     func recover(
-        mark: Mark?,
-        willBegin: ([MarkEntry]) throws -> Void,
+        watermark: DurabilityWatermark?,
+        willBegin: ([WatermarkEntry]) throws -> Void,
         progress: (String) -> Void
-    ) throws -> StoredNode {
+    ) throws -> RecoveredNode {
         guard ServerName(serverName) != nil else { throw NodeError.invalidServerName(serverName) }
-        let life = Mark.incarnation(after: mark)
-        shared.begin(incarnation: mark == nil ? shared.uncountedIncarnation() : life)
-        var (logs, findings, awaited) = try recover(mark)
+        let bootEpoch = DurabilityWatermark.bootEpoch(after: watermark)
+        shared.begin(incarnation: watermark == nil ? shared.randomBootEpoch() : bootEpoch)
+        var (logs, findings, awaited) = try recover(watermark)
         let floor = try ClockFloor.stored(in: logStore)
-        try checkRing(against: logs[.control]?.log)
-        try willBegin(logs.values.map(\.log.markEntry) + awaited.marks)
+        try checkKeyRing(against: logs[.control]?.log)
+        try willBegin(logs.values.map(\.log.watermarkEntry) + awaited.watermarkEntries)
         if awaited.replicas.isEmpty, logs.values.allSatisfy({ $0.log.isUnclaimed }) {
-            try foundCluster(&logs)
+            try bootstrapCluster(&logs)
         }
-        shared.spaces = try placeRows(map.groups, progress)
+        shared.spaces = try assignRowSpaces(map.groups, progress)
         keys.use(shared.spaces[.keys])
-        let stored = StoredNode(
+        let stored = RecoveredNode(
             logs: logs,
             findings: findings,
             awaited: awaited,
             floor: floor,
-            life: life
+            bootEpoch: bootEpoch
         )
         shared.node = stored.node
         return stored
     }
 
-    func loop(floor: HybridTimestamp) -> HostLoop {
-        let turn = HostTurn(
-            settings: settings.host,
+    func loop(floor: HybridTimestamp) -> SchedulerLoop {
+        let turn = ReplicaScheduler(
+            settings: settings.scheduler,
             floor: floor,
-            numbers: shared.hostNumbers
+            numbers: shared.schedulerTokens
         )
-        return HostLoop(turn, effects, time) { [unowned self] in try makeReplica($0) }
+        return SchedulerLoop(turn, effects, time) { [unowned self] in try makeReplica($0) }
     }
 
-    func livenessLoop(_ stored: StoredNode) -> LivenessLoop {
+    func livenessLoop(_ stored: RecoveredNode) -> LivenessLoop {
         LivenessLoop(
             stored.node,
-            life: stored.life,
+            bootEpoch: stored.bootEpoch,
             floor: stored.logs.isEmpty ? nil : stored.floor,
             livenessEffects,
             time
         )
     }
 
-    /// Gives the host a replica of every partition that can be served.
-    func open(_ stored: StoredNode, _ progress: (String) -> Void) throws {
+    /// Adds a replica of every partition that can be served to the scheduler.
+    func open(_ stored: RecoveredNode, _ progress: (String) -> Void) throws {
         let maker = self.maker
         let all = map.groups
         let peers = settings.peers
-        if !peers.isEmpty { host.inbox.put(.control { $0.setPeers(peers) }) }
+        if !peers.isEmpty { scheduler.inbox.put(.control { $0.setPeers(peers) }) }
         expect(stored.awaited)
         if !peers.isEmpty, !stored.findings.isEmpty {
             progress(
@@ -377,19 +395,20 @@ package final class Node<Store: KeyValueStore>: Sendable {
         }
         for (done, partition) in all.enumerated() {
             if let log = stored.logs[partition] {
-                try serving(partition) { try open(log, maker) }
+                try isolatingFaults(partition) { try open(log, maker) }
             }
             if done % 16 == 15 { progress("opened \(done + 1) of \(all.count) partitions") }
         }
     }
 
-    /// Calls back once every partition is served here, or out of service. `done` must be quick.
+    /// Calls `done`, which must be quick, once every partition is either served on this node or out
+    /// of service.
     func whenServing(_ done: @escaping @Sendable () -> Void) {
         let token = shared.register(read: { _ in done() })
-        host.inbox.put(.input(.awaitReady(map.groups, token: token)))
+        scheduler.inbox.put(.input(.awaitReady(map.groups, token: token)))
     }
 
-    /// What a node does once its rows hold what its logs said.
+    /// Completes startup after the state store has caught up with the logs.
     func beginServing() throws {
         guard keys.signer != nil else {
             throw KeyError(
@@ -398,70 +417,76 @@ package final class Node<Store: KeyValueStore>: Sendable {
                 remedy: "Restore the most recent keys/CLUSTER-KEYRING of this node"
             )
         }
-        // The host serves it. Readers may hear a moment later that it is back.
+        // The scheduler already serves the partition, but readers may see its fault cleared
+        // slightly later.
         shared.setIncarnation(try storedIncarnation())
         shared.endReplay()
-        // A node that dies again and again must not fold more each time.
-        if shared.unflushed().entries >= NodeBounds.refoldedEntries { try flush(wait: false) }
+        // Flush so that a node in a crash loop does not have more to replay at each start.
+        if shared.unflushed().entries >= NodeBounds.flushAfterReplayEntries {
+            try flush(wait: false)
+        }
     }
 
-    /// The log of every partition that can be served, or why this node may not go on.
+    /// Returns the log of every partition that can be served, or throws if the node must not start.
     private func recover(
-        _ mark: Mark?
+        _ watermark: DurabilityWatermark?
     ) throws -> (
         logs: [PartitionID: RecoveredLog], findings: [LogFinding], awaited: AwaitedReplicas
     ) {
-        var recovery = LogRecovery(log: logStore, rows: stateStore, mark: mark)
+        var recovery = LogRecovery(log: logStore, rows: stateStore, watermark: watermark)
         recovery.settings.cacheBytesMax = NodeBounds.logCacheBytes
         recovery.layout = settings.layout
         var logs: [PartitionID: RecoveredLog] = [:]
         var findings: [LogFinding] = []
         var lost: [LogFinding] = []
-        var left: UInt64 = 0
+        var pendingEntries: UInt64 = 0
         for partition in map.groups {
             let found = try recovery.recover(partition)
-            let finding = LogFinding(partition: partition, verdict: found.verdict)
-            if try recovery.stops(found) {
+            let finding = LogFinding(partition: partition, result: found.checkResult)
+            if try recovery.isUnusable(found) {
                 lost.append(finding)
                 continue
             }
-            if found.verdict != .clean { findings.append(finding) }
+            if found.checkResult != .clean { findings.append(finding) }
             logs[partition] = found
             let applied = try recovery.applied(partition)
-            if applied < found.log.lastIndex { left += found.log.lastIndex.raw - applied.raw }
+            if applied < found.log.lastIndex {
+                pendingEntries += found.log.lastIndex.raw - applied.raw
+            }
         }
-        // The founding wrote the first record of all of them, or of none.
+        // Bootstrap writes the first entry of all logs atomically, so an empty log among non-empty
+        // logs has lost data.
         let empty = logs.keys.filter { logs[$0]?.log.isUnclaimed == true }
         if empty.count < map.groups.count || !settings.peers.isEmpty {
-            let missing = Amnesia.endMissing(have: .zero, promised: LogIndex(1))
+            let missing = DurabilityViolation.endMissing(have: .zero, acknowledged: LogIndex(1))
             for partition in empty.sorted() {
                 logs[partition] = nil
-                lost.append(LogFinding(partition: partition, verdict: .amnesia(missing)))
+                lost.append(LogFinding(partition: partition, result: .durabilityViolation(missing)))
             }
         }
         let awaited = try successors(of: lost, recovery)
-        try goOnWithout(lost, beside: logs.count, awaiting: awaited)
-        shared.beginReplay(left)
+        try takeOutOfService(lost, servedCount: logs.count, awaiting: awaited)
+        shared.beginReplay(pendingEntries)
         return (logs, findings, awaited)
     }
 
-    /// The first start of a node founds a cluster: its own, until others join.
-    private func foundCluster(_ logs: inout [PartitionID: RecoveredLog]) throws {
+    /// Bootstraps a single-node cluster at the first start. Other nodes can join it later.
+    private func bootstrapCluster(_ logs: inout [PartitionID: RecoveredLog]) throws {
         let clock = HybridTimestamp(time.wall())
-        var founding = Founding(
+        var bootstrap = Bootstrap(
             ClusterID(bytes: keys.ring.clusterID),
             clock: clock
         )
         for partition in logs.keys.sorted() {
-            try founding.begin(&logs[partition]!.log)
+            try bootstrap.begin(&logs[partition]!.log)
         }
-        try logStore.write(founding.rows, sync: true)
+        try logStore.write(bootstrap.rows, sync: true)
         for partition in logs.keys { logs[partition]!.log.markDurable(logs[partition]!.log.tail) }
-        try writeMark(founding.marks)
+        try writeWatermark(bootstrap.watermarks)
     }
 
-    var maker: ReplicaMaker {
-        var maker = ReplicaMaker(
+    var maker: ReplicaFactory {
+        var maker = ReplicaFactory(
             map: map,
             rows: stateStore,
             in: shared.spaces,
@@ -475,8 +500,9 @@ package final class Node<Store: KeyValueStore>: Sendable {
         maker.raft.batchesAppends = true
         maker.raft.delaysCommits = true
         maker.raft.catchUpReadBytes = NodeBounds.catchUpReadBytes
-        maker.raft.vouchTicks = Int(settings.host.vouchTicks)
-        // Only where a log begins is in it: what the log says is all there is.
+        maker.raft.rollbackCheckTicks = Int(settings.scheduler.rollbackCheckTicks)
+        // A Raft snapshot only states where the log begins, because the log itself contains all the
+        // data.
         maker.raft.repeatsSnapshots = true
         maker.raft.maxUncommittedBytes = NodeBounds.uncommittedBytes
         maker.raft.maxApplyingBytes = NodeBounds.applyingBytes
@@ -490,60 +516,62 @@ package final class Node<Store: KeyValueStore>: Sendable {
 
     private func open(
         _ recovered: RecoveredLog,
-        _ maker: ReplicaMaker
+        _ maker: ReplicaFactory
     ) throws {
         let replica = try maker.replica(of: recovered.log, seed: shared.random(32))
         shared.setApplied(replica.id, replica.applied)
-        host.inbox.put(
+        scheduler.inbox.put(
             .control { turn in
                 turn.add(replica)
                 turn.campaignIfAlone(replica.id)
             }
         )
-        if replica.id == .keys { shared.keyRowsMoved() }
+        if replica.id == .keys { shared.keyRowsChanged() }
     }
 
     package var replay: ReplayProgress { shared.replayProgress }
 
-    /// Each partition as this node's replica sees it, in order. Waits for the host thread; empty
-    /// once the node stops.
-    package func partitions() -> [PartitionPicture] { look { $0.pictures() } ?? [] }
+    /// Returns the status of each local replica, in partition order. Blocks on the scheduler
+    /// thread, and returns an empty list once the node is stopping.
+    package func partitions() -> [PartitionStatus] { inspect { $0.statuses() } ?? [] }
 
-    /// The cluster as this node sees it. Waits for the host thread; nil once the node stops.
-    package func cluster() -> ClusterPicture? { look { $0.clusterPicture() } ?? nil }
+    /// Returns this node's view of the cluster. Blocks on the scheduler thread, and returns nil
+    /// once the node is stopping.
+    package func cluster() -> ClusterStatus? { inspect { $0.clusterStatus() } ?? nil }
 
-    private func look<Found: Sendable>(
-        _ body: @escaping @Sendable (inout HostTurn) -> Found
+    private func inspect<Found: Sendable>(
+        _ body: @escaping @Sendable (inout ReplicaScheduler) -> Found
     ) -> Found? {
         let done = Semaphore()
         let found = Mutex<Found?>(nil)
-        let look: @Sendable (inout HostTurn) -> Void = { turn in
-            let picture = body(&turn)
-            found.withLock { $0 = picture }
+        let inspect: @Sendable (inout ReplicaScheduler) -> Void = { turn in
+            let value = body(&turn)
+            found.withLock { $0 = value }
             done.signal()
         }
-        guard host.inbox.put(.control(look)) else { return nil }
+        guard scheduler.inbox.put(.control(inspect)) else { return nil }
         done.wait()
         return found.withLock { $0 }
     }
 
-    /// Rows since the last flush: what a start would have to fold again.
+    /// The amount applied since the last flush, which a restart would have to replay.
     package var unflushed: (entries: Int, bytes: Int) { shared.unflushed() }
 
-    /// Writes folded rows to disk, so that a start need not fold them again. Blocks until that is
-    /// done, unless told not to `wait`.
+    /// Flushes the state store to disk, so that a restart need not replay the applied entries.
+    /// Blocks until the flush is complete, unless `wait` is false.
     package func flush(wait: Bool = true) throws {
         shared.resetUnflushed()
         try stateStore.flush(wait: wait)
     }
 
-    /// Answers what is under way and stops the threads. The stores stay open.
+    /// Stops the threads and completes all in-flight requests. The stores remain open.
     package func stop() {
         liveness.stop()
-        host.stop()
+        scheduler.stop()
         catchUp.stop()
         storage.stop()
-        // The storage thread finished what it had: some of it may be recorded.
-        shared.answerAll(.outcomeUnknown)
+        // The storage thread has finished its queued writes, so some of these commands may be in
+        // the log.
+        shared.completeAll(.outcomeUnknown)
     }
 }

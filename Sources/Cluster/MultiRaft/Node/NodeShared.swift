@@ -4,10 +4,11 @@ import Primitives
 import Projections
 import Synchronization
 
-/// What threads of a node share: who waits for which answer, and how far each partition is.
+/// The thread-safe state that a node's threads share, including pending callbacks, applied indexes,
+/// faults and clocks.
 final class NodeShared: Sendable {
     private struct State: Sendable {
-        var tokens = AnswerTokens(incarnation: 0)
+        var tokens = ResponseTokens(bootEpoch: 0)
         var commands: [UInt64: @Sendable (CommandOutcome) -> Void] = [:]
         var reads: [UInt64: @Sendable (LogIndex?) -> Void] = [:]
     }
@@ -19,123 +20,128 @@ final class NodeShared: Sendable {
     private let waiting = Mutex(State())
     private let applied = Mutex<[PartitionID: LogIndex]>([:])
     private let rows = Mutex(Unflushed())
-    private let places = Mutex(RowSpaces())
-    private let faulty = Mutex<[PartitionID: PartitionFault]>([:])
+    private let rowSpaces = Mutex(RowSpaces())
+    private let partitionFaults = Mutex<[PartitionID: PartitionFault]>([:])
     private let clocks = Mutex(Clocks())
-    /// A closure read from a generic container directly would be wrapped once more at each read.
+    /// A box for a closure. A closure stored directly in a generic container would gain another
+    /// reabstraction thunk on every read.
     private struct Hook: Sendable {
         let run: @Sendable () -> Void
     }
     private let keyRows = Mutex<Hook?>(nil)
-    private struct MailBox: Sendable {
+    private struct KeyRingHandler: Sendable {
         let put: @Sendable (PeerMessage) -> Void
     }
-    private let ringMail = Mutex<MailBox?>(nil)
-    private struct Count: Sendable {
-        let note: @Sendable (SpentLimit) -> Void
+    private let keyRingHandler = Mutex<KeyRingHandler?>(nil)
+    private struct LimitHandler: Sendable {
+        let record: @Sendable (SpentLimit) -> Void
     }
-    private let limits = Mutex<Count?>(nil)
-    private struct Ear: Sendable {
-        let hear: @Sendable (PeerPresence) -> Void
+    private let limits = Mutex<LimitHandler?>(nil)
+    private struct PresenceHandler: Sendable {
+        let handle: @Sendable (PeerPresence) -> Void
     }
-    private let presence = Mutex<Ear?>(nil)
-    /// Entries that a start must still fold.
+    private let presence = Mutex<PresenceHandler?>(nil)
+    /// The entries that startup must still replay.
     private let replay = Mutex(ReplayProgress())
-    /// From the kernel, each time: nothing that was drawn can be drawn again.
+    /// Returns random bytes from the kernel on every call, so that no sequence can repeat.
     let random: @Sendable (Int) -> [UInt8]
-    private let seen = Atomic<UInt64>(0)
-    private let own = Atomic<UInt32>(0)
+    private let observedClock = Atomic<UInt64>(0)
+    private let nodeID = Atomic<UInt32>(0)
     private let durableFloor = Atomic<UInt64>(0)
     private let steps = Atomic<UInt64>(0)
     private let running = Mutex<Command?>(nil)
-    private let history = Mutex<Incarnation?>(nil)
+    private let history = Mutex<Timeline?>(nil)
 
     init(entropy: @escaping @Sendable (Int) -> [UInt8]) { random = entropy }
 
-    /// For a start on empty disks, which cannot know how many there were before: answers to one of those may
-    /// still be on their way. No count gets so far.
-    func uncountedIncarnation() -> UInt64 {
+    /// Returns a boot epoch for a start on empty disks, where the number of earlier starts is
+    /// unknown and responses to one of them may still be in flight. The result is higher than any
+    /// counted boot epoch.
+    func randomBootEpoch() -> UInt64 {
         1 << 22 | random(3).reduce(0) { $0 << 8 | UInt64($1) } >> 2
     }
 
-    /// To be called once, before anything is registered that other nodes hear of.
+    /// Sets the boot epoch of request tokens. Call it once, before registering any request that is
+    /// sent to other nodes.
     func begin(incarnation: UInt64) {
-        waiting.withLock { $0.tokens = AnswerTokens(incarnation: incarnation) }
+        waiting.withLock { $0.tokens = ResponseTokens(bootEpoch: incarnation) }
     }
 
-    /// Which node this is; 0 before its disks have said so.
+    /// The ID of this node, or 0 until it has been read from disk.
     var node: NodeID {
-        get { NodeID(own.load(ordering: .acquiring)) }
-        set { own.store(newValue.raw, ordering: .releasing) }
+        get { NodeID(nodeID.load(ordering: .acquiring)) }
+        set { nodeID.store(newValue.raw, ordering: .releasing) }
     }
 
-    /// Under which other nodes answer this node's host.
-    var hostNumbers: AnswerTokens { waiting.withLock { $0.tokens.ofHost } }
+    /// The tokens with which other nodes respond to this node's scheduler.
+    var schedulerTokens: ResponseTokens { waiting.withLock { $0.tokens.forScheduler } }
 
-    // MARK: The clock of this node's gateway
+    // MARK: Gateway clock
 
-    /// At or past the clock of every row and answer that anybody here may have seen. It goes with
-    /// each command, so that what follows from something is recorded after it, on any partition.
-    var clock: HybridTimestamp { HybridTimestamp(seen.load(ordering: .acquiring)) }
+    /// A timestamp at or after that of every row and response that was visible on this node. Each
+    /// command carries it, so that an effect is ordered after its cause on any partition.
+    var clock: HybridTimestamp { HybridTimestamp(observedClock.load(ordering: .acquiring)) }
 
-    /// This node's clock floor, as it is on disk.
+    /// This node's durable clock floor.
     var floor: HybridTimestamp { HybridTimestamp(durableFloor.load(ordering: .acquiring)) }
 
-    func noteFloor(_ floor: HybridTimestamp) {
+    func setFloor(_ floor: HybridTimestamp) {
         durableFloor.store(floor.raw, ordering: .releasing)
     }
 
-    /// What the host has finished since the start.
-    var hostSteps: UInt64 { steps.load(ordering: .relaxed) }
+    /// The number of steps that the scheduler has completed since startup.
+    var schedulerSteps: UInt64 { steps.load(ordering: .relaxed) }
 
-    /// The command that the host is executing, if any.
+    /// The command that the scheduler is executing, if any.
     var runningCommand: Command? {
         get { running.withLock { $0 } }
         set { running.withLock { $0 = newValue } }
     }
 
-    func noteStep() { steps.add(1, ordering: .relaxed) }
+    func recordStep() { steps.add(1, ordering: .relaxed) }
 
-    func observe(_ clock: HybridTimestamp) { seen.max(clock.raw, ordering: .acquiringAndReleasing) }
+    func observe(_ clock: HybridTimestamp) {
+        observedClock.max(clock.raw, ordering: .acquiringAndReleasing)
+    }
 
-    func whenKeyRowsMove(_ run: @escaping @Sendable () -> Void) {
+    func onKeyRowsChange(_ run: @escaping @Sendable () -> Void) {
         keyRows.withLock { $0 = Hook(run: run) }
     }
 
-    func keyRowsMoved() {
+    func keyRowsChanged() {
         let hook = keyRows.withLock { $0 }
         hook?.run()
     }
 
-    func whenRingMailComes(_ put: @escaping @Sendable (PeerMessage) -> Void) {
-        ringMail.withLock { $0 = MailBox(put: put) }
+    func onKeyRingMessage(_ put: @escaping @Sendable (PeerMessage) -> Void) {
+        keyRingHandler.withLock { $0 = KeyRingHandler(put: put) }
     }
 
-    func ringMailCame(_ message: PeerMessage) {
-        let box = ringMail.withLock { $0 }
+    func receiveKeyRingMessage(_ message: PeerMessage) {
+        let box = keyRingHandler.withLock { $0 }
         box?.put(message)
     }
 
-    func whenSpent(_ note: @escaping @Sendable (SpentLimit) -> Void) {
-        limits.withLock { $0 = Count(note: note) }
+    func onLimitUsage(_ record: @escaping @Sendable (SpentLimit) -> Void) {
+        limits.withLock { $0 = LimitHandler(record: record) }
     }
 
-    func note(_ spent: SpentLimit) {
+    func record(_ spent: SpentLimit) {
         let count = limits.withLock { $0 }
-        count?.note(spent)
+        count?.record(spent)
     }
 
-    func whenPresenceComes(_ hear: @escaping @Sendable (PeerPresence) -> Void) {
-        presence.withLock { $0 = Ear(hear: hear) }
+    func onPresenceMessage(_ handle: @escaping @Sendable (PeerPresence) -> Void) {
+        presence.withLock { $0 = PresenceHandler(handle: handle) }
     }
 
-    func note(_ letter: PeerPresence) {
-        let ear = presence.withLock { $0 }
-        ear?.hear(letter)
+    func record(_ update: PeerPresence) {
+        let listener = presence.withLock { $0 }
+        listener?.handle(update)
     }
 
-    func setIncarnation(_ incarnation: Incarnation) { history.withLock { $0 = incarnation } }
-    var incarnation: Incarnation {
+    func setIncarnation(_ incarnation: Timeline) { history.withLock { $0 = incarnation } }
+    var incarnation: Timeline {
         guard let known = history.withLock({ $0 }) else {
             preconditionFailure("a node knows its cluster once it has started")
         }
@@ -166,13 +172,13 @@ final class NodeShared: Sendable {
         }
     }
 
-    func answer(_ answers: [HostAnswer]) {
-        guard !answers.isEmpty else { return }
+    func complete(_ responses: [SchedulerResponse]) {
+        guard !responses.isEmpty else { return }
         var due: [@Sendable () -> Void] = []
-        due.reserveCapacity(answers.count)
+        due.reserveCapacity(responses.count)
         waiting.withLock { state in
-            for answer in answers {
-                switch answer {
+            for complete in responses {
+                switch complete {
                 case .command(let token, let outcome):
                     if let done = state.commands.removeValue(forKey: token) {
                         due.append { done(outcome) }
@@ -184,10 +190,10 @@ final class NodeShared: Sendable {
                 }
             }
         }
-        for answer in due { answer() }
+        for complete in due { complete() }
     }
 
-    func answerAll(_ outcome: CommandOutcome) {
+    func completeAll(_ outcome: CommandOutcome) {
         let (commands, reads) = waiting.withLock { state in
             defer {
                 state.commands = [:]
@@ -199,7 +205,7 @@ final class NodeShared: Sendable {
         for (_, done) in reads { done(nil) }
     }
 
-    /// Forgets who waits, and tells nobody.
+    /// Discards all pending callbacks without calling them.
     func abandonAll() {
         waiting.withLock { state in
             state.commands = [:]
@@ -215,18 +221,18 @@ final class NodeShared: Sendable {
     }
     func positions() -> [PartitionID: LogIndex] { applied.withLock { $0 } }
 
-    /// Partitions that are out of service here, and why.
-    var faults: [PartitionID: PartitionFault] { faulty.withLock { $0 } }
+    /// The faults of the partitions that are out of service on this node.
+    var faults: [PartitionID: PartitionFault] { partitionFaults.withLock { $0 } }
 
-    func note(_ faults: [PartitionFault]) {
+    func record(_ faults: [PartitionFault]) {
         guard !faults.isEmpty else { return }
-        faulty.withLock { for fault in faults { $0[fault.partition] = fault } }
+        partitionFaults.withLock { for fault in faults { $0[fault.partition] = fault } }
     }
 
-    /// A partition is served again.
-    func mend(_ partition: PartitionID) { faulty.withLock { $0[partition] = nil } }
+    /// Returns a partition to service.
+    func clearFault(_ partition: PartitionID) { partitionFaults.withLock { $0[partition] = nil } }
 
-    // MARK: Time on other nodes
+    // MARK: Closed timestamps and clock skew
 
     private struct Clocks: Sendable {
         var closed: [PartitionID: HybridTimestamp] = [:]
@@ -234,16 +240,17 @@ final class NodeShared: Sendable {
         var aheadMilliseconds: Int64?
     }
 
-    private let offTime = Atomic<Int64>(0)
-    /// How far most nodes are ahead of this one, where that is much.
-    var offTimeMilliseconds: Int64 { offTime.load(ordering: .relaxed) }
+    private let clockSkew = Atomic<Int64>(0)
+    /// The offset of the majority's clocks from this node's clock if the skew is large, and
+    /// otherwise 0.
+    var clockSkewMilliseconds: Int64 { clockSkew.load(ordering: .relaxed) }
 
-    func noteTime(of output: HostOutput) {
+    func recordClocks(of output: SchedulerOutput) {
         guard
             !output.closed.isEmpty || !output.refusedClocks.isEmpty
                 || output.aheadMilliseconds != nil
         else { return }
-        if let ahead = output.aheadMilliseconds { offTime.store(ahead, ordering: .relaxed) }
+        if let ahead = output.aheadMilliseconds { clockSkew.store(ahead, ordering: .relaxed) }
         clocks.withLock { clocks in
             for (partition, clock) in output.closed { clocks.closed[partition] = clock }
             for refused in output.refusedClocks { clocks.refused[refused.replica.node] = refused }
@@ -255,31 +262,31 @@ final class NodeShared: Sendable {
         clocks.withLock { $0.closed[partition] ?? .zero }
     }
 
-    /// A partition's rows begin anew.
-    func reopen(_ partition: PartitionID) {
+    /// Discards the closed timestamp of a partition whose rows are being rebuilt.
+    func resetClosedTimestamp(_ partition: PartitionID) {
         clocks.withLock { $0.closed[partition] = nil }
     }
 
-    func takeClockTrouble() -> ClockTrouble {
+    func takeClockSkewReport() -> ClockSkewReport {
         clocks.withLock { clocks in
             defer {
                 clocks.refused = [:]
                 clocks.aheadMilliseconds = nil
             }
-            return ClockTrouble(
+            return ClockSkewReport(
                 refused: clocks.refused.sorted { $0.key < $1.key }.map(\.value),
                 aheadMilliseconds: clocks.aheadMilliseconds
             )
         }
     }
 
-    // MARK: Being up to date
+    // MARK: Staleness
 
     private let freshness = Mutex<[PartitionID: MonotonicTime]>([:])
     private let hasOthers = Atomic(true)
     private let otherNodes = Mutex<[NodeID]>([])
 
-    /// That have replicas of what is here.
+    /// The other nodes that have replicas of this node's partitions.
     var others: [NodeID] {
         get { otherNodes.withLock { $0 } }
         set {
@@ -288,30 +295,32 @@ final class NodeShared: Sendable {
         }
     }
 
-    /// Whether no other node has replicas of what is here. False until that is known.
-    var isAlone: Bool { !hasOthers.load(ordering: .acquiring) }
+    /// Whether no other node has replicas of this node's partitions. It is false until that is
+    /// known.
+    var isSingleNode: Bool { !hasOthers.load(ordering: .acquiring) }
 
-    func noteFresh(_ partition: PartitionID, at time: MonotonicTime) {
+    func recordUpToDate(_ partition: PartitionID, at time: MonotonicTime) {
         freshness.withLock { $0[partition] = max($0[partition] ?? .zero, time) }
     }
 
-    var fresh: [PartitionID: MonotonicTime] { freshness.withLock { $0 } }
+    var upToDateAt: [PartitionID: MonotonicTime] { freshness.withLock { $0 } }
 
-    /// Where the rows are: known before the first replica is opened, and the same from then on.
+    /// The location of each partition's rows. It is set before the first replica is opened, and
+    /// changes only when a replica is replaced.
     var spaces: RowSpaces {
-        get { places.withLock { $0 } }
-        set { places.withLock { $0 = newValue } }
+        get { rowSpaces.withLock { $0 } }
+        set { rowSpaces.withLock { $0 = newValue } }
     }
 
     func beginReplay(_ entries: UInt64) {
-        replay.withLock { $0 = ReplayProgress(entries: entries, left: entries) }
+        replay.withLock { $0 = ReplayProgress(entries: entries, remaining: entries) }
     }
-    func endReplay() { replay.withLock { $0.left = 0 } }
+    func endReplay() { replay.withLock { $0.remaining = 0 } }
     var replayProgress: ReplayProgress { replay.withLock { $0 } }
 
-    func noteApplied(_ entries: Int, bytes: Int) {
+    func recordApplied(_ entries: Int, bytes: Int) {
         guard entries > 0 else { return }
-        replay.withLock { $0.left -= min($0.left, UInt64(entries)) }
+        replay.withLock { $0.remaining -= min($0.remaining, UInt64(entries)) }
         rows.withLock {
             $0.entries += entries
             $0.bytes += bytes
@@ -321,30 +330,33 @@ final class NodeShared: Sendable {
     func resetUnflushed() { rows.withLock { $0 = Unflushed() } }
 }
 
-/// How far a start is with folding what the rows did not have yet.
+/// The progress of replaying, at startup, the log entries that the state store does not yet
+/// contain.
 package struct ReplayProgress: Sendable {
     package var entries: UInt64
-    package var left: UInt64
+    package var remaining: UInt64
 
-    package init(entries: UInt64 = 0, left: UInt64 = 0) {
+    package init(entries: UInt64 = 0, remaining: UInt64 = 0) {
         self.entries = entries
-        self.left = left
+        self.remaining = remaining
     }
 }
 
-/// Ties two threads that are made one after the other.
-final class Relay: Sendable {
-    /// A closure read from a generic container directly would be wrapped once more at each read.
+/// A late-bound forwarder of inputs to the scheduler. It connects two threads that are created one
+/// after the other.
+final class SchedulerRelay: Sendable {
+    /// A box for a closure. A closure stored directly in a generic container would gain another
+    /// reabstraction thunk on every read.
     private struct Target: Sendable {
-        let send: @Sendable (HostInput) -> Void
+        let send: @Sendable (SchedulerInput) -> Void
     }
     private let target: Mutex<Target?> = Mutex(nil)
 
-    func connect(_ send: @escaping @Sendable (HostInput) -> Void) {
+    func connect(_ send: @escaping @Sendable (SchedulerInput) -> Void) {
         target.withLock { $0 = Target(send: send) }
     }
 
-    func send(_ input: HostInput) {
+    func send(_ input: SchedulerInput) {
         let target = self.target.withLock { $0 }
         target?.send(input)
     }

@@ -2,14 +2,14 @@ package import KeyValue
 package import Primitives
 package import Projections
 
-/// One consistent look at the rows of every partition of this node.
+/// A consistent snapshot of the state store, covering every partition on this node.
 package struct NodeView<View: KeyValueReader>: Sendable {
     package let store: ServedRows<View>
-    /// Where in it each partition's rows are.
+    /// The location of each partition's rows in the store.
     package let spaces: RowSpaces
-    /// Partitions that are out of service: a read of their rows is refused.
+    /// The partitions that are out of service. Reads of their rows fail.
     package let withheld: Set<PartitionID>
-    /// Up to where the view holds each partition's facts, at least.
+    /// For each partition, a lower bound on the applied index that the snapshot contains.
     package let positions: [PartitionID: LogIndex]
 
     init(
@@ -28,6 +28,6 @@ package struct NodeView<View: KeyValueReader>: Sendable {
         StateReader(spaces[partition], store)
     }
 
-    /// Up to where the view holds a partition's facts, at least.
+    /// Returns a lower bound on the partition's applied index in this snapshot.
     package func applied(_ partition: PartitionID) -> LogIndex { positions[partition] ?? .zero }
 }

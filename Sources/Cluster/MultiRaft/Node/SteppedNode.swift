@@ -3,83 +3,88 @@ package import MessageLog
 package import Partitions
 package import Primitives
 
-/// A node without threads: whoever holds it says when each of its loops takes a step, and in what time.
-/// It runs the very code that threads run, so a simulation can hold many, crash them between any two
-/// steps, and replay all of it from a seed.
+/// A single-threaded driver for a node, whose owner decides when each loop takes a step and
+/// controls the time.
 ///
-/// Nothing of `Node` that blocks may be called here.
+/// It runs the same code as the threads do. A simulation can therefore run many nodes, crash them
+/// between any two steps, and replay the whole run from a seed.
+///
+/// Do not call blocking methods of `Node` on a stepped node.
 package final class SteppedNode<Store: KeyValueStore> {
     package let node: Node<Store>
     package let findings: [LogFinding]
-    private var host: HostLoop
+    private var scheduler: SchedulerLoop
     private var storage = StorageOrder()
     private var liveness: LivenessLoop
-    private var heard: [LivenessInput] = []
-    private var items: [HostLoop.Item] = []
+    private var livenessInputs: [LivenessInput] = []
+    private var items: [SchedulerLoop.Item] = []
     private var batches: [LogBatch] = []
 
-    /// Recovers what is stored and opens a replica of every partition.
+    /// Recovers the stored state and opens a replica of every partition.
     ///
-    /// - Parameter serving: Called once, from a pass, when the node serves all partitions.
+    /// - Parameter serving: Called once, during a pass, when the node serves all partitions.
     package init(
         _ node: Node<Store>,
-        mark: Mark?,
-        willBegin: ([MarkEntry]) throws -> Void = { _ in },
+        watermark: DurabilityWatermark?,
+        willBegin: ([WatermarkEntry]) throws -> Void = { _ in },
         serving: @escaping @Sendable (Result<Void, any Error>) -> Void = { _ in }
     ) throws {
         self.node = node
-        let stored = try node.recover(mark: mark, willBegin: willBegin) { _ in }
+        let stored = try node.recover(watermark: watermark, willBegin: willBegin) { _ in }
         findings = stored.findings
-        host = node.loop(floor: stored.floor)
+        scheduler = node.loop(floor: stored.floor)
         liveness = node.livenessLoop(stored)
         try node.open(stored) { _ in }
         node.whenServing { serving(Result { try node.beginServing() }) }
     }
 
-    /// The process is gone, from one moment to the next: nobody hears of what was under way.
+    /// Simulates a crash: in-flight requests never complete.
     package func abandon() { node.shared.abandonAll() }
 
-    // MARK: The host
+    // MARK: Scheduler
 
-    /// When the host has something to do; `.zero` for now.
+    /// The time at which the scheduler next has work, or `.zero` if it has work now.
     package var due: MonotonicTime {
-        node.host.inbox.isEmpty && node.catchUp.inbox.isEmpty ? host.due : .zero
+        node.scheduler.inbox.isEmpty && node.catchUp.inbox.isEmpty ? scheduler.due : .zero
     }
 
-    /// One pass over everything that came in. Throws what would end the process.
+    /// Runs one scheduler pass over all queued inputs. Throws any error that would terminate the
+    /// process.
     package func pass() throws {
-        // Behind all that came since they were asked for: that may have made them useless.
+        // Read results are queued after the inputs that arrived since the reads were requested,
+        // because those inputs can make the results obsolete.
         var reads: [LogRead] = []
         _ = node.catchUp.inbox.take(into: &reads, until: .zero)
-        for read in reads { node.host.inbox.put(.input(read.run())) }
+        for read in reads { node.scheduler.inbox.put(.input(read.run())) }
         items.removeAll(keepingCapacity: true)
-        _ = node.host.inbox.take(into: &items, until: .zero)
-        _ = try host.pass(items)
+        _ = node.scheduler.inbox.take(into: &items, until: .zero)
+        _ = try scheduler.pass(items)
     }
 
-    /// Every replica as it stands, by partition.
-    package func pictures() -> [PartitionPicture] { host.pictures() }
-    package func clusterPicture() -> ClusterPicture? { host.clusterPicture() }
+    /// Returns the status of every replica, in partition order.
+    package func partitionStatuses() -> [PartitionStatus] { scheduler.partitionStatuses() }
+    package func clusterStatus() -> ClusterStatus? { scheduler.clusterStatus() }
 
-    // MARK: The other nodes
+    // MARK: Liveness
 
-    /// When the node's liveness has something to do: `.zero` for now, `.distantFuture` for never.
+    /// The time at which the liveness loop next has work: `.zero` for now, or `.distantFuture` for
+    /// never.
     package var livenessDue: MonotonicTime { node.liveness.inbox.isEmpty ? liveness.due : .zero }
 
-    /// One pass over what other nodes said of themselves. It never waits for the host, nor the host for it.
-    /// Throws what would end the process.
+    /// Runs one pass of the liveness loop, which is independent of the scheduler. Throws any error
+    /// that would terminate the process.
     package func passLiveness() throws {
-        heard.removeAll(keepingCapacity: true)
-        _ = node.liveness.inbox.take(into: &heard, until: .zero)
-        try liveness.pass(heard)
+        livenessInputs.removeAll(keepingCapacity: true)
+        _ = node.liveness.inbox.take(into: &livenessInputs, until: .zero)
+        try liveness.pass(livenessInputs)
     }
 
-    /// Whom this node takes to be alive.
+    /// The nodes that this node considers alive.
     package var supported: [NodeID] { liveness.supported }
 
-    // MARK: The storage
+    // MARK: Storage
 
-    /// The next write to the log, unless there is none to do now. It is this node's only one under way.
+    /// Returns the next log write, or nil if none can start now. At most one write is in flight.
     package func nextWrite() -> StorageWrite? {
         batches.removeAll(keepingCapacity: true)
         _ = node.storage.inbox.take(into: &batches, until: .zero)
@@ -87,21 +92,22 @@ package final class SteppedNode<Store: KeyValueStore> {
         return storage.next()
     }
 
-    /// The write is in the store, and on disk where it must be.
+    /// Reports that a write is in the store, and is durable if it required a sync.
     ///
-    /// - Returns: what the mark is to say next, if there is anything new: tell `marked` when it does.
-    package func wrote(_ write: StorageWrite) -> [MarkEntry] {
+    /// - Returns: The watermark entries to write next, if any. Call `watermarkWritten` once they
+    ///   are durable.
+    package func wrote(_ write: StorageWrite) -> [WatermarkEntry] {
         node.storage.count(write)
         return act(on: storage.wrote(write))
     }
 
-    /// The mark is on disk.
-    package func marked() -> [MarkEntry] { act(on: storage.marked()) }
+    /// Reports that the watermark is durable, and returns the entries to write next.
+    package func watermarkWritten() -> [WatermarkEntry] { act(on: storage.watermarkWritten()) }
 
-    private func act(on consequence: StorageOrder.Consequence?) -> [MarkEntry] {
-        guard let consequence else { return [] }
-        node.host.inbox.put(.input(.logSynced(batch: consequence.synced)))
-        node.liveness.diskAnswered()
-        return consequence.marks
+    private func act(on completion: StorageOrder.Completion?) -> [WatermarkEntry] {
+        guard let completion else { return [] }
+        node.scheduler.inbox.put(.input(.logSynced(batch: completion.synced)))
+        node.liveness.diskSynced()
+        return completion.watermarkEntries
     }
 }

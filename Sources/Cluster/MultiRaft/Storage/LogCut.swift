@@ -9,13 +9,15 @@ package import Primitives
 import Projections
 import Platform
 
-/// All logs but the key partition's, cut at one clock: one consistent state (architecture 2.7).
+/// A consistent cut across the logs of all partitions except the key partition, taken at one
+/// timestamp.
 package struct LogCut<View: KeyValueReader>: Sendable {
     package private(set) var clock: HybridTimestamp
     let logs: [PartitionID: MessageLog]
     private(set) var ends: [PartitionID: LogIndex]
 
-    /// - Parameter applied: What lies behind may still be replaced.
+    /// - Parameter applied: The applied indexes, which limit the cut because later entries may
+    ///   still be replaced.
     fileprivate init(
         _ logs: [PartitionID: MessageLog],
         at clock: HybridTimestamp,
@@ -32,14 +34,14 @@ package struct LogCut<View: KeyValueReader>: Sendable {
 
     package var partitions: [PartitionID] { logs.keys.sorted() }
 
-    /// The last record of a partition, and when it was recorded.
+    /// Returns the index and timestamp of a partition's last entry in the cut.
     package func end(of partition: PartitionID) throws -> (index: LogIndex, clock: HybridTimestamp)
     {
         guard let log = logs[partition], let end = ends[partition] else { return (.zero, .zero) }
         return (end, try log.tail(at: end).clock)
     }
 
-    /// The same, named by the clock of its last record.
+    /// Returns the same cut with the timestamp of its newest entry.
     fileprivate func endingNow() throws -> LogCut {
         var cut = self
         cut.clock = try partitions.map { try end(of: $0).clock }.max() ?? .zero
@@ -51,7 +53,8 @@ package struct LogCut<View: KeyValueReader>: Sendable {
         return try log.record(at: end).entry
     }
 
-    /// When a record of a partition was recorded; nil where it is lost or damaged here, and others may have it.
+    /// Returns the timestamp of an entry, or nil if the entry is lost or corrupt on this node.
+    /// Other nodes may still have it.
     package func knownClock(
         of partition: PartitionID,
         at index: LogIndex
@@ -60,21 +63,22 @@ package struct LogCut<View: KeyValueReader>: Sendable {
         do {
             let entry = try log.record(at: index).entry
             return entry.kind == .lost ? nil : entry.clock
-        } catch LogError.damaged { return nil }
+        } catch LogError.corrupt { return nil }
     }
 
-    /// Whether there is anything behind these records.
-    package func hasNews(behind others: [PartitionID: LogIndex]) -> Bool {
+    /// Returns whether the cut contains any entry after the given indexes.
+    package func hasEntries(after others: [PartitionID: LogIndex]) -> Bool {
         ends.contains { $0.value > others[$0.key] ?? .zero }
     }
 
-    /// Whether these records are all before its ends.
+    /// Returns whether the cut extends at least to each of the given indexes.
     package func reaches(_ others: [PartitionID: LogIndex]) -> Bool {
         others.allSatisfy { $0.value <= ends[$0.key] ?? .zero }
     }
 
-    /// Whether records behind these were lost here, or cannot be read: others may have them.
-    package func hasLosses(behind others: [PartitionID: LogIndex]) -> Bool {
+    /// Returns whether any entry after the given indexes is lost or unreadable on this node. Other
+    /// nodes may still have it.
+    package func hasLosses(after others: [PartitionID: LogIndex]) -> Bool {
         ends.contains { partition, end in
             let first = (others[partition] ?? .zero).next
             guard let log = logs[partition], first <= end else { return false }
@@ -82,7 +86,7 @@ package struct LogCut<View: KeyValueReader>: Sendable {
         }
     }
 
-    /// The same up to these records, which it reaches.
+    /// Returns the cut truncated to the given indexes, which the cut must reach.
     package func ending(
         at ends: [PartitionID: LogIndex],
         clock: HybridTimestamp = .zero
@@ -92,7 +96,7 @@ package struct LogCut<View: KeyValueReader>: Sendable {
         return cut
     }
 
-    /// The same up to an earlier clock.
+    /// Returns the cut truncated to an earlier timestamp.
     package func ending(at clock: HybridTimestamp) throws -> LogCut {
         var cut = self
         cut.clock = min(clock, self.clock)
@@ -102,21 +106,23 @@ package struct LogCut<View: KeyValueReader>: Sendable {
         return cut
     }
 
-    package var records: UInt64 { ends.values.reduce(0) { $0 + $1.raw } }
+    package var entryCount: UInt64 { ends.values.reduce(0) { $0 + $1.raw } }
 
-    /// The records behind `index`, as many as fit but at least one; none behind the cut.
+    /// Returns the entries after `index` up to the end of the cut, limited to `maxBytes` but at
+    /// least one.
     package func entries(
         of partition: PartitionID,
-        behind index: LogIndex,
+        after index: LogIndex,
         maxBytes: Int
     ) throws -> [LogEntry] {
         guard let log = logs[partition], let end = ends[partition], index < end else { return [] }
         return try log.entries(index.next..<end.next, maxBytes: maxBytes)
     }
 
-    /// The last record up to the clock. Clocks never go back in a log.
+    /// Finds the last entry at or before `clock` by binary search. Timestamps never decrease within
+    /// a log.
     private static func end(of log: MessageLog, at clock: HybridTimestamp) throws -> LogIndex {
-        // Also where a record before it is damaged.
+        // This shortcut works even if an earlier entry is corrupt.
         guard log.tail.clock > clock else { return log.lastIndex }
         var (low, high) = (log.firstIndex.previous, log.lastIndex)
         while low < high {
@@ -131,44 +137,47 @@ package struct LogCut<View: KeyValueReader>: Sendable {
     }
 }
 
-/// This node does not have everything up to now.
+/// An error indicating that this node has not caught up far enough to take a current cut.
 package struct CutFailure: Error, CustomStringConvertible {
     package let description: String
     package init(description: String) { self.description = description }
 }
 
 extension Node {
-    private static var cutSeconds: UInt64 { 20 }
+    private static var cutTimeoutSeconds: UInt64 { 20 }
 
-    /// Everything that anybody was answered before this call, and nothing half. Blocks, but holds up nobody.
+    /// Returns a consistent cut that contains every write acknowledged before this call. It blocks
+    /// the caller but does not delay other work.
     package func cutLogs() throws -> LogCut<Store.View> {
         let partitions = map.shipped
         try blocking { [self] in try await readBarrier([.keys] + partitions) }
-        // Nobody was answered before that was committed, and so it is applied here. This node's clock may be past
-        // that, and would never be closed where its time was set back.
+        // Every acknowledged write was committed, so it is now applied here. The cut uses the
+        // newest entry's timestamp, because this node's clock may be later and would never be
+        // closed if the system clock was set back.
         let applied = try cutLogs(at: HybridTimestamp(.max)).endingNow()
-        guard !isAlone else { return applied }
+        guard !isSingleNode else { return applied }
         let clock = applied.clock
-        let end = time.monotonic().adding(milliseconds: Self.cutSeconds * 1_000)
-        // What others record at or before this clock may still be on its way here.
-        while let open = partitions.first(where: { closed($0) < clock }) {
+        let end = time.monotonic().adding(milliseconds: Self.cutTimeoutSeconds * 1_000)
+        // Entries that other leaders log at or before this timestamp may still be in flight.
+        while let open = partitions.first(where: { closedTimestamp($0) < clock }) {
             guard time.monotonic() < end else {
                 throw CutFailure(
                     description:
                         "partition \(open) on this node has not caught up with the other partitions"
                 )
             }
-            // Pulses say so, five times a second, and ring nobody.
+            // Heartbeats advance closed timestamps five times per second without a notification, so
+            // this loop polls.
             usleep(20_000)
         }
         return try cutLogs(at: clock)
     }
 
-    /// Everything up to a moment that is over everywhere, as far as this node knows: a second ago or so. Nil before it
-    /// knows. Asks nobody.
+    /// Returns a cut at the lowest closed timestamp of all partitions, typically about a second
+    /// ago, or nil if none is known yet. It contacts no other node.
     package func cutClosedLogs() throws -> LogCut<Store.View>? {
-        guard !isAlone else { return try cutLogs() }
-        let clock = map.groups.map { closed($0) }.min() ?? .zero
+        guard !isSingleNode else { return try cutLogs() }
+        let clock = map.groups.map { closedTimestamp($0) }.min() ?? .zero
         return clock > .zero ? try cutLogs(at: clock) : nil
     }
 
@@ -187,41 +196,43 @@ extension Node {
     ) throws -> LogCut<Store.View> {
         let view = logStore.view()
         var settings = MessageLogSettings()
-        settings.recoveryRecords = 1
+        settings.recoveryEntries = 1
         var logs: [PartitionID: MessageLog] = [:]
         for id in partitions {
-            logs[id] = try MessageLog.recover(id, from: view, mark: nil, settings: settings).log
+            logs[id] = try MessageLog.recover(id, from: view, watermark: nil, settings: settings)
+                .log
         }
         return try LogCut(logs, at: clock, applied: applied)
     }
 
-    /// Where the key partition's log ends by now.
+    /// Returns the current last index of the key partition's log.
     package func endOfKeyLog() throws -> LogIndex {
         var settings = MessageLogSettings()
-        settings.recoveryRecords = 1
+        settings.recoveryEntries = 1
         let view = logStore.view()
-        return try MessageLog.recover(.keys, from: view, mark: nil, settings: settings).log
+        return try MessageLog.recover(.keys, from: view, watermark: nil, settings: settings).log
             .lastIndex
     }
 
-    /// Which history this is: also of a node that does not serve yet.
-    package func storedIncarnation() throws -> Incarnation {
+    /// Returns the stored cluster ID and timeline. It also works before the node is serving.
+    package func storedIncarnation() throws -> Timeline {
         let rows = StateReader(shared.spaces[.control], stateStore)
-        if let row = try rows.group { return try ReplicaGroup(decoding: row.group).incarnation }
-        let log = try MessageLog.recover(.control, from: logStore, mark: nil).log
+        if let row = try rows.group { return try ReplicaGroup(decoding: row.group).timeline }
+        let log = try MessageLog.recover(.control, from: logStore, watermark: nil).log
         guard let group = try ReplicaGroup(beginning: log) else { throw NodeError.noIncarnation }
-        return group.incarnation
+        return group.timeline
     }
 
-    /// Another number wherever records have others in their place by now, under the same indices and terms: after a restore,
-    /// and where a loss was accepted.
+    /// Returns a number that changes whenever log entries have been replaced by others with the
+    /// same indexes and terms: after a restore, or after a loss was accepted.
     ///
-    /// - Parameter isServed: Refuses while a partition is out of service: its rows may be behind.
-    package func history(isServed: Bool = true) throws -> UInt64 {
+    /// - Parameter isServed: If true, the call throws while a partition is out of service, because
+    ///   its rows may be stale.
+    package func historyID(isServed: Bool = true) throws -> UInt64 {
         let view = isServed ? view() : storedView()
         let control = view.reader(.control)
         var writer = ByteWriter(reserving: 8 * (map.count + 2))
-        writer.u64(try control.restorations().last?.history ?? 0)
+        writer.u64(try control.restorations().last?.historyID ?? 0)
         for partition in [.control] + map.all {
             let rows = view.reader(partition)
             writer.u64(try rows.counter(rows.keys.outboxFloor))

@@ -6,95 +6,98 @@ package import Primitives
 package import Projections
 import Raft
 
-/// How each partition's log is found and judged: by a node that starts, and by an operator who
-/// looks at a stopped one. One place, so that the two never differ.
+/// A reader that recovers and validates the log of each partition.
+///
+/// Node startup and the offline tools for a stopped node share it, so that their results never
+/// differ.
 package struct LogRecovery<Log: KeyValueReader, Rows: KeyValueReader>: Sendable {
     package let log: Log
     package let rows: Rows
-    /// As it was before this start; nil when it is gone.
-    package let mark: Mark?
+    /// The durability watermark from before this start, or nil if it is missing.
+    package let watermark: DurabilityWatermark?
     package var settings = MessageLogSettings()
-    /// Of the rows: others are as good as none.
+    /// The state store layout. Rows with another layout are treated as absent.
     package var layout = RowLayout.current
 
-    package init(log: Log, rows: Rows, mark: Mark?) {
+    package init(log: Log, rows: Rows, watermark: DurabilityWatermark?) {
         self.log = log
         self.rows = rows
-        self.mark = mark
+        self.watermark = watermark
     }
 
     package func recover(_ partition: PartitionID) throws -> RecoveredLog {
         try MessageLog.recover(
             partition,
             from: log,
-            mark: mark?.expectation(for: partition),
+            watermark: watermark?.expectation(for: partition),
             applied: applied(partition),
             settings: settings
         )
     }
 
-    /// Reads all of one partition's log.
+    /// Reads and checks the whole log of one partition.
     package func examine(
         _ partition: PartitionID,
         progress: (LogIndex) -> Void = { _ in }
     ) throws -> LogExamination {
         try recover(partition).examine(
-            mark: mark?.expectation(for: partition),
+            watermark: watermark?.expectation(for: partition),
             applied: applied(partition),
             progress: progress
         )
     }
 
-    /// The last index whose rows are stored.
+    /// Returns the last index that has been applied to the state store.
     package func applied(_ partition: PartitionID) throws -> LogIndex {
         try reader(partition)?.applied?.index ?? .zero
     }
 
-    /// Nil where there are no rows of this layout.
+    /// Returns nil if the partition has no rows with this layout.
     private func reader(_ partition: PartitionID) throws -> StateReader? {
         let generations = try RowGenerations(of: partition, in: rows)
         guard let generation = generations.generation(of: layout) else { return nil }
         return StateReader(RowSpace(partition, generation), rows)
     }
 
-    /// The partitions of which something is stored or was promised, in order.
+    /// Returns the partitions that appear in the log store or in the watermark, in order.
     package func partitions() throws -> [PartitionID] {
         let stored = try MessageLog.partitions(in: log)
-        return Set(stored + (mark?.entries.map(\.partition) ?? [])).sorted()
+        return Set(stored + (watermark?.entries.map(\.partition) ?? [])).sorted()
     }
 
-    /// The logs that are not as they were promised. Only their ends are looked at.
+    /// Returns the logs that fail validation against the watermark. Only the tail of each log is
+    /// checked.
     package func findings() throws -> [LogFinding] {
         try partitions().compactMap { partition in
-            let verdict = try recover(partition).verdict
-            return verdict == .clean ? nil : LogFinding(partition: partition, verdict: verdict)
+            let result = try recover(partition).checkResult
+            return result == .clean ? nil : LogFinding(partition: partition, result: result)
         }
     }
 
-    /// Whose log it is, for one that lost what said so: by its rows, by its first record, or as other
-    /// partitions of this node begin. Nil when nothing says it.
+    /// Reconstructs the identity of a log that has lost it, from its rows, its first entry or this
+    /// node's other partitions. Returns nil if none of them provides it.
     package func identity(of partition: PartitionID) throws -> LogIdentity? {
         guard let group = try likelyGroup(of: partition) else { return nil }
-        // A loss can be accepted only where there is no other replica.
-        let replica = group.members.voters.first ?? Founding.firstReplica
-        return LogIdentity(replica: replica, beginning: IncarnationBegun(group).encoded)
+        // A loss can only be accepted if there is no other replica.
+        let replica = group.members.voters.first ?? Bootstrap.firstReplica
+        return LogIdentity(replica: replica, beginning: TimelineBegun(group).encoded)
     }
 
-    /// Whether other nodes hold the same partitions. Nobody may give up what they hold: records that take the
-    /// place of lost ones would pass for theirs.
+    /// Returns whether other nodes have replicas of this node's partitions. If they do, a loss must
+    /// not be accepted, because the replacement entries would be mistaken for theirs.
     ///
-    /// What says so may be lost in some partitions, and nodes hold all of them (architecture 2.11). So one
-    /// that knows of others speaks for all.
-    package func isHeldElsewhere() throws -> Bool {
-        try Set(partitions() + [.control, .keys]).contains(where: isHeldElsewhere)
+    /// Some partitions may have lost their membership data. Every node holds all partitions, so one
+    /// partition that lists other nodes decides for all.
+    package func isReplicatedElsewhere() throws -> Bool {
+        try Set(partitions() + [.control, .keys]).contains(where: isReplicatedElsewhere)
     }
 
-    /// Whether others have a replica of a partition, also where they only learn.
-    package func isHeldElsewhere(_ partition: PartitionID) throws -> Bool {
+    /// Returns whether another node has a replica of the partition, as a voter or as a learner.
+    package func isReplicatedElsewhere(_ partition: PartitionID) throws -> Bool {
         guard let group = try likelyGroup(of: partition) else { return false }
         let nodes = Set(group.members.members.map(\.node))
         let stored = try recover(partition).log.hardState.replica
-        let own = max(stored, mark?.entry(for: partition)?.hardState.replica ?? .none)
+        let own = max(stored, watermark?.entry(for: partition)?.hardState.replica ?? .none)
         return own == .none ? nodes.count > 1 : nodes.contains { $0 != own.node }
     }
 
@@ -106,8 +109,8 @@ package struct LogRecovery<Log: KeyValueReader, Rows: KeyValueReader>: Sendable 
         return nil
     }
 
-    /// Who holds copies of a partition, by its rows or by the beginning of its log, and by the changes
-    /// that follow in the log.
+    /// Returns a partition's replica group, from its rows or its first log entry, with the later
+    /// membership changes in the log applied.
     func group(of partition: PartitionID) throws -> ReplicaGroup? {
         let log = try recover(partition).log
         let row = try reader(partition)?.group
@@ -115,12 +118,12 @@ package struct LogRecovery<Log: KeyValueReader, Rows: KeyValueReader>: Sendable 
         guard var group = known ?? (try? ReplicaGroup(beginning: log)) else { return nil }
         var index = max(try applied(partition).next, log.firstIndex)
         while index <= log.lastIndex {
-            // What is damaged says nothing.
+            // Corrupt entries are skipped.
             if let record = try? log.record(at: index).entry, record.kind != .facts {
-                switch try? FoldInput(record).notice {
+                switch try? ApplyInput(record).controlChange {
                 case .membersChanged(let change):
                     group.members = (try? group.members.applying(change)) ?? group.members
-                case .incarnationBegun(let begun): group = begun.group
+                case .timelineBegun(let begun): group = begun.group
                 case .lossAccepted, nil: break
                 }
             }
@@ -129,21 +132,24 @@ package struct LogRecovery<Log: KeyValueReader, Rows: KeyValueReader>: Sendable 
         return group
     }
 
-    /// Whether a node must not go on with this log: its end was lost, or its rows must still be folded across
-    /// a damaged record that nobody else has. Behind a damaged record, nothing vouches for the end either:
-    /// where others have it, none is better than a wrong one.
-    package func stops(_ found: RecoveredLog) throws -> Bool {
+    /// Returns whether the node must not use this log.
+    ///
+    /// That is the case if the tail was lost, or if a corrupt entry that no other node has must
+    /// still be applied. A last entry that follows a corrupt entry cannot be verified either. If
+    /// other nodes have the log, discarding it is safer than using a wrong tail.
+    package func isUnusable(_ found: RecoveredLog) throws -> Bool {
         let partition = found.log.partition
-        switch found.verdict {
+        switch found.checkResult {
         case .clean: return false
-        case .amnesia: return true
-        case .hole(let indexes):
+        case .durabilityViolation: return true
+        case .corruptEntries(let indexes):
             let last = indexes.last ?? .zero
             let applied = try applied(partition)
-            guard try isHeldElsewhere(partition) else { return last > applied }
-            // Where there are no rows, the first record alone says who the members are.
-            let isNameless = applied < found.log.firstIndex && indexes.first == found.log.firstIndex
-            return isNameless || last.next == found.log.lastIndex
+            guard try isReplicatedElsewhere(partition) else { return last > applied }
+            // Without rows, only the first entry identifies the members.
+            let membersUnknown =
+                applied < found.log.firstIndex && indexes.first == found.log.firstIndex
+            return membersUnknown || last.next == found.log.lastIndex
         }
     }
 }

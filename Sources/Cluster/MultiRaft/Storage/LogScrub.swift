@@ -4,44 +4,44 @@ import MessageLog
 import Partitions
 import Primitives
 
-/// Reads a node's logs through, a little at a time and over and over: damage in what nobody has read for
-/// long is found while other nodes still have the records (architecture 2.10).
+/// A cursor for the background scrub, which repeatedly reads a node's logs in small steps. The
+/// scrub finds corruption in rarely read entries while other nodes still have intact copies.
 package struct LogScrub: Sendable {
-    /// Where it goes on; nil at the beginning of a round.
-    fileprivate var place: (partition: PartitionID, next: LogIndex)?
+    /// The next entry to check, or nil at the start of a round.
+    fileprivate var position: (partition: PartitionID, next: LogIndex)?
 
     package init() {}
 }
 
 extension Node {
-    /// Checks the next records. Damaged ones are fetched from other nodes, where there are any.
+    /// Checks the next entries, and requests corrupt entries from other nodes if there are any.
     ///
-    /// - Returns: the damaged ones.
-    package func scrub(_ scrub: inout LogScrub, records: Int) throws -> [LogFinding] {
+    /// - Returns: The findings for the corrupt entries.
+    package func scrub(_ scrub: inout LogScrub, entryCount: Int) throws -> [LogFinding] {
         let all = map.groups
-        let (partition, next) = scrub.place ?? (all[0], .zero)
+        let (partition, next) = scrub.position ?? (all[0], .zero)
         var settings = MessageLogSettings()
-        // A start looks at the end of the log. Here it is only to be found.
-        settings.recoveryRecords = 1
+        // Startup validates the tail of the log. The scrub only needs to locate it.
+        settings.recoveryEntries = 1
         let log = try MessageLog.recover(
             partition,
             from: logStore.view(),
-            mark: nil,
+            watermark: nil,
             settings: settings
         ).log
         let first = max(next, log.firstIndex)
-        // Nothing behind the last record vouches for it: a start judges that.
+        // The last entry has no successor to verify it, so startup checks that entry.
         let end = min(applied(partition), log.lastIndex.previous)
         guard isServed(partition), first <= end else {
             let following = all.firstIndex(of: partition).map { $0 + 1 } ?? 0
-            scrub.place = following < all.count ? (all[following], .zero) : nil
+            scrub.position = following < all.count ? (all[following], .zero) : nil
             return []
         }
-        let last = min(end, first.advanced(by: records).previous)
-        scrub.place = (partition, last.next)
-        let found = try log.damaged(in: first...last)
+        let last = min(end, first.advanced(by: entryCount).previous)
+        scrub.position = (partition, last.next)
+        let found = try log.findCorruptEntries(in: first...last)
         guard !found.isEmpty else { return [] }
-        host.inbox.put(.input(.damaged(partition, found)))
-        return [LogFinding(partition: partition, verdict: .hole(found))]
+        scheduler.inbox.put(.input(.corrupt(partition, found)))
+        return [LogFinding(partition: partition, result: .corruptEntries(found))]
     }
 }

@@ -2,8 +2,8 @@ package import KeyValue
 import Keyspace
 package import Primitives
 
-/// A look at the rows of a node without those of partitions that are out of service: they may lack
-/// what the log lost, so whoever asks for them is refused instead.
+/// A state store reader that rejects reads of partitions that are out of service, because their
+/// rows may lack the entries that the log has lost.
 package struct ServedRows<Base: KeyValueReader>: KeyValueReader {
     private let base: Base
     private let withheld: Set<PartitionID>
@@ -13,7 +13,8 @@ package struct ServedRows<Base: KeyValueReader>: KeyValueReader {
         self.withheld = withheld
     }
 
-    /// Every key begins with its partition, and nobody reads across two of them.
+    /// Checking one key is enough, because every key begins with its partition and no scan spans
+    /// two partitions.
     private func check(_ key: [UInt8]) throws(StoreError) {
         guard !withheld.isEmpty, let space = RowSpace(ofKey: key),
             withheld.contains(space.partition)

@@ -3,13 +3,13 @@ package import MessageLog
 package import Partitions
 package import Primitives
 
-/// Everything that waited when the disk became free, as one write.
+/// A group commit: one write that combines all batches that were queued when the disk became free.
 package struct StorageWrite: Sendable {
     package let rows: WriteBatch
     package let mustSync: Bool
-    /// The last batch in it: once this write is durable, so are all up to here.
+    /// The ID of the last batch. Once this write is durable, all batches up to this ID are durable.
     let last: UInt64
-    package let marks: [MarkEntry]
+    package let watermarkEntries: [WatermarkEntry]
     let batches: Int
     let entries: Int
 
@@ -18,53 +18,55 @@ package struct StorageWrite: Sendable {
         for batch in waiting.dropFirst() { rows.append(batch.rows) }
         self.rows = rows
         mustSync = waiting.contains { $0.mustSync }
-        // A probe has no number.
+        // A probe has no batch ID.
         last = waiting.reduce(0) { max($0, $1.id) }
-        marks = waiting.flatMap(\.marks)
+        watermarkEntries = waiting.flatMap(\.watermarks)
         batches = waiting.count
         entries = waiting.reduce(0) { $0 + $1.entries }
     }
 }
 
-/// The order in which a node's log reaches the disk and promises may leave (architecture 2.5). Batches
-/// that wait go as one write. The mark goes to the disk beside the next write, and at most once in
-/// `markPause`: what is said may rest on syncs of so long that the mark does not know of, and on one more.
+/// A state machine that orders log writes, watermark writes and acknowledgements.
+///
+/// Queued batches are combined into one write. The durability watermark is written concurrently
+/// with the next write, at most once per `watermarkInterval`. Acknowledgements can therefore be
+/// ahead of the watermark by the syncs of one interval, plus one more sync.
 package struct StorageOrder: Sendable {
-    /// What is to be done once a write, or the mark before it, is on disk.
-    package struct Consequence: Sendable {
-        /// Everything up to this batch is durable: the host may be told.
+    /// The actions to take once a write, and the preceding watermark, are durable.
+    package struct Completion: Sendable {
+        /// All batches up to this ID are durable, and the scheduler may be notified.
         package let synced: UInt64
-        /// What the mark is to say from now on; empty when nothing changes.
-        package let marks: [MarkEntry]
+        /// The watermark entries to write next. The list is empty if no watermark write is due.
+        package let watermarkEntries: [WatermarkEntry]
     }
 
     private var waiting: [LogBatch] = []
     private var isWriting = false
-    private var isMarking = false
-    /// On disk, but the mark before it is not.
+    private var isWritingWatermark = false
+    /// A write that is durable but is waiting for the preceding watermark write.
     private var held: StorageWrite?
-    private let markPause: UInt64
-    private var markedAt: MonotonicTime?
-    /// What no mark says yet.
-    private var unmarked: [MarkEntry] = []
+    private let watermarkInterval: UInt64
+    private var watermarkWrittenAt: MonotonicTime?
+    /// The entries that have not yet been written to the watermark.
+    private var pendingEntries: [WatermarkEntry] = []
 
-    /// - Parameter markPause: in nanoseconds. A mark costs a sync of its own, and others
-    ///   wait for the disk meanwhile.
-    package init(markPause: UInt64 = 0) { self.markPause = markPause }
+    /// - Parameter watermarkInterval: The minimum time between watermark writes, in nanoseconds.
+    ///   Each one needs its own sync, which delays other writes.
+    package init(watermarkInterval: UInt64 = 0) { self.watermarkInterval = watermarkInterval }
 
-    /// When the mark is due, though nothing more may be written. Nil when it says everything, or is being
-    /// written.
-    package var markDue: MonotonicTime? {
-        isMarking || unmarked.isEmpty
-            ? nil : markedAt.map { $0.adding(nanoseconds: markPause) } ?? .zero
+    /// The time at which the watermark is due, even without further log writes. It is nil if the
+    /// watermark is up to date or is being written.
+    package var watermarkDue: MonotonicTime? {
+        isWritingWatermark || pendingEntries.isEmpty
+            ? nil : watermarkWrittenAt.map { $0.adding(nanoseconds: watermarkInterval) } ?? .zero
     }
 
     package mutating func add(_ batches: [LogBatch]) { waiting += batches }
 
-    /// Whether nothing goes on before the mark that is being written is on disk.
-    package var awaitsMark: Bool { held != nil }
+    /// Whether progress is blocked until the in-flight watermark write is durable.
+    package var awaitsWatermark: Bool { held != nil }
 
-    /// The next write, unless there is nothing to write or something else has to be finished first.
+    /// Returns the next write, or nil if nothing is queued or an earlier write is incomplete.
     package mutating func next() -> StorageWrite? {
         guard !isWriting, held == nil, !waiting.isEmpty else { return nil }
         isWriting = true
@@ -72,34 +74,35 @@ package struct StorageOrder: Sendable {
         return StorageWrite(waiting)
     }
 
-    /// A write is on disk. Nil when the mark must be there first.
-    package mutating func wrote(_ write: StorageWrite, now: MonotonicTime = .zero) -> Consequence? {
+    /// Reports that a write is durable. Returns nil if the in-flight watermark write must complete
+    /// first.
+    package mutating func wrote(_ write: StorageWrite, now: MonotonicTime = .zero) -> Completion? {
         isWriting = false
-        guard !isMarking else {
+        guard !isWritingWatermark else {
             held = write
             return nil
         }
-        return consequence(of: write, now)
+        return completion(of: write, now)
     }
 
-    /// The mark is on disk.
-    package mutating func marked(now: MonotonicTime = .zero) -> Consequence? {
-        isMarking = false
+    /// Reports that the watermark is durable.
+    package mutating func watermarkWritten(now: MonotonicTime = .zero) -> Completion? {
+        isWritingWatermark = false
         defer { held = nil }
-        return held.map { consequence(of: $0, now) }
+        return held.map { completion(of: $0, now) }
     }
 
-    private mutating func consequence(of write: StorageWrite, _ now: MonotonicTime) -> Consequence {
-        unmarked += write.marks
-        return Consequence(synced: write.last, marks: takeMarks(due: now))
+    private mutating func completion(of write: StorageWrite, _ now: MonotonicTime) -> Completion {
+        pendingEntries += write.watermarkEntries
+        return Completion(synced: write.last, watermarkEntries: takeWatermarkEntries(due: now))
     }
 
-    /// What the mark is to say from now on, if it is due.
-    package mutating func takeMarks(due now: MonotonicTime) -> [MarkEntry] {
-        guard let due = markDue, due <= now else { return [] }
-        markedAt = now
-        isMarking = true
-        defer { unmarked = [] }
-        return unmarked
+    /// Returns the watermark entries to write if they are due, and treats that write as in flight.
+    package mutating func takeWatermarkEntries(due now: MonotonicTime) -> [WatermarkEntry] {
+        guard let due = watermarkDue, due <= now else { return [] }
+        watermarkWrittenAt = now
+        isWritingWatermark = true
+        defer { pendingEntries = [] }
+        return pendingEntries
     }
 }

@@ -1,21 +1,22 @@
 import Partitions
 import Platform
 
-/// Reads the stored log for followers that lag behind, one message after the other. A new node needs all of it, and
-/// no client is to wait for that.
+/// A background thread that reads the stored log for lagging followers, one message at a time. A
+/// joining node needs the whole log, and those reads must not delay clients.
 final class CatchUpThread: Sendable {
-    /// At most one for each partition and follower.
+    /// The pending reads, at most one for each partition and follower.
     let inbox = Inbox<LogRead>()
-    private let thread = HeldThread()
-    /// It gives way, and still has a tenth of a busy core: who lags behind is no copy to rely on.
+    private let thread = DeferredThread()
+    /// A low priority that still gets a tenth of a busy core. The thread must make progress,
+    /// because a lagging follower is not a reliable copy.
     private static let niceness: Int32 = 10
 
-    func start(tell: @escaping @Sendable (HostInput) -> Void) {
+    func start(deliver: @escaping @Sendable (SchedulerInput) -> Void) {
         thread.start { [self] in
-            standBack(by: Self.niceness)
+            lowerThreadPriority(by: Self.niceness)
             var reads: [LogRead] = []
             while inbox.take(into: &reads, until: nil) {
-                for read in reads { tell(read.run()) }
+                for read in reads { deliver(read.run()) }
                 reads.removeAll(keepingCapacity: true)
             }
         }

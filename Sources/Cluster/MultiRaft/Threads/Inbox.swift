@@ -1,30 +1,31 @@
 package import Primitives
 import Platform
 
-/// A queue into one thread: many fill it, one empties it whole. The owner sleeps on a condition
-/// while it is empty; nobody else ever waits.
+/// A multi-producer, single-consumer queue whose owner takes all items at once. The owner sleeps on
+/// a condition variable while the queue is empty; producers never wait.
 ///
-/// An owner that sleeps may lend its work to whoever brings something: to wake a thread can take longer than
-/// the work does.
+/// A sleeping owner can lend its work to a producer, because waking a thread can take longer than
+/// the work itself.
 ///
-/// `@unchecked Sendable`: every access to what varies holds the condition's lock.
+/// `@unchecked Sendable`: the condition's lock protects all mutable state.
 package final class Inbox<Item: Sendable>: @unchecked Sendable {
     private enum Owner {
-        case works
-        /// Until then.
-        case sleeps(until: MonotonicTime, lends: Bool)
-        /// Somebody else does its work. It may have woken up, and waits to have it back.
+        case working
+        /// The owner sleeps until the given time.
+        case sleeping(until: MonotonicTime, lends: Bool)
+        /// Another thread is doing the owner's work. If `isAwaited` is true, the owner has woken up
+        /// and is waiting for that thread to finish.
         case lent(until: MonotonicTime, isAwaited: Bool)
     }
 
     private let condition = Condition()
     private var items: [Item] = []
     private var isClosed = false
-    private var owner = Owner.works
+    private var owner = Owner.working
 
     package init() {}
 
-    /// False when the owner is gone and the item went nowhere.
+    /// Appends an item. Returns false, and drops the item, if the queue is closed.
     @discardableResult
     package func put(_ item: Item) -> Bool {
         condition.lock()
@@ -35,20 +36,21 @@ package final class Inbox<Item: Sendable>: @unchecked Sendable {
         return true
     }
 
-    package enum Reception: Sendable {
+    /// The result of `putOrBorrow`.
+    package enum PutResult: Sendable {
         case put
-        /// The caller does with the item what the owner would, and calls `giveBack`.
+        /// The caller must process the item in place of the owner and then call `giveBack`.
         case borrowed
-        /// The owner is gone.
+        /// The queue is closed, and the item was dropped.
         case closed
     }
 
-    /// Puts an item in, unless the owner sleeps and lends its work.
-    package func putOrBorrow(_ item: Item) -> Reception {
+    /// Appends an item, unless the owner is sleeping and lends its work to the caller.
+    package func putOrBorrow(_ item: Item) -> PutResult {
         condition.lock()
         defer { condition.unlock() }
         guard !isClosed else { return .closed }
-        guard case .sleeps(let end, lends: true) = owner else {
+        guard case .sleeping(let end, lends: true) = owner else {
             items.append(item)
             wakeOwner()
             return .put
@@ -57,18 +59,17 @@ package final class Inbox<Item: Sendable>: @unchecked Sendable {
         return .borrowed
     }
 
-    /// The borrowed work is done.
+    /// Returns borrowed work to the owner.
     ///
-    /// - Parameters:
-    ///   - due: when the owner has something to do though nothing comes in.
-    ///   - lends: whether the next to come may borrow again.
+    /// - Parameter due: The time at which the owner has work even if no item arrives.
+    /// - Parameter lends: Whether the next producer may borrow the work again.
     package func giveBack(due: MonotonicTime?, lends: Bool) {
         condition.lock()
         defer { condition.unlock() }
         guard case .lent(let end, let isAwaited) = owner else {
             preconditionFailure("only what was borrowed is given back")
         }
-        owner = .sleeps(until: end, lends: lends)
+        owner = .sleeping(until: end, lends: lends)
         if isAwaited || !items.isEmpty || isClosed || due ?? .distantFuture < end { wakeOwner() }
     }
 
@@ -85,11 +86,13 @@ package final class Inbox<Item: Sendable>: @unchecked Sendable {
         condition.unlock()
     }
 
-    /// Swaps everything into `batch`, which the caller has emptied. Waits until there is something,
-    /// the queue is closed, `deadline` has passed or what was borrowed is back. With `.zero` it
-    /// never waits. False once closed and empty.
+    /// Swaps all queued items into `batch`, which must be empty.
     ///
-    /// - Parameter lends: whether others may do the owner's work while it waits here.
+    /// The call blocks until an item arrives, the queue is closed, `deadline` passes or `giveBack`
+    /// wakes the owner. With a deadline of `.zero` it never blocks.
+    ///
+    /// - Parameter lends: Whether producers may do the owner's work while it waits.
+    /// - Returns: False once the queue is closed and empty.
     package func take(
         into batch: inout [Item],
         until deadline: MonotonicTime?,
@@ -98,9 +101,9 @@ package final class Inbox<Item: Sendable>: @unchecked Sendable {
         condition.lock()
         defer { condition.unlock() }
         if items.isEmpty, !isClosed, deadline != .zero {
-            owner = .sleeps(until: deadline ?? .distantFuture, lends: lends)
+            owner = .sleeping(until: deadline ?? .distantFuture, lends: lends)
             sleep(until: deadline)
-            owner = .works
+            owner = .working
         }
         swap(&items, &batch)
         return !(batch.isEmpty && isClosed)
@@ -109,10 +112,10 @@ package final class Inbox<Item: Sendable>: @unchecked Sendable {
     private func sleep(until deadline: MonotonicTime?) {
         while true {
             switch owner {
-            case .works: return
-            case .sleeps:
-                // At this very moment somebody may have begun to do its work.
-                if !condition.wait(until: deadline), case .sleeps = owner { return }
+            case .working: return
+            case .sleeping:
+                // A producer may have borrowed the work just as the wait timed out.
+                if !condition.wait(until: deadline), case .sleeping = owner { return }
             case .lent(let end, _):
                 owner = .lent(until: end, isAwaited: true)
                 _ = condition.wait(until: nil)
@@ -120,10 +123,10 @@ package final class Inbox<Item: Sendable>: @unchecked Sendable {
         }
     }
 
-    /// Whoever has borrowed its work wakes it, when that is done.
+    /// Wakes a sleeping owner. If the work is borrowed, `giveBack` wakes the owner instead.
     private func wakeOwner() {
-        guard case .sleeps = owner else { return }
-        owner = .works
+        guard case .sleeping = owner else { return }
+        owner = .working
         condition.signal()
     }
 }

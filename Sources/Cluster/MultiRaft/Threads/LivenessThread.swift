@@ -3,17 +3,17 @@ import Primitives
 import Synchronization
 import Platform
 
-/// The thread that runs a node's `LivenessLoop`: one of its own, since whoever has much to do must not pass
-/// for dead. On a node by itself it sleeps for good.
+/// The thread that runs a node's `LivenessLoop`. It is a dedicated thread so that a busy node is
+/// not mistaken for a failed one. On a single node it sleeps indefinitely.
 final class LivenessThread: Sendable {
     let inbox = Inbox<LivenessInput>()
     private let failed: @Sendable (any Error) -> Void
     private let awaitsDisk = Atomic(false)
-    private let thread = HeldThread()
+    private let thread = DeferredThread()
 
     init(failed: @escaping @Sendable (any Error) -> Void) { self.failed = failed }
 
-    /// - Parameter loop: made on the thread, which owns it.
+    /// - Parameter loop: Creates the loop. It is called on the new thread, which owns the loop.
     func start(_ loop: @escaping @Sendable () -> LivenessLoop) {
         thread.start { [self] in
             var loop = loop()
@@ -26,14 +26,15 @@ final class LivenessThread: Sendable {
         thread.join()
     }
 
-    /// The next sync of the log's disk is waited for.
+    /// Requests a notification when the log's disk completes its next sync.
     func awaitDisk() { awaitsDisk.store(true, ordering: .releasing) }
 
-    /// The log's disk has finished a sync. Called after each, so it costs next to nothing where nobody waits.
-    func diskAnswered() {
+    /// Reports a completed sync of the log's disk. It is called after every sync, so it is very
+    /// cheap if no notification was requested.
+    func diskSynced() {
         guard awaitsDisk.load(ordering: .relaxed) else { return }
         awaitsDisk.store(false, ordering: .relaxed)
-        inbox.put(.diskAnswered)
+        inbox.put(.diskSynced)
     }
 
     private func run(_ loop: inout LivenessLoop) {

@@ -5,92 +5,97 @@ import Primitives
 import Synchronization
 import Platform
 
-/// The node's one writer of the log: does what `StorageOrder` says, and waits for the disk.
+/// The only thread that writes a node's log. It performs the blocking writes in the order that
+/// `StorageOrder` determines.
 package final class StorageThread: Sendable {
     let inbox = Inbox<LogBatch>()
     private let write: @Sendable (WriteBatch, _ sync: Bool) throws -> Void
     private let synced: @Sendable (UInt64) -> Void
     private let failed: @Sendable (any Error) -> Void
-    private let marks: MarkThread
-    private let markPause: UInt64
+    private let watermarkThread: WatermarkThread
+    private let watermarkInterval: UInt64
     private let counters = Mutex(StorageCounters())
-    private let thread = HeldThread()
+    private let thread = DeferredThread()
 
-    /// - Parameters:
-    ///   - write: puts rows into the log database; with `sync`, returns once they are on disk.
-    ///   - writeMark: puts onto disk what the mark is to say from now on.
-    ///   - markPause: the shortest time between two marks, in nanoseconds: 10 ms.
-    ///   - synced: told the number of the last batch that is durable, with all before it.
-    ///   - failed: the disk cannot be trusted any more; nothing more is written.
+    /// - Parameter write: Writes rows to the log database. If `sync` is true, it returns once they
+    ///   are durable.
+    /// - Parameter writeWatermark: Writes new watermark entries durably.
+    /// - Parameter watermarkInterval: The minimum time between watermark writes, in nanoseconds.
+    ///   The default is 10 ms.
+    /// - Parameter synced: Receives the ID of the batch up to which all batches are durable.
+    /// - Parameter failed: Called when the disk can no longer be trusted. Nothing is written
+    ///   afterwards.
     package init(
         write: @escaping @Sendable (WriteBatch, _ sync: Bool) throws -> Void,
-        writeMark: @escaping @Sendable ([MarkEntry]) throws -> Void,
-        markPause: UInt64 = 10_000_000,
+        writeWatermark: @escaping @Sendable ([WatermarkEntry]) throws -> Void,
+        watermarkInterval: UInt64 = 10_000_000,
         synced: @escaping @Sendable (UInt64) -> Void,
         failed: @escaping @Sendable (any Error) -> Void
     ) {
         self.write = write
-        self.markPause = markPause
+        self.watermarkInterval = watermarkInterval
         self.synced = synced
         self.failed = failed
-        marks = MarkThread(write: writeMark, failed: failed)
+        watermarkThread = WatermarkThread(write: writeWatermark, failed: failed)
     }
 
     package var statistics: StorageCounters { counters.withLock { $0 } }
 
     package func start() {
-        marks.start()
+        watermarkThread.start()
         thread.start { [self] in run() }
     }
 
     package func submit(_ batch: LogBatch) { inbox.put(batch) }
 
-    /// Finishes what was submitted.
+    /// Completes the submitted writes and stops the thread.
     package func stop() {
         inbox.close()
         thread.join()
-        marks.stop()
+        watermarkThread.stop()
     }
 
     func count(_ write: StorageWrite) { counters.withLock { $0.count(write) } }
 
     private func run() {
-        var order = StorageOrder(markPause: markPause)
+        var order = StorageOrder(watermarkInterval: watermarkInterval)
         var batches: [LogBatch] = []
         while true {
             batches.removeAll(keepingCapacity: true)
-            guard inbox.take(into: &batches, until: order.markDue) else {
-                // Whatever was promised until the end.
-                return mark(order.takeMarks(due: .distantFuture))
+            guard inbox.take(into: &batches, until: order.watermarkDue) else {
+                // The final watermark covers everything that was acknowledged before shutdown.
+                return beginWatermarkWrite(order.takeWatermarkEntries(due: .distantFuture))
             }
             order.add(batches)
             guard let next = order.next() else {
-                mark(order.takeMarks(due: .now))
+                beginWatermarkWrite(order.takeWatermarkEntries(due: .now))
                 continue
             }
             do {
                 if !next.rows.isEmpty { try write(next.rows, next.mustSync) }
             } catch {
-                // Nothing here is ever tried again: the page cache may have dropped the data.
+                // A failed write is never retried, because the page cache may have dropped the
+                // data.
                 return failed(error)
             }
             count(next)
-            var consequence = order.wrote(next, now: .now)
-            if order.awaitsMark {
-                guard marks.finish() else { return }
-                consequence = order.marked(now: .now)
+            var completion = order.wrote(next, now: .now)
+            if order.awaitsWatermark {
+                guard watermarkThread.finish() else { return }
+                completion = order.watermarkWritten(now: .now)
             }
-            guard let consequence else { continue }
-            synced(consequence.synced)
-            mark(consequence.marks)
+            guard let completion else { continue }
+            synced(completion.synced)
+            beginWatermarkWrite(completion.watermarkEntries)
         }
     }
 
-    private func mark(_ entries: [MarkEntry]) {
-        if !entries.isEmpty { marks.begin(entries) }
+    private func beginWatermarkWrite(_ entries: [WatermarkEntry]) {
+        if !entries.isEmpty { watermarkThread.begin(entries) }
     }
 }
 
+/// Cumulative counts of the storage thread's writes, for metrics.
 package struct StorageCounters: Sendable {
     package var syncs: UInt64 = 0
     package var batches: UInt64 = 0

@@ -2,48 +2,52 @@ package import Homeserver
 package import MatrixModel
 package import Primitives
 
-/// What whoever sent a command does about its outcome. Under one ID it does once what it does, however
-/// often it is sent (architecture 2.2), so it is sent again, after ever longer pauses, until it is answered
-/// or patience ends. Gateways go by this, and simulated clients too.
+/// The retry policy for a command, used by gateways and simulated clients.
+///
+/// A command takes effect at most once per ID, however often it is sent. The sender therefore
+/// resends it with exponential backoff until it receives a result or the timeout expires.
 package struct CommandRetry: Sendable {
+    /// The action to take after an attempt.
     package enum Step: Hashable, Sendable {
-        case answer(CommandAnswer)
+        case result(CommandResult)
         case reject(MatrixError)
-        /// Send the same once more, but not before this has passed.
+        /// Resend the same command after at least this delay.
         case sendAgain(afterMilliseconds: UInt64)
-        /// It did not happen, or nobody knows. The text says why, in words for a log.
+        /// The command did not take effect, or its outcome is unknown. The text gives the reason,
+        /// for the diagnostic log.
         case giveUp(String)
     }
 
     private static let firstPauseMilliseconds: UInt64 = 5
     private static let pauseMillisecondsMax: UInt64 = 500
 
-    private let patienceMilliseconds: UInt64
+    private let timeoutMilliseconds: UInt64
     private var pauseMilliseconds = CommandRetry.firstPauseMilliseconds
-    /// Set at the first failure: most commands never have one, and cost no look at a clock.
+    /// Set at the first failure. Most commands never fail and so never read the clock.
     private var deadline: MonotonicTime?
 
-    /// - Parameter patienceMilliseconds: How long it goes on after the first attempt that failed.
-    package init(patienceMilliseconds: UInt64) {
-        self.patienceMilliseconds = patienceMilliseconds
+    /// - Parameter timeoutMilliseconds: How long to keep retrying after the first failed attempt.
+    package init(timeoutMilliseconds: UInt64) {
+        self.timeoutMilliseconds = timeoutMilliseconds
     }
 
+    /// Returns the next step after an attempt has ended with `outcome`.
     package mutating func step(
         after outcome: CommandOutcome,
         now: @autoclosure () -> MonotonicTime
     ) -> Step {
-        let why: String
+        let reason: String
         switch outcome {
-        case .answered(let answer, _): return .answer(answer)
+        case .answered(let result, _): return .result(result)
         case .rejected(let error): return .reject(error)
-        case .unavailable(let text): why = text
-        case .outcomeUnknown: why = ""
+        case .unavailable(let text): reason = text
+        case .outcomeUnknown: reason = ""
         }
         let now = now()
-        let deadline = self.deadline ?? now.adding(milliseconds: patienceMilliseconds)
+        let deadline = self.deadline ?? now.adding(milliseconds: timeoutMilliseconds)
         self.deadline = deadline
         let pause = pauseMilliseconds
-        guard now.adding(milliseconds: pause) < deadline else { return .giveUp(why) }
+        guard now.adding(milliseconds: pause) < deadline else { return .giveUp(reason) }
         pauseMilliseconds = min(2 * pause, Self.pauseMillisecondsMax)
         return .sendAgain(afterMilliseconds: pause)
     }

@@ -2,10 +2,11 @@ import Homeserver
 import MatrixModel
 package import Primitives
 
-/// What became of a forwarded command, on its way back to the gateway that handed it over
-/// (`Specs/Reference/Formats/Commands.md`).
+/// The outcome of a forwarded command, returned to the gateway that forwarded it. See
+/// `Specs/Reference/Formats/Commands.md`.
 package struct ForwardedOutcome: Versioned {
-    /// At or past the clock of what was recorded: the gateway's goes past it before it answers.
+    /// A timestamp at or after that of the command's log entry. The gateway advances its clock past
+    /// it before responding.
     package var clock: HybridTimestamp
     package var outcome: CommandOutcome
 
@@ -31,9 +32,9 @@ package struct ForwardedOutcome: Versioned {
         case .rejected(let error):
             writer.u8(Kind.rejected)
             writer.error(error)
-        case .unavailable(let why):
+        case .unavailable(let reason):
             writer.u8(Kind.unavailable)
-            writer.string(why)
+            writer.string(reason)
         case .outcomeUnknown: writer.u8(Kind.outcomeUnknown)
         }
     }
@@ -43,7 +44,7 @@ package struct ForwardedOutcome: Versioned {
         switch try reader.u8() {
         case Kind.answered:
             let index = LogIndex(try reader.u64())
-            outcome = .answered(try CommandAnswer(Array(try reader.blob())), index)
+            outcome = .answered(try CommandResult(Array(try reader.blob())), index)
         case Kind.rejected: outcome = .rejected(try reader.error())
         case Kind.unavailable: outcome = .unavailable(try reader.string())
         case Kind.outcomeUnknown: outcome = .outcomeUnknown
@@ -56,7 +57,8 @@ package struct ForwardedOutcome: Versioned {
 }
 
 extension ByteWriter {
-    /// Code, status, message, and the further fields as a JSON object (empty where there are none).
+    /// Writes the code, status and message, then the additional fields as a JSON object (empty if
+    /// there are none).
     fileprivate mutating func error(_ error: MatrixError) {
         string(error.code.rawValue)
         u16(UInt16(clamping: error.status))
@@ -67,7 +69,8 @@ extension ByteWriter {
 
 extension ByteReader {
     fileprivate mutating func error() throws(DecodeError) -> MatrixError {
-        // A newer node may know codes that this one does not: the status says enough of them.
+        // A newer node may send codes that this node does not know. The status is sufficient for
+        // those.
         let code = MatrixErrorCode(rawValue: try string()) ?? .unknown
         let status = Int(try u16())
         let message = try string()

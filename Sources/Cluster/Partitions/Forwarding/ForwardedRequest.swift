@@ -1,9 +1,10 @@
 package import Homeserver
 package import Primitives
 
-/// What the gateway of one node hands to the partition's leader on another
-/// (`Specs/Reference/Formats/Commands.md`).
+/// A request that a gateway forwards to a partition's leader on another node. See
+/// `Specs/Reference/Formats/Commands.md`.
 package struct ForwardedRequest: Versioned {
+    /// The command or receipts being forwarded.
     package enum Content: Hashable, Sendable {
         case command(Command)
         case receipts(ReceiptsSet)
@@ -15,8 +16,8 @@ package struct ForwardedRequest: Versioned {
     }
 
     package var partition: PartitionID
-    /// The gateway's clock: past all that its client may have seen. The leader's goes past it before
-    /// it decides.
+    /// The gateway's clock, which is later than everything that its client may have seen. The
+    /// leader advances its clock past it before deciding.
     package var clock: HybridTimestamp
     package var content: Content
 

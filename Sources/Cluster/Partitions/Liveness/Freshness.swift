@@ -2,61 +2,66 @@ import KeyValue
 import Primitives
 import Raft
 
-/// How fresh a replica's rows surely are, found out without a question and without comparing two clocks.
+/// A tracker that bounds the staleness of a replica without extra requests and without comparing
+/// the clocks of two nodes.
 ///
-/// This node numbers its pulses, and the others say in theirs which of them they had heard. The leader says
-/// what is committed, and a quorum that it is in no later term, all of them after they heard one pulse: then
-/// nobody had answered anything else when that pulse left. Once the rows hold that much, they are as fresh as
-/// the pulse is old.
+/// This node numbers its heartbeats, and each peer echoes the last number that it received. Suppose
+/// that, after receiving heartbeat N, the leader reports its commit index and a quorum reports that
+/// it is in no later term. Then no write beyond that index had been acknowledged when heartbeat N
+/// was sent. Once the replica has applied that index, its staleness is at most the age of heartbeat
+/// N.
 struct Freshness: Sendable {
-    /// What a leader said.
-    struct Word: Sendable {
+    /// A leader's term and commit index, with the number of the last heartbeat that it had received
+    /// from this node.
+    struct LeaderReport: Sendable {
         var term: Term
         var commit: LogIndex
         var heard: UInt64
     }
 
-    /// The rows hold what it speaks of.
-    private(set) var settled: Word?
-    /// They do not yet.
-    private var awaited: Word?
+    /// The latest report whose commit index has been applied.
+    private(set) var settled: LeaderReport?
+    /// The latest report whose commit index has not been applied yet.
+    private var awaited: LeaderReport?
     private var terms: [(replica: ReplicaID, term: Term, heard: UInt64)] = []
-    /// The last of this node's pulses when nothing was missing.
-    var pulse: UInt64 = 0
+    /// The number of this node's last heartbeat at whose send time the replica is known to have
+    /// been current.
+    var heartbeat: UInt64 = 0
 
-    mutating func note(_ other: ReplicaPulse, after heard: UInt64, applied: LogIndex) {
-        if let place = terms.firstIndex(where: { $0.replica == other.replica }) {
-            terms[place] = (other.replica, other.term, heard)
+    mutating func note(_ other: ReplicaHeartbeat, after heard: UInt64, applied: LogIndex) {
+        if let position = terms.firstIndex(where: { $0.replica == other.replica }) {
+            terms[position] = (other.replica, other.term, heard)
         } else {
             terms.append((other.replica, other.term, heard))
         }
         settle(applied)
-        guard other.standing == .leads else { return }
-        awaited = Word(term: other.term, commit: other.commit, heard: heard)
+        guard other.state == .leader else { return }
+        awaited = LeaderReport(term: other.term, commit: other.commit, heard: heard)
         settle(applied)
     }
 
     private mutating func settle(_ applied: LogIndex) {
-        guard let word = awaited, word.commit <= applied else { return }
-        settled = word
+        guard let report = awaited, report.commit <= applied else { return }
+        settled = report
         awaited = nil
     }
 
-    /// The last pulse after which a replica was still in no later term than this.
+    /// Returns the number of the last heartbeat after which `replica` was still in `term` or an
+    /// earlier term, or 0 if there is none.
     func heard(by replica: ReplicaID, in term: Term) -> UInt64 {
         terms.first { $0.replica == replica && $0.term <= term }?.heard ?? 0
     }
 }
 
-extension HostTurn {
-    /// Takes in what others say after they heard one of this node's pulses.
-    mutating func noteFreshness(_ pulse: Pulse, _ output: inout HostOutput) {
-        watch.heard[pulse.from] = pulse.number
-        // Another start of this node sent what nobody here knows the time of.
-        guard let sent = watch.sent, sent.contains(pulse.heard) else { return }
-        for other in pulse.replicas {
+extension ReplicaScheduler {
+    /// Updates the freshness of the local replicas from a peer's heartbeat.
+    mutating func noteFreshness(_ heartbeat: CoalescedHeartbeat, _ output: inout SchedulerOutput) {
+        peerTracker.lastReceived[heartbeat.from] = heartbeat.number
+        // The send time of a heartbeat from another boot of this node is unknown.
+        guard let sent = peerTracker.sent, sent.contains(heartbeat.lastReceived) else { return }
+        for other in heartbeat.replicas {
             let fresh = with(other.partition) {
-                $0.noteFreshness(other, after: pulse.heard, sent: sent.upperBound)
+                $0.noteFreshness(other, after: heartbeat.lastReceived, sent: sent.upperBound)
             }
             if let fresh = fresh ?? nil { output.fresh.append((other.partition, fresh)) }
         }
@@ -64,29 +69,32 @@ extension HostTurn {
 }
 
 extension PartitionReplica {
-    /// Returns the last of this node's pulses when the rows lacked nothing, if that is news.
+    /// Returns the number of this node's last heartbeat at which the replica was current, or `nil`
+    /// if that number has not advanced.
     fileprivate mutating func noteFreshness(
-        _ other: ReplicaPulse,
+        _ other: ReplicaHeartbeat,
         after heard: UInt64,
         sent: UInt64
     ) -> UInt64? {
         freshness.note(other, after: heard, applied: applied)
-        let word: Freshness.Word
+        let report: Freshness.LeaderReport
         if isReady {
-            // Whoever leads answers nothing before it has applied it.
-            word = Freshness.Word(term: raft.term, commit: applied, heard: sent)
+            // A leader acknowledges no write before it has applied it.
+            report = Freshness.LeaderReport(term: raft.term, commit: applied, heard: sent)
         } else {
-            guard let said = freshness.settled, said.term >= raft.term else { return nil }
-            word = said
+            guard let settledReport = freshness.settled, settledReport.term >= raft.term else {
+                return nil
+            }
+            report = settledReport
         }
         let members = raft.configuration
         let quorum = JointQuorum(incoming: members.voters, outgoing: members.outgoingVoters)
         let agreed = quorum.committed { voter in
-            LogIndex(voter == raft.id ? sent : freshness.heard(by: voter, in: word.term))
+            LogIndex(voter == raft.id ? sent : freshness.heard(by: voter, in: report.term))
         }
-        let pulse = min(word.heard, agreed?.raw ?? 0)
-        guard pulse > freshness.pulse else { return nil }
-        freshness.pulse = pulse
-        return pulse
+        let heartbeat = min(report.heard, agreed?.raw ?? 0)
+        guard heartbeat > freshness.heartbeat else { return nil }
+        freshness.heartbeat = heartbeat
+        return heartbeat
     }
 }

@@ -1,42 +1,42 @@
 import Homeserver
 package import Primitives
 
-// Bytes of what nodes say of their being alive (`Specs/Reference/Formats/PeerMessages.md`).
+// The wire encoding of liveness messages. See `Specs/Reference/Formats/PeerMessages.md`.
 
 extension SupportRequest: PeerPayload {
     package static var kind: UInt8 { 16 }
-    /// 1 did not say when the start was.
+    /// Version 1 did not include the boot time.
     package static var version: UInt8 { 2 }
 
     package func encode(into writer: inout ByteWriter) {
         writer.u32(from.raw)
-        writer.varint(life)
+        writer.varint(bootEpoch)
         writer.u64(sentNanoseconds.nanoseconds)
         writer.varint(nanoseconds)
         writer.u64(foundFloor.raw)
         writer.u64(floor.raw)
-        writer.varint(begunMilliseconds)
+        writer.varint(bootTime)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         self.init(
             from: NodeID(try reader.u32()),
-            life: try reader.varint(),
+            bootEpoch: try reader.varint(),
             sentNanoseconds: MonotonicTime(nanoseconds: try reader.u64()),
             nanoseconds: try reader.varint(),
             foundFloor: HybridTimestamp(try reader.u64()),
             floor: HybridTimestamp(try reader.u64())
         )
-        begunMilliseconds = try reader.wallTime()
+        bootTime = try reader.wallTime()
     }
 }
 
-extension SupportAnswer: PeerPayload {
+extension SupportResponse: PeerPayload {
     package static var kind: UInt8 { 17 }
 
     package func encode(into writer: inout ByteWriter) {
         writer.u32(from.raw)
-        writer.varint(life)
+        writer.varint(bootEpoch)
         writer.u64(sentNanoseconds.nanoseconds)
         writer.varint(nanoseconds)
         writer.varint(epoch)
@@ -45,7 +45,7 @@ extension SupportAnswer: PeerPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         self.init(
             from: NodeID(try reader.u32()),
-            life: try reader.varint(),
+            bootEpoch: try reader.varint(),
             sentNanoseconds: MonotonicTime(nanoseconds: try reader.u64()),
             nanoseconds: try reader.varint(),
             epoch: try reader.varint()
@@ -53,18 +53,18 @@ extension SupportAnswer: PeerPayload {
     }
 }
 
-extension Pulse: PeerPayload {
+extension CoalescedHeartbeat: PeerPayload {
     package static var kind: UInt8 { 18 }
-    /// 1 said nothing of the disk.
+    /// Version 1 did not include the disk space.
     package static var version: UInt8 { 2 }
 
-    /// More partitions than there can be.
+    /// A decoding limit that exceeds the possible number of partitions.
     private static let replicasMax = 1 << 17
 
     package func encode(into writer: inout ByteWriter) {
         writer.u32(from.raw)
         writer.u64(number)
-        writer.u64(heard)
+        writer.u64(lastReceived)
         writer.varint(wallTime)
         writer.u64(floor.raw)
         writer.u8(UInt8(space.rawValue))
@@ -75,7 +75,7 @@ extension Pulse: PeerPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         let from = NodeID(try reader.u32())
         let number = try reader.u64()
-        let heard = try reader.u64()
+        let lastReceived = try reader.u64()
         let wallTime = try reader.wallTime()
         let floor = HybridTimestamp(try reader.u64())
         let level = try reader.u8()
@@ -83,13 +83,13 @@ extension Pulse: PeerPayload {
             throw .unknownKind(UInt64(level))
         }
         let count = try reader.count(limit: min(Self.replicasMax, reader.remaining))
-        var replicas: [ReplicaPulse] = []
+        var replicas: [ReplicaHeartbeat] = []
         replicas.reserveCapacity(count)
-        for _ in 0..<count { replicas.append(try ReplicaPulse(from: &reader)) }
+        for _ in 0..<count { replicas.append(try ReplicaHeartbeat(from: &reader)) }
         self.init(
             from: from,
             number: number,
-            heard: heard,
+            lastReceived: lastReceived,
             wallTime: wallTime,
             floor: floor,
             space: space,
@@ -98,19 +98,19 @@ extension Pulse: PeerPayload {
     }
 }
 
-extension ReplicaPulse {
+extension ReplicaHeartbeat {
     fileprivate func encode(into writer: inout ByteWriter) {
         writer.u16(partition.raw)
         writer.varint(replica.raw)
         writer.varint(term.raw)
-        switch standing {
-        case .follows(let leader):
+        switch state {
+        case .follower(let leader):
             writer.u8(1)
             writer.varint(leader.raw)
-        case .campaigns: writer.u8(2)
-        case .leads: writer.u8(3)
+        case .candidate: writer.u8(2)
+        case .leader: writer.u8(3)
         case .gone: writer.u8(4)
-        case .begins: writer.u8(5)
+        case .newLeader: writer.u8(5)
         }
         writer.varint(commit.raw)
         writer.u64(closed.clock.raw)
@@ -121,13 +121,13 @@ extension ReplicaPulse {
         let partition = PartitionID(try reader.u16())
         let replica = ReplicaID(try reader.varint())
         let term = Term(try reader.varint())
-        let standing: Standing
+        let state: State
         switch try reader.u8() {
-        case 1: standing = .follows(ReplicaID(try reader.varint()))
-        case 2: standing = .campaigns
-        case 3: standing = .leads
-        case 4: standing = .gone
-        case 5: standing = .begins
+        case 1: state = .follower(ReplicaID(try reader.varint()))
+        case 2: state = .candidate
+        case 3: state = .leader
+        case 4: state = .gone
+        case 5: state = .newLeader
         case let other: throw .unknownKind(UInt64(other))
         }
         let commit = LogIndex(try reader.varint())
@@ -136,9 +136,9 @@ extension ReplicaPulse {
             partition: partition,
             replica: replica,
             term: term,
-            standing: standing,
+            state: state,
             commit: commit,
-            closed: ClosedTime(clock, through: LogIndex(try reader.varint()))
+            closed: ClosedTimestamp(clock, through: LogIndex(try reader.varint()))
         )
     }
 }

@@ -1,194 +1,206 @@
 package import Primitives
 
-/// How long nodes trust each other.
+/// The intervals and timeouts of failure detection between nodes.
 package struct LivenessSettings: Sendable {
-    /// A node asks the others this often.
-    package var askEveryNanoseconds: UInt64 = 300_000_000
-    /// What it asks for, and the most that it promises: four requests may get lost in a row.
+    /// The interval between support requests.
+    package var requestIntervalNanoseconds: UInt64 = 300_000_000
+    /// The duration of support that a node requests, and the most that it grants. It tolerates four
+    /// consecutive lost requests.
     package var supportNanoseconds: UInt64 = 1_500_000_000
-    /// The clocks of two machines drift apart by less than one part in so many. Who counts on a promise
-    /// takes it to end so much earlier than who gave it.
+    /// The clocks of two machines are assumed to drift apart by less than one part in this number.
+    /// The recipient of support shortens its duration by that fraction.
     package var driftOneIn: UInt64 = 100
-    /// A node whose disk does not finish a sync in this time ends: its peers do without it already,
-    /// and whoever restarts it may find a disk that works.
+    /// A node exits if its disk does not complete a sync within this time. Its peers already work
+    /// without it, and a restart may find a working disk.
     package var diskNanosecondsMax: UInt64 = 20_000_000_000
-    /// A node whose host finishes nothing in this time asks for no support until it does: nobody can use what
-    /// it leads.
-    package var hostNanosecondsMax: UInt64 = 5_000_000_000
-    /// And after this it ends, as for its disk.
-    package var hostNanosecondsToLive: UInt64 = 20_000_000_000
+    /// A node stops requesting support while its scheduler has made no progress for this long,
+    /// because the partitions that it leads are unusable.
+    package var schedulerStallNanosecondsMax: UInt64 = 5_000_000_000
+    /// A node exits if its scheduler makes no progress for this long, as it does for a stalled
+    /// disk.
+    package var schedulerFatalStallNanoseconds: UInt64 = 20_000_000_000
 
     package init() {}
 }
 
-/// What a node's liveness is told, beside the time.
+/// An input to `NodeLiveness`, in addition to the current time.
 package enum LivenessInput: Sendable {
     case message(SupportMessage)
-    /// The other nodes that this one shares partitions with.
+    /// The other nodes with which this node shares partitions.
     case peers([NodeID])
-    /// A node's process is known to have ended.
+    /// A node's process is known to have exited.
     case ended(NodeID)
-    /// The disk has done what it was asked for.
-    case diskAnswered
+    /// The disk has completed the requested sync.
+    case diskSynced
 }
 
-/// What it owes the world.
+/// The messages and actions that result from one run of `NodeLiveness`.
 package struct LivenessOutput: Sendable {
     package var messages: [(to: NodeID, message: SupportMessage)] = []
-    /// Set when it changed.
+    /// The new support state, or `nil` if it has not changed.
     package var support: NodeSupport?
-    /// The log's disk is to sync something, and whoever runs this to call again when it has: nothing
-    /// else was written that would prove that it lives.
-    package var asksDisk = false
-    /// The disk has not answered for as long as a node waits.
+    /// Whether the caller must sync the log's disk and run again when the sync completes. No other
+    /// write has shown that the disk responds.
+    package var needsDiskProbe = false
+    /// Whether the disk has exceeded its timeout.
     package var diskIsDead = false
-    /// Nor has the host finished anything.
-    package var hostIsDead = false
-    /// Set when a peer knows of a later start of this node: its disks are of the past, or somebody runs a
-    /// copy of them.
-    package var laterLife: UInt64?
+    /// Whether the scheduler has exceeded its timeout.
+    package var schedulerIsDead = false
+    /// Set if a peer knows a later boot epoch of this node. Either the data directory was rolled
+    /// back, or another process runs a copy of it.
+    package var laterBootEpoch: UInt64?
 }
 
-/// Who is alive, between pairs of nodes and not of replicas: a node promises another to take it for
-/// alive for a while, and asks for the same again and again. As long as a replica's node supports its
-/// leader's, it does not campaign; a leader whom no quorum supports steps down.
+/// A failure detector that works between pairs of nodes rather than replicas.
 ///
-/// A value without clock and I/O. It shares nothing with the turn: a node with much to do is slow, not
-/// dead.
+/// A node grants support to another node, which means that it treats that node as live for a
+/// limited time, and it repeatedly requests the same in return. A replica does not campaign while
+/// its node supports the leader's node. A leader steps down when no quorum supports it.
 ///
-/// A promise is kept by whoever gave it until its own clock says that it is over, and it began to count
-/// later than whoever rests on it. Promises are not stored: after a start, a node cannot know what it had
-/// promised. Where anything but patience rests on them, its replicas cast no vote for as long as a
-/// promise may last (`RaftSettings.voteGraceTicks`): that costs time at a start, where storing them would
-/// cost a sync for every answer.
+/// This is a value type without a clock or I/O. It shares no state with the scheduler, so a busy
+/// node is considered slow, not dead.
+///
+/// The grantor honours a grant until it expires by the grantor's own clock, and starts counting
+/// later than the recipient does. Grants are not persisted, so a node does not know after a restart
+/// what it had granted. If anything more than election timing depends on grants, its replicas cast
+/// no vote for the maximum duration of a grant (`RaftSettings.voteGraceTicks`). That delays a
+/// restart, whereas persisting grants would cost a sync for every response.
 package struct NodeLiveness: Sendable {
-    /// To another node.
-    private struct Promise: Sendable {
+    /// Support that this node has granted to another node.
+    private struct SupportGrant: Sendable {
         var to: NodeID
-        var life: UInt64
-        var begunMilliseconds: WallTime
-        /// As the newest request said it.
+        var bootEpoch: UInt64
+        var bootTime: WallTime
+        /// The value from the newest request.
         var foundFloor: HybridTimestamp
         var floor: HybridTimestamp
-        /// The newest request taken in: late ones must not keep a silent node alive.
-        var askedAt: MonotonicTime
+        /// The send time of the newest accepted request. Delayed requests must not keep a silent
+        /// node live.
+        var requestedAt: MonotonicTime
         var epoch: UInt64
-        /// By this node's clock; nil once it was withdrawn.
+        /// The expiry time by this node's clock, or `nil` once the grant has been withdrawn.
         var endsNanoseconds: MonotonicTime?
 
         init(_ request: SupportRequest) {
             to = request.from
-            life = request.life
-            begunMilliseconds = request.begunMilliseconds
+            bootEpoch = request.bootEpoch
+            bootTime = request.bootTime
             foundFloor = request.foundFloor
             floor = request.floor
-            askedAt = .zero
+            requestedAt = .zero
             epoch = 0
         }
 
-        func isTo(_ request: SupportRequest) -> Bool {
-            life == request.life && foundFloor == request.foundFloor
-                && begunMilliseconds == request.begunMilliseconds
+        func matches(_ request: SupportRequest) -> Bool {
+            bootEpoch == request.bootEpoch && foundFloor == request.foundFloor
+                && bootTime == request.bootTime
         }
 
-        /// Whether another start of that node comes after this one: then it found all that this one had on
-        /// its disk. Starts alone do not tell, for one that goes on from a copy counts on from there.
+        /// Returns whether `request` comes from a later boot of the node, which must have found
+        /// everything that this boot had on disk. The boot epoch alone is insufficient, because a
+        /// node that runs from a copy continues counting from the copy's epoch.
         func isBefore(_ request: SupportRequest) -> Bool {
-            (floor, life) < (request.foundFloor, request.life)
+            (floor, bootEpoch) < (request.foundFloor, request.bootEpoch)
         }
     }
 
-    /// Whether the log's disk has finished a sync since the last requests.
+    /// The state of the check that the log's disk has completed a sync since the last requests.
     private enum DiskProof: Sendable {
-        /// Not asked yet.
+        /// No probe is outstanding.
         case none
-        /// It was told to sync. Waited so long already, as of the last look.
-        case awaited(nanoseconds: UInt64, lookedAt: MonotonicTime)
+        /// A sync was requested and had been outstanding for this long at the last check.
+        case awaited(nanoseconds: UInt64, checkedAt: MonotonicTime)
     }
 
-    /// Whether the host goes on. It has something to do ten times a second; a read that hangs, or a lock, may
-    /// hold it up while everything else here goes on.
-    private struct HostWatch: Sendable {
+    /// A watchdog for the scheduler, which has work ten times a second. A hung read or a lock can
+    /// block the scheduler while liveness keeps running.
+    private struct SchedulerWatchdog: Sendable {
         private var steps: UInt64 = 0
-        private var lookedAt = MonotonicTime.zero
-        /// How long it has finished nothing, as of the last look.
-        private(set) var stillNanoseconds: UInt64 = 0
+        private var checkedAt = MonotonicTime.zero
+        /// The time for which the scheduler had made no progress at the last check.
+        private(set) var stalledNanoseconds: UInt64 = 0
 
-        mutating func look(_ steps: UInt64, now: MonotonicTime) {
-            let passed = min(now.nanoseconds(since: lookedAt), NodeLiveness.lookEveryNanoseconds)
-            stillNanoseconds = steps == self.steps ? stillNanoseconds + passed : 0
-            (self.steps, lookedAt) = (steps, now)
+        mutating func check(_ steps: UInt64, now: MonotonicTime) {
+            let passed = min(
+                now.nanoseconds(since: checkedAt),
+                NodeLiveness.checkIntervalNanoseconds
+            )
+            stalledNanoseconds = steps == self.steps ? stalledNanoseconds + passed : 0
+            (self.steps, checkedAt) = (steps, now)
         }
     }
 
-    /// While the disk is silent, it is looked after this often. Time counts for no more between two
-    /// looks: where the whole process stood still, neither disk nor host is to blame.
-    private static var lookEveryNanoseconds: UInt64 { 500_000_000 }
+    /// The interval between checks while the disk does not respond. At most this much time counts
+    /// between two checks, because a pause of the whole process is not a fault of the disk or the
+    /// scheduler.
+    private static var checkIntervalNanoseconds: UInt64 { 500_000_000 }
 
     private let node: NodeID
-    private let life: UInt64
-    private let begunMilliseconds: WallTime
+    private let bootEpoch: UInt64
+    private let bootTime: WallTime
     private let foundFloor: HybridTimestamp
     private let settings: LivenessSettings
     private var peers: [NodeID] = []
-    private var promises: [Promise] = []
+    private var grants: [SupportGrant] = []
     private var received: [NodeSupport.Received] = []
     private var withdrawals: UInt64 = 0
     private var nextRequests = MonotonicTime.zero
-    /// When this start first asked: answers to what was asked before are none of its business.
+    /// The time of this boot's first requests. Responses to earlier requests are ignored.
     private var firstRequests: MonotonicTime?
     private var syncsSeen: UInt64 = 0
     private var proof = DiskProof.none
-    private var host = HostWatch()
-    /// By how much the machine's date is ahead of its monotonic clock, in milliseconds.
+    private var scheduler = SchedulerWatchdog()
+    /// The offset of the wall clock from the monotonic clock, in milliseconds.
     private var dateAhead: Int64?
-    /// If it is suddenly more, the machine stood still, and no clock of its own has noticed: a virtual one that was
-    /// suspended, as a rule.
+    /// If the offset suddenly grows by more than this, the machine was paused without its monotonic
+    /// clock advancing. The usual cause is a suspended virtual machine.
     private static var jumpMilliseconds: Int64 { 1_000 }
-    private var told = NodeSupport()
+    private var reportedSupport = NodeSupport()
 
-    /// - Parameters:
-    ///   - life: the number of this start of the node: higher than of any before on these disks.
-    ///   - begunMilliseconds: when this start was, by the machine's date.
-    ///   - foundFloor: the node's clock floor as it was on its disk, or a `beginning`.
+    /// - Parameter bootEpoch: The number of this boot, which is higher than that of any earlier
+    ///   boot from this data directory.
+    /// - Parameter bootTime: The wall-clock time of this boot.
+    /// - Parameter foundFloor: The clock floor that the node found on disk, or the result of
+    ///   `beginning(now:)`.
     package init(
         _ node: NodeID,
-        life: UInt64,
-        begunMilliseconds: WallTime = .zero,
+        bootEpoch: UInt64,
+        bootTime: WallTime = .zero,
         foundFloor: HybridTimestamp = .zero,
         settings: LivenessSettings = LivenessSettings()
     ) {
         self.node = node
-        self.life = life
-        self.begunMilliseconds = begunMilliseconds
+        self.bootEpoch = bootEpoch
+        self.bootTime = bootTime
         self.foundFloor = foundFloor
         self.settings = settings
     }
 
-    /// What a node says instead of its floor where nothing that it had promised is left to stand by: it is
-    /// above all floors, and another one each time.
+    /// Returns the value that a node reports instead of its floor when it retains none of its
+    /// earlier guarantees. The value is above every real floor and differs each time.
     package static func beginning(now: WallTime) -> HybridTimestamp {
         HybridTimestamp(1 << 63 | HybridTimestamp(now).raw)
     }
 
-    /// When to call again although nothing came in; `.distantFuture` for never.
-    /// A node without peers sleeps.
+    /// The time at which to run again if no input arrives, or `.distantFuture` for never. A node
+    /// without peers stays idle.
     package var due: MonotonicTime {
         var due = MonotonicTime.distantFuture
-        for promise in promises { due = min(due, promise.endsNanoseconds ?? .distantFuture) }
+        for grant in grants { due = min(due, grant.endsNanoseconds ?? .distantFuture) }
         guard !peers.isEmpty else { return due }
         return switch proof {
         case .none: min(due, nextRequests)
-        case .awaited(_, let lookedAt):
-            min(due, lookedAt.adding(nanoseconds: Self.lookEveryNanoseconds))
+        case .awaited(_, let checkedAt):
+            min(due, checkedAt.adding(nanoseconds: Self.checkIntervalNanoseconds))
         }
     }
 
-    /// - Parameters:
-    ///   - wallTime: the machine's date.
-    ///   - syncs: how many syncs the log's disk has finished since the start.
-    ///   - steps: how many the host has.
-    ///   - floor: the node's clock floor, as it is on disk.
+    /// Processes the inputs and any expired timers.
+    ///
+    /// - Parameter wallTime: The machine's wall-clock time.
+    /// - Parameter syncs: The number of syncs that the log's disk has completed since boot.
+    /// - Parameter steps: The number of steps that the scheduler has completed since boot.
+    /// - Parameter floor: The node's durable clock floor.
     package mutating func run(
         _ inputs: [LivenessInput],
         now: MonotonicTime,
@@ -198,9 +210,10 @@ package struct NodeLiveness: Sendable {
         floor: HybridTimestamp = .zero
     ) -> LivenessOutput {
         var output = LivenessOutput()
-        // Time first: what came in may have waited for longer than a promise lasts.
-        withdrawOver(now)
-        if hasStoodStill(now, wallTime) {
+        // Expire grants first, because the inputs may have been queued for longer than a grant
+        // lasts.
+        withdrawExpired(now)
+        if wasSuspended(now, wallTime) {
             received = []
             firstRequests = now
         }
@@ -209,26 +222,28 @@ package struct NodeLiveness: Sendable {
             case .peers(let nodes): setPeers(nodes)
             case .ended(let peer): withdraw(from: peer)
             case .message(.request(let request)): answer(request, now, &output)
-            case .message(.answer(let answer)): take(answer, now, &output)
-            // The count of its syncs says it.
-            case .diskAnswered: break
+            case .message(.response(let answer)): take(answer, now, &output)
+            // The `syncs` count already reflects the completed sync.
+            case .diskSynced: break
             }
         }
         if !peers.isEmpty {
-            host.look(steps, now: now)
-            output.hostIsDead = host.stillNanoseconds >= settings.hostNanosecondsToLive
-            if now >= nextRequests { ask(now, syncs, floor, &output) }
+            scheduler.check(steps, now: now)
+            output.schedulerIsDead =
+                scheduler.stalledNanoseconds >= settings.schedulerFatalStallNanoseconds
+            if now >= nextRequests { requestSupport(now, syncs, floor, &output) }
         }
         let support = self.support
-        if support != told {
-            told = support
+        if support != reportedSupport {
+            reportedSupport = support
             output.support = support
         }
         return output
     }
 
-    /// Whether what was promised to this node may be over, although its clock does not say so.
-    private mutating func hasStoodStill(_ now: MonotonicTime, _ wallTime: WallTime) -> Bool {
+    /// Returns whether the machine was suspended, in which case received support may have expired
+    /// although the monotonic clock does not show it.
+    private mutating func wasSuspended(_ now: MonotonicTime, _ wallTime: WallTime) -> Bool {
         let ahead = Int64(clamping: wallTime.milliseconds) - Int64(clamping: now.milliseconds)
         defer { dateAhead = ahead }
         return dateAhead.map { ahead - $0 > Self.jumpMilliseconds } ?? false
@@ -236,9 +251,9 @@ package struct NodeLiveness: Sendable {
 
     package var support: NodeSupport {
         NodeSupport(
-            given: promises.compactMap { promise in
-                guard promise.endsNanoseconds != nil else { return nil }
-                return NodeSupport.Given(to: promise.to, epoch: promise.epoch)
+            given: grants.compactMap { grant in
+                guard grant.endsNanoseconds != nil else { return nil }
+                return NodeSupport.Given(to: grant.to, epoch: grant.epoch)
             },
             received: received
         )
@@ -247,24 +262,25 @@ package struct NodeLiveness: Sendable {
     private mutating func setPeers(_ nodes: [NodeID]) {
         peers = Set(nodes).subtracting([node]).sorted()
         received.removeAll { !peers.contains($0.by) }
-        // What was promised to a node that went is kept like any other promise.
+        // A grant to a removed peer is honoured like any other grant.
         if peers.isEmpty { proof = .none }
     }
 
-    // MARK: Promises to others
+    // MARK: Granting support
 
-    private mutating func withdrawOver(_ now: MonotonicTime) {
-        for place in promises.indices {
-            guard let ends = promises[place].endsNanoseconds, ends <= now else { continue }
-            promises[place].endsNanoseconds = nil
+    private mutating func withdrawExpired(_ now: MonotonicTime) {
+        for position in grants.indices {
+            guard let ends = grants[position].endsNanoseconds, ends <= now else { continue }
+            grants[position].endsNanoseconds = nil
         }
     }
 
-    /// Only patience rests on a promise (with leases, more would): whoever has ended needs none. Where that was
-    /// wrong, its next request has it supported again, in another epoch.
+    /// Withdraws support from a peer that has exited. This is safe because only election timing
+    /// depends on a grant, which would not be true with leases. If the peer is in fact running, its
+    /// next request obtains support in a new epoch.
     private mutating func withdraw(from peer: NodeID) {
-        guard let place = promises.firstIndex(where: { $0.to == peer }) else { return }
-        promises[place].endsNanoseconds = nil
+        guard let position = grants.firstIndex(where: { $0.to == peer }) else { return }
+        grants[position].endsNanoseconds = nil
     }
 
     private mutating func answer(
@@ -273,67 +289,71 @@ package struct NodeLiveness: Sendable {
         _ output: inout LivenessOutput
     ) {
         guard request.from != node else { return }
-        let place = place(of: request)
-        let known = promises[place]
-        guard known.isTo(request) else {
-            refuse(request, max(known.life, request.life + 1), &output)
+        let position = position(of: request)
+        let known = grants[position]
+        guard known.matches(request) else {
+            refuse(request, max(known.bootEpoch, request.bootEpoch + 1), &output)
             return
         }
-        guard request.sentNanoseconds > known.askedAt else { return }
-        promises[place].askedAt = request.sentNanoseconds
-        promises[place].floor = request.floor
+        guard request.sentNanoseconds > known.requestedAt else { return }
+        grants[position].requestedAt = request.sentNanoseconds
+        grants[position].floor = request.floor
         let nanoseconds = min(request.nanoseconds, settings.supportNanoseconds)
-        if known.endsNanoseconds == nil { promises[place].epoch = nextEpoch() }
-        promises[place].endsNanoseconds = max(
+        if known.endsNanoseconds == nil { grants[position].epoch = nextEpoch() }
+        grants[position].endsNanoseconds = max(
             known.endsNanoseconds ?? .zero,
             now.adding(nanoseconds: nanoseconds)
         )
-        let answer = SupportAnswer(
+        let answer = SupportResponse(
             from: node,
-            life: known.life,
+            bootEpoch: known.bootEpoch,
             sentNanoseconds: request.sentNanoseconds,
             nanoseconds: nanoseconds,
-            epoch: promises[place].epoch
+            epoch: grants[position].epoch
         )
-        output.messages.append((request.from, .answer(answer)))
+        output.messages.append((request.from, .response(answer)))
     }
 
-    /// Where the promise to the asker stands. A later start of it ends what its last one was promised: it
-    /// leads nothing any more.
-    private mutating func place(of request: SupportRequest) -> Int {
-        let fresh = Promise(request)
-        guard let place = promises.firstIndex(where: { $0.to >= request.from }) else {
-            promises.append(fresh)
-            return promises.count - 1
+    /// Returns the index of the grant to the requester, inserting one if necessary. A later boot of
+    /// the requester replaces the grant to its previous boot, which no longer leads anything.
+    private mutating func position(of request: SupportRequest) -> Int {
+        let fresh = SupportGrant(request)
+        guard let position = grants.firstIndex(where: { $0.to >= request.from }) else {
+            grants.append(fresh)
+            return grants.count - 1
         }
-        if promises[place].to != request.from {
-            promises.insert(fresh, at: place)
-        } else if !promises[place].isTo(request), promises[place].isBefore(request) {
-            promises[place] = fresh
+        if grants[position].to != request.from {
+            grants.insert(fresh, at: position)
+        } else if !grants[position].matches(request), grants[position].isBefore(request) {
+            grants[position] = fresh
         }
-        return place
+        return position
     }
 
-    private func refuse(_ request: SupportRequest, _ life: UInt64, _ output: inout LivenessOutput) {
-        let answer = SupportAnswer(
+    private func refuse(
+        _ request: SupportRequest,
+        _ bootEpoch: UInt64,
+        _ output: inout LivenessOutput
+    ) {
+        let answer = SupportResponse(
             from: node,
-            life: life,
+            bootEpoch: bootEpoch,
             sentNanoseconds: request.sentNanoseconds,
             nanoseconds: 0,
             epoch: 0
         )
-        output.messages.append((request.from, .answer(answer)))
+        output.messages.append((request.from, .response(answer)))
     }
 
-    /// No other start of this node gives it out.
+    /// Returns a support epoch that no other boot of this node issues.
     private mutating func nextEpoch() -> UInt64 {
         withdrawals += 1
-        return life << 32 | withdrawals
+        return bootEpoch << 32 | withdrawals
     }
 
-    // MARK: Promises of others
+    // MARK: Receiving support
 
-    private mutating func ask(
+    private mutating func requestSupport(
         _ now: MonotonicTime,
         _ syncs: UInt64,
         _ floor: HybridTimestamp,
@@ -345,14 +365,14 @@ package struct NodeLiveness: Sendable {
         }
         syncsSeen = syncs
         proof = .none
-        nextRequests = now.adding(nanoseconds: settings.askEveryNanoseconds)
-        guard host.stillNanoseconds < settings.hostNanosecondsMax else { return }
+        nextRequests = now.adding(nanoseconds: settings.requestIntervalNanoseconds)
+        guard scheduler.stalledNanoseconds < settings.schedulerStallNanosecondsMax else { return }
         firstRequests = firstRequests ?? now
         for peer in peers {
             let request = SupportRequest(
                 from: node,
-                life: life,
-                begunMilliseconds: begunMilliseconds,
+                bootEpoch: bootEpoch,
+                bootTime: bootTime,
                 sentNanoseconds: now,
                 nanoseconds: settings.supportNanoseconds,
                 foundFloor: foundFloor,
@@ -363,45 +383,45 @@ package struct NodeLiveness: Sendable {
     }
 
     private mutating func awaitDisk(_ now: MonotonicTime, _ output: inout LivenessOutput) {
-        guard case .awaited(let before, let lookedAt) = proof else {
-            proof = .awaited(nanoseconds: 0, lookedAt: now)
-            output.asksDisk = true
+        guard case .awaited(let before, let checkedAt) = proof else {
+            proof = .awaited(nanoseconds: 0, checkedAt: now)
+            output.needsDiskProbe = true
             return
         }
-        let waited = before + min(now.nanoseconds(since: lookedAt), Self.lookEveryNanoseconds)
-        proof = .awaited(nanoseconds: waited, lookedAt: now)
+        let waited = before + min(now.nanoseconds(since: checkedAt), Self.checkIntervalNanoseconds)
+        proof = .awaited(nanoseconds: waited, checkedAt: now)
         output.diskIsDead = waited >= settings.diskNanosecondsMax
     }
 
     private mutating func take(
-        _ answer: SupportAnswer,
+        _ answer: SupportResponse,
         _ now: MonotonicTime,
         _ output: inout LivenessOutput
     ) {
         guard let firstRequests, answer.sentNanoseconds >= firstRequests else { return }
-        if answer.life > life { output.laterLife = answer.life }
-        // To another start of this node: what it asked for ended with it. And nobody promises more than is
-        // asked for, or before it is.
-        guard answer.life == life, answer.nanoseconds > 0, peers.contains(answer.from),
+        if answer.bootEpoch > bootEpoch { output.laterBootEpoch = answer.bootEpoch }
+        // Ignore a response to another boot of this node, whose support ended with it. Also ignore
+        // a grant that is longer than requested or precedes its request.
+        guard answer.bootEpoch == bootEpoch, answer.nanoseconds > 0, peers.contains(answer.from),
             answer.nanoseconds <= settings.supportNanoseconds, answer.sentNanoseconds <= now
         else { return }
         let drift = answer.nanoseconds / settings.driftOneIn
         let ends = answer.sentNanoseconds.adding(nanoseconds: answer.nanoseconds - drift)
-        let promise = NodeSupport.Received(
+        let grant = NodeSupport.Received(
             by: answer.from,
             epoch: answer.epoch,
             endsNanoseconds: ends
         )
-        guard let place = received.firstIndex(where: { $0.by >= answer.from }) else {
-            received.append(promise)
+        guard let position = received.firstIndex(where: { $0.by >= answer.from }) else {
+            received.append(grant)
             return
         }
-        let known = received[place]
+        let known = received[position]
         if known.by != answer.from {
-            received.insert(promise, at: place)
+            received.insert(grant, at: position)
         } else if ends > known.endsNanoseconds {
-            // Requests are answered in their order, so a later end comes with a later epoch.
-            received[place] = promise
+            // Requests are processed in order, so a later expiry never has an earlier epoch.
+            received[position] = grant
         }
     }
 }

@@ -1,8 +1,9 @@
 package import Primitives
 
-/// What this node has promised to others, and what others have promised to it. The turn makes a
-/// `SupportView` of it for each of its replicas.
+/// The support that this node has granted to other nodes and received from them. The scheduler
+/// derives a `SupportView` from it for each replica.
 package struct NodeSupport: Hashable, Sendable {
+    /// Support granted to one peer.
     package struct Given: Hashable, Sendable {
         package var to: NodeID
         package var epoch: UInt64
@@ -13,10 +14,11 @@ package struct NodeSupport: Hashable, Sendable {
         }
     }
 
+    /// Support received from one peer.
     package struct Received: Hashable, Sendable {
         package var by: NodeID
         package var epoch: UInt64
-        /// When it ends, by this node's monotonic clock.
+        /// The expiry time by this node's monotonic clock.
         package var endsNanoseconds: MonotonicTime
 
         package init(by: NodeID, epoch: UInt64, endsNanoseconds: MonotonicTime) {
@@ -26,7 +28,7 @@ package struct NodeSupport: Hashable, Sendable {
         }
     }
 
-    /// In the order of their nodes, as is `received`.
+    /// Sorted by node, as is `received`.
     package var given: [Given]
     package var received: [Received]
 

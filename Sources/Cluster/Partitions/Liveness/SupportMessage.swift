@@ -1,43 +1,44 @@
 package import Primitives
 
-/// What nodes say to each other so that each knows who else is alive: once for all partitions that
-/// they share (architecture 2.4).
+/// A failure detection message. Two nodes exchange these once for all the partitions that they
+/// share.
 package enum SupportMessage: Hashable, Sendable {
     case request(SupportRequest)
-    case answer(SupportAnswer)
+    case response(SupportResponse)
 }
 
-/// "Take me to be alive for so long." Its sender has seen its log's disk finish a sync since it last
-/// asked, so a node whose disk hangs falls silent by itself.
+/// A request to treat the sender as live for a given duration. The sender's log disk has completed
+/// a sync since the previous request, so a node with a stalled disk automatically stops sending
+/// requests.
 package struct SupportRequest: Hashable, Sendable {
     package var from: NodeID
-    /// The start of `from` that asks: each has a higher number than the one before.
-    package var life: UInt64
-    /// When that start was, by the machine's date. Two starts on the same disks, as they were, have the same
-    /// number.
-    package var begunMilliseconds: WallTime
-    /// By its own monotonic clock; nobody else reads it.
+    /// The boot epoch of `from`, which increases with every boot.
+    package var bootEpoch: UInt64
+    /// The wall-clock time of that boot. It distinguishes two boots from identical copies of a data
+    /// directory, which have the same epoch.
+    package var bootTime: WallTime
+    /// The send time by the sender's monotonic clock, which no other node interprets.
     package var sentNanoseconds: MonotonicTime
     package var nanoseconds: UInt64
-    /// The node's clock floor as this start found it on its disk. A start that goes on from disks on which
-    /// nothing counts has a time of its own, above all that there are (`NodeLiveness.beginning`).
+    /// The clock floor that this boot found on disk. A boot that retains none of its earlier
+    /// guarantees reports a value above all floors instead (`NodeLiveness.beginning`).
     package var foundFloor: HybridTimestamp
-    /// The same as it is on disk by now. It only grows: whoever finds a lower one than others were told of
-    /// runs on disks of the past.
+    /// The current durable clock floor. It only increases, so a node that boots with a lower floor
+    /// than it had reported has been rolled back.
     package var floor: HybridTimestamp
 
     package init(
         from: NodeID,
-        life: UInt64,
-        begunMilliseconds: WallTime = .zero,
+        bootEpoch: UInt64,
+        bootTime: WallTime = .zero,
         sentNanoseconds: MonotonicTime,
         nanoseconds: UInt64,
         foundFloor: HybridTimestamp = .zero,
         floor: HybridTimestamp = .zero
     ) {
         self.from = from
-        self.life = life
-        self.begunMilliseconds = begunMilliseconds
+        self.bootEpoch = bootEpoch
+        self.bootTime = bootTime
         self.sentNanoseconds = sentNanoseconds
         self.nanoseconds = nanoseconds
         self.foundFloor = foundFloor
@@ -45,28 +46,29 @@ package struct SupportRequest: Hashable, Sendable {
     }
 }
 
-/// "I do, from when I heard you."
-package struct SupportAnswer: Hashable, Sendable {
+/// The response to a `SupportRequest`. The support begins when the request is received.
+package struct SupportResponse: Hashable, Sendable {
     package var from: NodeID
-    /// The last start of the asker that `from` knows of. Who reads a higher one than its own runs on
-    /// disks of the past, or on a copy of them.
-    package var life: UInt64
-    /// As it stood in the request.
+    /// The requester's latest boot epoch that `from` knows. A requester with a lower epoch runs on
+    /// a rolled-back or copied data directory.
+    package var bootEpoch: UInt64
+    /// The value from the request.
     package var sentNanoseconds: MonotonicTime
-    /// What is promised: never more than was asked for; 0 to a start that is over.
+    /// The granted duration, which never exceeds the requested one. It is 0 for a superseded boot.
     package var nanoseconds: UInt64
-    /// Another one whenever a promise to that node was broken off, or forgotten by a restart.
+    /// The support epoch, which changes whenever support for the requester was interrupted or was
+    /// lost in a restart.
     package var epoch: UInt64
 
     package init(
         from: NodeID,
-        life: UInt64,
+        bootEpoch: UInt64,
         sentNanoseconds: MonotonicTime,
         nanoseconds: UInt64,
         epoch: UInt64
     ) {
         self.from = from
-        self.life = life
+        self.bootEpoch = bootEpoch
         self.sentNanoseconds = sentNanoseconds
         self.nanoseconds = nanoseconds
         self.epoch = epoch

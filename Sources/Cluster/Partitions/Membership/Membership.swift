@@ -2,28 +2,28 @@ import KeyValue
 import MessageLog
 import Primitives
 
-/// What a host remembers between two looks at who holds its partitions. All of it is found anew after a
-/// start.
+/// The scheduler's state for membership changes and log repair. It is held in memory and rebuilt
+/// after a restart.
 struct Membership: Sendable {
-    /// A replica that this node is to have and does not: leaders are asked to take it in, and it is made
-    /// when one calls for it.
+    /// A replica that this node should have but does not. The node asks the leader to add it, and
+    /// creates it when the leader contacts it.
     struct Awaited: Sendable {
         var replica: ReplicaID
-        var isCalled = false
+        var isAdmitted = false
     }
 
-    /// Rows for the next batch of the log: a new replica's first, or repaired ones.
-    struct Beginning: Sendable {
+    /// Rows for the next log batch: the initial rows of a new replica, or repaired entries.
+    struct PendingWrite: Sendable {
         var partition: PartitionID
         var rows: WriteBatch
-        /// Nil: nothing else is promised than before.
-        var mark: MarkEntry?
+        /// The new durability watermark, or `nil` if it is unchanged.
+        var watermark: WatermarkEntry?
     }
 
-    /// Damaged records that others are asked for.
+    /// The progress of fetching corrupt entries from peers.
     struct Repair: Sendable {
-        var asked = 0
-        var answersInVain = 0
+        var requestCount = 0
+        var failedResponses = 0
     }
 
     /// A node that belongs to the cluster.
@@ -32,40 +32,45 @@ struct Membership: Sendable {
         var isDraining = false
     }
 
-    /// Since 1970, as of this pass.
+    /// The Unix time of the current iteration, in seconds.
     var seconds: UInt32 = 0
-    /// When each node was last known to hear this one and to be heard, in ticks.
-    var heard: [NodeID: UInt64] = [:]
-    /// Since when this host leads the control plane: who is away is judged from there on at most.
-    var judgesSince: UInt64?
-    /// As the control plane's rows say; nil: to be read again.
+    /// The tick of the last known two-way contact with each node.
+    var lastContact: [NodeID: UInt64] = [:]
+    /// The tick since which this node has led the control partition. A node's downtime is counted
+    /// from this tick at the earliest.
+    var controlLeaderSince: UInt64?
+    /// The cluster's nodes according to the control partition, or `nil` if they must be read again.
     var roster: [RosterNode]?
-    /// Nodes that belonged to the cluster, as the same rows say. Of one that they do not name at all, they are too
-    /// old to know.
+    /// The removed nodes according to the control partition. If a node is in neither list, the
+    /// local control partition is too stale to know it.
     var removed: Set<NodeID> = []
-    /// Replicas that other nodes ask to be taken in.
-    var newcomers: [PartitionID: [NodeID: ReplicaID]] = [:]
-    /// The same as each node said it last, whoever leads: what it had before them is gone.
-    var asking: [NodeID: [Newcomers.Replica]] = [:]
-    /// What was committed at the last look: who holds it has caught up.
+    /// The replicas that other nodes have asked to add to partitions led here.
+    var joining: [PartitionID: [NodeID: ReplicaID]] = [:]
+    /// The replicas that each node last asked to add, regardless of the leader. The node's earlier
+    /// replicas of those partitions are lost.
+    var requestedReplicas: [NodeID: [AddReplicaRequest.Replica]] = [:]
+    /// The commit index at the last check. A replica that has reached it is considered caught up.
     var settled: [PartitionID: LogIndex] = [:]
     var awaited: [PartitionID: Awaited] = [:]
-    /// Whom to ask, as far as this node's rows do not say it.
+    /// The peers to contact in addition to those listed in the state store.
     var peers: [NodeID] = []
-    var beginnings: [Beginning] = []
+    var pendingWrites: [PendingWrite] = []
     var repairs: [PartitionID: Repair] = [:]
-    /// Repaired records that are on their way to the disk, in the order of their batches.
-    var mending: [(batch: UInt64, partition: PartitionID)] = []
+    /// The repairs that are being written to disk, in batch order.
+    var unsyncedRepairs: [(batch: UInt64, partition: PartitionID)] = []
 
     func isUp(_ node: NodeID, _ tick: UInt64) -> Bool {
-        heard[node].map { tick - $0 < ClusterPicture.silentTicksMax } ?? false
+        lastContact[node].map { tick - $0 < ClusterStatus.silentTicksMax } ?? false
     }
 
-    func presence(of node: NodeID, _ tick: UInt64, _ settings: HostSettings) -> PlacedNode.Presence
-    {
-        let last = heard[node]
+    func presence(
+        of node: NodeID,
+        _ tick: UInt64,
+        _ settings: SchedulerSettings
+    ) -> PlacedNode.Presence {
+        let last = lastContact[node]
         if let last, tick - last < settings.missingTicks { return .present }
-        guard let judgesSince else { return .missing }
-        return tick - max(last ?? 0, judgesSince) >= settings.awayTicks ? .away : .missing
+        guard let controlLeaderSince else { return .missing }
+        return tick - max(last ?? 0, controlLeaderSince) >= settings.downTicks ? .down : .missing
     }
 }

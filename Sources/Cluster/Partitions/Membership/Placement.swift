@@ -1,20 +1,23 @@
 package import Primitives
 package import Raft
 
-/// A node of the cluster, as far as it matters to who holds a partition.
+/// A cluster node, with the properties that affect replica placement.
 package struct PlacedNode: Hashable, Sendable {
+    /// The reachability of a node.
     package enum Presence: Hashable, Sendable {
         case present
-        /// Not heard of, but not for long: it keeps its place.
+        /// The node has been unreachable for a short time and keeps its vote.
         case missing
-        /// Missing for so long that another takes its place, if there is one.
-        case away
+        /// The node has been unreachable for so long that another node takes its vote, if one is
+        /// available.
+        case down
     }
 
     package var id: NodeID
-    /// The replica that it is to have of the partition. Any other one of this node's is gone for good.
+    /// The replica of the partition that the node should have. Any other replica of this node is
+    /// permanently lost.
     package var replica: ReplicaID
-    /// It is to vote nowhere any more.
+    /// Whether the node should give up all its votes.
     package var isDraining: Bool
     package var presence: Presence
 
@@ -30,28 +33,32 @@ package struct PlacedNode: Hashable, Sendable {
     }
 }
 
-/// Who holds a partition, and who is to (architecture 2.11): every node has a replica of it, and one,
-/// three or five of them vote. A function of its fields, asked again after each step it named.
+/// The planner for a partition's membership. Every node has a replica, and one, three or five
+/// replicas vote. The plan is a pure function of the fields and is recomputed after each step.
 ///
-/// The members of partition 0 are the pattern: its leader chooses who votes, and the leaders of all
-/// other partitions follow. So the voters are the same everywhere without a second record of them.
+/// The leader of the control partition chooses the voters, and the leaders of all other partitions
+/// follow that choice. The voters are therefore the same everywhere without being stored
+/// separately.
 package struct Placement: Sendable {
+    /// One step towards the intended membership.
     package enum Step: Hashable, Sendable {
         case change(ConfigurationChange)
-        /// The leader will have to go: another leads first, so that nobody waits for an election.
-        case handOver(to: ReplicaID)
+        /// The leader is about to lose its vote. Transferring leadership first avoids waiting for
+        /// an election.
+        case transferLeadership(to: ReplicaID)
     }
 
     package var members: VoterConfiguration
     package var leader: ReplicaID
-    /// All that belong to the cluster, in order.
+    /// All nodes of the cluster, in sorted order.
     package var nodes: [PlacedNode]
-    /// Members that have all but the latest records.
+    /// The members that have all but the most recent entries.
     package var caughtUp: [ReplicaID]
-    /// Nodes that were removed and hold other partitions still. They learn on here: who leads one of those
-    /// would never hear that it has to go.
+    /// The removed nodes that still hold other partitions. They remain learners here, because
+    /// otherwise one that leads another partition would never learn of its removal.
     package var departing: [NodeID]
-    /// Members of removed nodes that are there: until they are out, their votes count.
+    /// The members on removed nodes that are still reachable. Their votes count until they leave
+    /// the configuration.
     package var leavers: [ReplicaID]
 
     package init(
@@ -70,27 +77,29 @@ package struct Placement: Sendable {
         self.leavers = leavers
     }
 
-    // MARK: Who is to vote
+    // MARK: Choosing voters
 
-    /// How many of so many nodes vote: an even number would tolerate no more failures than the odd
-    /// one below it, and be hurt by more.
+    /// Returns the number of voters for a cluster of this size. An even number would tolerate no
+    /// more failures than the odd number below it, and would be exposed to more.
     package static func voterCount(of nodes: Int) -> Int { nodes >= 5 ? 5 : nodes >= 3 ? 3 : 1 }
 
-    /// The nodes that are to vote, in order.
+    /// Returns the nodes that should vote, in sorted order.
     ///
-    /// Who is drained or away goes when somebody can take the place, or when three others are left.
-    /// Fewer than three copies of what is acknowledged are worse than a voter that is not there.
+    /// A node that is draining or down loses its vote when another node can replace it, or when
+    /// three other voters remain. Having fewer than three copies of acknowledged writes is worse
+    /// than having an absent voter.
     package func chosenVoters() -> [NodeID] {
         let holders = nodes.filter { node in members.voters.contains { $0.node == node.id } }
         let others = nodes.filter { node in
             !holders.contains(node) && !node.isDraining && node.presence == .present
         }
-        let staying = holders.filter { !$0.isDraining && $0.presence != .away }
-        let leaving = holders.filter { $0.isDraining || $0.presence == .away }
+        let staying = holders.filter { !$0.isDraining && $0.presence != .down }
+        let leaving = holders.filter { $0.isDraining || $0.presence == .down }
         let ready = others.filter { isReady($0.replica) }
         var count = Self.voterCount(of: staying.count + ready.count)
         let present = Self.voterCount(of: holders.count)
-        // Somebody who is still catching up will do: no need to grow smaller and larger again.
+        // A node that is still catching up will be able to vote, so there is no need to shrink and
+        // grow again.
         let isHelpComing = staying.count + others.count >= present
         if count < present, isHelpComing || count < 3 { count = present }
         let candidates =
@@ -98,15 +107,16 @@ package struct Placement: Sendable {
             + staying.filter { $0.id != leader.node && $0.presence == .present }
             + staying.filter { $0.id != leader.node && $0.presence != .present }
             + ready
-            + leaving.filter { $0.presence != .away }
-            + leaving.filter { $0.presence == .away }
+            + leaving.filter { $0.presence != .down }
+            + leaving.filter { $0.presence == .down }
         return candidates.prefix(count).map(\.id).sorted()
     }
 
-    // MARK: How to get there
+    // MARK: Planning changes
 
-    /// The next step towards these voters, with all other nodes as learners; nil when there is none to
-    /// take now. One change at a time, and none that those who are present could not commit.
+    /// Returns the next step towards these voters, with all other nodes as learners, or `nil` if no
+    /// step is possible now. It plans one change at a time, and none that the reachable voters
+    /// could not commit.
     package func next(towards chosen: [NodeID]) -> Step? {
         guard !members.isJoint else { return nil }
         if let missing = nodes.first(where: { !members.contains($0.replica) }) {
@@ -114,13 +124,14 @@ package struct Placement: Sendable {
                 ConfigurationChange([.init(.addLearner, missing.replica)], isSingleStep: true)
             )
         }
-        // After the one that takes its place: whoever founded the cluster belongs to it as a member only.
+        // Remove a learner only after adding its replacement, because the bootstrap node belongs to
+        // the cluster only through its membership.
         if let gone = members.learners.first(where: { !stays($0) }) {
             return .change(ConfigurationChange([.init(.remove, gone)], isSingleStep: true))
         }
-        guard let voters = nextVoters(chosen), hasMajority(of: voters) else { return relief }
-        if !voters.contains(leader), let heir = voters.first(where: isHeir) {
-            return .handOver(to: heir)
+        guard let voters = nextVoters(chosen), hasMajority(of: voters) else { return drainTransfer }
+        if !voters.contains(leader), let successor = voters.first(where: canTakeOver) {
+            return .transferLeadership(to: successor)
         }
         let entering = voters.filter { !members.voters.contains($0) }
         let leaving = members.voters.filter { !voters.contains($0) }
@@ -132,55 +143,58 @@ package struct Placement: Sendable {
         )
     }
 
-    /// Somebody wants to do without the leader, whose place nobody can take yet: it votes on, and another leads.
-    private var relief: Step? {
+    /// The leadership transfer for a draining leader that no node can replace yet. The node keeps
+    /// its vote while another node leads.
+    private var drainTransfer: Step? {
         guard nodes.contains(where: { $0.replica == leader && $0.isDraining }) else { return nil }
-        let heir = nodes.first { !$0.isDraining && isHeir($0.replica) }
-        return heir.map { .handOver(to: $0.replica) }
+        let successor = nodes.first { !$0.isDraining && canTakeOver($0.replica) }
+        return successor.map { .transferLeadership(to: $0.replica) }
     }
 
-    /// The voters after the next change; nil when the present ones stay.
+    /// Returns the voters after the next change, or `nil` if the current voters stay.
     ///
-    /// All newcomers come in one change, so that losing one of them never costs the majority. As long
-    /// as some are not ready, those who are only take the places of voters that go.
+    /// All new voters are added in one change, so that losing one of them never costs the majority.
+    /// While some are not ready, the ready ones only replace outgoing voters.
     private func nextVoters(_ chosen: [NodeID]) -> [ReplicaID]? {
-        let aim = chosen.compactMap { id in nodes.first { $0.id == id }?.replica }
-        // Somebody on the list was removed since: a newer one is on its way.
-        guard !aim.isEmpty, aim.count == chosen.count else { return nil }
-        let entering = aim.filter { !members.voters.contains($0) }
-        let leaving = members.voters.filter { !aim.contains($0) }
+        let target = chosen.compactMap { id in nodes.first { $0.id == id }?.replica }
+        // A chosen node has since been removed, so a newer list will follow.
+        guard !target.isEmpty, target.count == chosen.count else { return nil }
+        let entering = target.filter { !members.voters.contains($0) }
+        let leaving = members.voters.filter { !target.contains($0) }
         guard !entering.isEmpty || !leaving.isEmpty else { return nil }
         let ready = entering.filter(isReady)
-        if ready.count == entering.count { return aim.sorted() }
+        if ready.count == entering.count { return target.sorted() }
         let replaced =
             leaving.filter { !isPresent($0) } + leaving.filter { isPresent($0) && $0 != leader }
             + leaving.filter { isPresent($0) && $0 == leader }
         var left = replaced
         var voters = members.voters
-        for newcomer in ready {
-            // Its own predecessor's place, or one that no successor will want: a node votes once.
-            let place =
-                left.firstIndex { $0.node == newcomer.node }
+        for incoming in ready {
+            // A node has one vote, so the replica replaces its own predecessor, or else a voter
+            // that has no successor on its node.
+            let position =
+                left.firstIndex { $0.node == incoming.node }
                 ?? left.firstIndex { gone in !entering.contains { $0.node == gone.node } }
-            guard let place else { continue }
-            let gone = left.remove(at: place)
+            guard let position else { continue }
+            let gone = left.remove(at: position)
             voters.removeAll { $0 == gone }
-            voters.append(newcomer)
+            voters.append(incoming)
         }
         return left.count < replaced.count ? voters.sorted() : nil
     }
 
-    /// Whether the present voters can commit a change to these, and these go on at once.
+    /// Returns whether the current voters can commit a change to `voters`, and `voters` can then
+    /// make progress immediately.
     private func hasMajority(of voters: [ReplicaID]) -> Bool {
         members.voters.count(where: isPresent) > members.voters.count / 2
             && voters.count(where: isReady) > voters.count / 2
     }
 
-    private func isHeir(_ replica: ReplicaID) -> Bool {
+    private func canTakeOver(_ replica: ReplicaID) -> Bool {
         members.voters.contains(replica) && isReady(replica)
     }
 
-    /// Whether it is a member, if only to learn.
+    /// Returns whether the replica remains a member, at least as a learner.
     private func stays(_ replica: ReplicaID) -> Bool {
         nodes.contains { $0.replica == replica } || departing.contains(replica.node)
     }

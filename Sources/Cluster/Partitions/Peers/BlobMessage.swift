@@ -1,24 +1,25 @@
 package import Encryption
 package import Primitives
 
-/// About the ciphertext of an uploaded file, which all nodes have in the same bytes under the same name. Whoever lacks it
-/// asks for it piece by piece.
+/// A message that replicates the ciphertext of an uploaded file. All nodes store the same bytes
+/// under the same name, and a node that lacks the file requests it in chunks.
 package struct BlobMessage: PeerPayload {
     package static var kind: UInt8 { 13 }
 
+    /// The kinds of replication message.
     package enum Content: Hashable, Sendable {
-        /// The sender has a new file, and waits until others have it on their disks.
+        /// The sender has a new file and is waiting for other nodes to store it.
         case offered
-        /// The sender has it on its disk.
-        case kept
-        /// "Send me so many bytes from there on."
-        case wanted(offset: UInt64, count: UInt64)
-        /// Some bytes, and how many the whole file has.
-        case piece(offset: UInt64, total: UInt64, bytes: [UInt8])
-        /// The sender was asked for it, and does not have it.
+        /// The sender has stored the file on disk.
+        case stored
+        /// A request for `count` bytes starting at `offset`.
+        case chunkRequest(offset: UInt64, count: UInt64)
+        /// A chunk of the file, with the file's total size.
+        case chunk(offset: UInt64, total: UInt64, bytes: [UInt8])
+        /// The sender does not have the requested file.
         case missing
-        /// The sender has given up what it offered: nothing will ever name it.
-        case givenUp
+        /// The sender has abandoned the file that it offered, and nothing will ever refer to it.
+        case abandoned
     }
 
     package var blob: Digest
@@ -30,7 +31,7 @@ package struct BlobMessage: PeerPayload {
     }
 
     var bytesMax: Int {
-        if case .piece(_, _, let bytes) = content { return bytes.count + 80 }
+        if case .chunk(_, _, let bytes) = content { return bytes.count + 80 }
         return 64
     }
 
@@ -38,18 +39,18 @@ package struct BlobMessage: PeerPayload {
         writer.raw(blob.bytes)
         switch content {
         case .offered: writer.u8(1)
-        case .kept: writer.u8(2)
-        case .wanted(let offset, let count):
+        case .stored: writer.u8(2)
+        case .chunkRequest(let offset, let count):
             writer.u8(3)
             writer.varint(offset)
             writer.varint(count)
-        case .piece(let offset, let total, let bytes):
+        case .chunk(let offset, let total, let bytes):
             writer.u8(4)
             writer.varint(offset)
             writer.varint(total)
             writer.blob(bytes)
         case .missing: writer.u8(5)
-        case .givenUp: writer.u8(6)
+        case .abandoned: writer.u8(6)
         }
     }
 
@@ -57,16 +58,16 @@ package struct BlobMessage: PeerPayload {
         blob = Digest(try reader.raw(Digest.count))
         switch try reader.u8() {
         case 1: content = .offered
-        case 2: content = .kept
-        case 3: content = .wanted(offset: try reader.varint(), count: try reader.varint())
+        case 2: content = .stored
+        case 3: content = .chunkRequest(offset: try reader.varint(), count: try reader.varint())
         case 4:
-            content = .piece(
+            content = .chunk(
                 offset: try reader.varint(),
                 total: try reader.varint(),
                 bytes: Array(try reader.blob())
             )
         case 5: content = .missing
-        case 6: content = .givenUp
+        case 6: content = .abandoned
         case let other: throw .unknownKind(UInt64(other))
         }
     }

@@ -1,24 +1,28 @@
 package import Primitives
 
-/// Between nodes, before one of them goes: who has the uploaded files that the log names.
+/// A query, or its response, about how many of the uploaded files referenced by the log a node
+/// holds. Nodes exchange it before one of them is removed.
 package struct FilesHeld: PeerPayload {
     package static var kind: UInt8 { 14 }
 
+    /// The file counts in a response.
     package struct Count: Hashable, Sendable {
-        /// Files that the sender's rows name, once they held all that was committed when it was asked.
-        package var named: UInt64
-        /// Of those, how many it has yet to get. What no node has is not among them: nobody can wait for that.
+        /// The number of files that the sender's state store references, once it has applied
+        /// everything that was committed when the query arrived.
+        package var referenced: UInt64
+        /// The number of those files that the sender has yet to fetch. It excludes files that no
+        /// node has, because waiting for them would never end.
         package var missing: UInt64
 
-        package init(named: UInt64, missing: UInt64) {
-            self.named = named
+        package init(referenced: UInt64, missing: UInt64) {
+            self.referenced = referenced
             self.missing = missing
         }
     }
 
-    /// Drawn by who asks.
+    /// The query ID, chosen by the requester.
     package var number: UInt64
-    /// Nil in a question.
+    /// The counts in a response, or `nil` in a query.
     package var count: Count?
 
     package init(_ number: UInt64, _ count: Count? = nil) {
@@ -30,13 +34,13 @@ package struct FilesHeld: PeerPayload {
         writer.u64(number)
         writer.bool(count != nil)
         guard let count else { return }
-        writer.varint(count.named)
+        writer.varint(count.referenced)
         writer.varint(count.missing)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         number = try reader.u64()
         guard try reader.bool() else { return }
-        count = Count(named: try reader.varint(), missing: try reader.varint())
+        count = Count(referenced: try reader.varint(), missing: try reader.varint())
     }
 }

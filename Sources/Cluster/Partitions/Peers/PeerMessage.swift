@@ -2,51 +2,53 @@ package import Encryption
 package import Primitives
 package import Raft
 
-/// What one node says to another: a table of contents. Any of it may be lost, come late, twice or in
-/// another order (`Specs/Reference/Formats/PeerMessages.md`).
+/// A message from one node to another. Any message may be lost, delayed, duplicated or reordered.
+/// See `Specs/Reference/Formats/PeerMessages.md`.
 package enum PeerMessage: Hashable, Sendable {
-    /// Between two replicas of a partition.
+    /// A Raft message between two replicas of a partition.
     case raft(PartitionID, Message)
-    /// For a partition's leader, from a node where it does not lead.
+    /// A request forwarded to a partition's leader.
     indirect case request(PeerRequest)
-    /// What became of a request.
+    /// The outcome of a forwarded request.
     indirect case outcome(PeerOutcome)
-    /// Whether its sender is alive, and takes the receiver to be.
+    /// A failure detection message.
     case support(SupportMessage)
-    /// What the sender's replicas have to say of themselves.
-    case pulse(Pulse)
-    /// For those who wait for news of a room.
+    /// The state of the sender's replicas.
+    case heartbeat(CoalescedHeartbeat)
+    /// A typing notification for clients that wait for a room's updates.
     case typing(PeerTyping)
-    /// For those who share a room with somebody.
+    /// Presence updates, for users who share a room with the affected users.
     indirect case presence(PeerPresence)
-    /// For the limits that hold for all nodes together.
+    /// Usage of a cluster-wide rate limit.
     case spent(SpentLimit)
-    /// For `warbler cluster status`.
+    /// The sender's settings, for `warbler cluster status`.
     case settings(SharedSettings)
-    /// Between two members of the key partition. There may be keys in it (`RingLetter`).
-    indirect case ring(RingLetter)
-    /// From a member of the key partition to a node that left, and back.
-    indirect case ringFarewell(RingFarewell)
-    /// Replicas that are to be taken in by the leaders of their partitions.
-    case newcomers(Newcomers)
-    /// For a node whose own records are damaged.
-    case recordsWanted(RecordsWanted)
-    case recordCopies(RecordCopies)
-    /// For the server, which keeps uploaded files.
+    /// Key ring synchronisation between two members of the key partition. It may contain keys
+    /// (`KeyRingSyncMessage`).
+    indirect case keyRingSync(KeyRingSyncMessage)
+    /// A key destruction request from a member of the key partition to a removed node, or its
+    /// response.
+    indirect case keyDestruction(KeyDestructionRequest)
+    /// Replicas that the leaders of their partitions should add.
+    case addReplicas(AddReplicaRequest)
+    /// A request from a node whose log entries are corrupt.
+    case repairRequest(RepairRequest)
+    case repairResponse(RepairResponse)
+    /// Replication of an uploaded file, handled by the server.
     case blob(BlobMessage)
-    /// For the server, too.
+    /// A count of uploaded files, handled by the server.
     case filesHeld(FilesHeld)
-    /// For `warbler backup status`.
-    case backupTroubles(BackupTroubles)
-    /// For the server, which compares it with its own record.
-    indirect case recordHeld(RecordHeld)
+    /// Backup errors, for `warbler backup status`.
+    case backupErrors(BackupErrors)
+    /// A digest that the server compares with its own audit log.
+    indirect case auditDigest(AuditDigestReport)
 }
 
-extension HostOutput {
-    /// Whether anything leaves for other nodes.
+extension SchedulerOutput {
+    /// Whether there are any messages for other nodes.
     package var hasPeerMessages: Bool { !messages.isEmpty || !peerMessages.isEmpty }
 
-    /// What leaves for other nodes, by node.
+    /// All outgoing messages, each with its destination node.
     package var peers: [(to: NodeID, message: PeerMessage)] {
         var all = peerMessages
         for (partition, message) in messages {
@@ -56,23 +58,23 @@ extension HostOutput {
     }
 }
 
-extension HostInput {
-    /// What a host makes of another node's message; nil for what is about rings, and so for the
-    /// node's `RingLoop`, for what its liveness takes, and for what its server keeps.
-    package static func peer(_ message: PeerMessage) -> HostInput? {
+extension SchedulerInput {
+    /// Converts a peer message to a scheduler input. Returns `nil` for messages that the node's
+    /// `KeyRingLoop`, its liveness or its server handles.
+    package static func peer(_ message: PeerMessage) -> SchedulerInput? {
         switch message {
         case .raft(let partition, let message): .message(partition, message)
         case .request(let request): .request(request)
         case .outcome(let outcome): .outcome(outcome)
         case .support: nil
-        case .pulse(let pulse): .pulse(pulse)
-        case .typing(let typing): .heardTyping(typing)
-        case .presence, .spent, .settings, .ring, .ringFarewell, .blob, .filesHeld,
-            .backupTroubles, .recordHeld:
+        case .heartbeat(let heartbeat): .heartbeat(heartbeat)
+        case .typing(let typing): .remoteTyping(typing)
+        case .presence, .spent, .settings, .keyRingSync, .keyDestruction, .blob, .filesHeld,
+            .backupErrors, .auditDigest:
             nil
-        case .newcomers(let newcomers): .newcomers(newcomers)
-        case .recordsWanted(let wanted): .recordsWanted(wanted)
-        case .recordCopies(let copies): .recordCopies(copies)
+        case .addReplicas(let addReplicas): .addReplicas(addReplicas)
+        case .repairRequest(let wanted): .repairRequest(wanted)
+        case .repairResponse(let copies): .repairResponse(copies)
         }
     }
 }

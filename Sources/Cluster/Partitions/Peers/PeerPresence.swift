@@ -1,34 +1,40 @@
 package import MatrixModel
 package import Primitives
 
-/// What a node knows of who is there. It is in the nodes' memory only, and nothing is promised of it: who misses a
-/// letter notices by its number, and asks for everything. A node that says nothing any more has nobody.
+/// A message with a node's view of user presence.
 ///
-/// Times are milliseconds that have passed, for no two clocks agree.
+/// Presence is held only in memory and is delivered on a best-effort basis. A receiver detects a
+/// missed message by its number and requests the full state. A node that stops sending is
+/// considered to have no users.
+///
+/// Times are elapsed milliseconds, because the clocks of two nodes never agree.
 package struct PeerPresence: PeerPayload {
     package static var kind: UInt8 { 7 }
-    /// More people go into several letters.
-    package static let peopleMax = 1_000
+    /// The maximum number of users in one message. More users are split across messages.
+    package static let usersMax = 1_000
     package static let nodesMax = 64
 
+    /// The kind of presence message: incremental, or part of the full state.
     package enum Part: UInt8, Sendable {
-        /// What changed, for all nodes. Its numbers have no gaps.
-        case news = 1
-        /// Of everything that the sender knows, for who asked. Numbered from 1.
+        /// Incremental changes, broadcast to all nodes and numbered without gaps.
+        case updates = 1
+        /// A part of the sender's full state, for a node that requested it. Parts are numbered from
+        /// 1.
         case some = 2
         case last = 3
     }
 
-    package struct Person: Hashable, Sendable {
+    /// The presence of one user.
+    package struct User: Hashable, Sendable {
         package var userID: UserID
-        /// By their devices at the sender.
+        /// The presence according to the user's devices on the sending node.
         package var presence: Presence
-        /// By what the receiver said before it forgot everything.
+        /// The presence that the receiver had reported before it lost its state.
         package var recalled = Presence.offline
-        /// Since they last did something; nil for not known.
+        /// The time since the user's last activity, or `nil` if unknown.
         package var activeAgo: UInt64?
         package var status: Status?
-        package var told: Told?
+        package var published: Published?
 
         package init(_ userID: UserID, _ presence: Presence) {
             self.userID = userID
@@ -36,7 +42,7 @@ package struct PeerPresence: PeerPayload {
         }
     }
 
-    /// What they say of themselves, and since when; the latest one counts.
+    /// A user's status message and its age. The newest one takes precedence.
     package struct Status: Hashable, Sendable {
         package var text: String
         package var ago: UInt64
@@ -46,8 +52,8 @@ package struct PeerPresence: PeerPayload {
         }
     }
 
-    /// What people who share a room with them were last told, and when.
-    package struct Told: Hashable, Sendable {
+    /// The presence last published to users who share a room with this user, and its age.
+    package struct Published: Hashable, Sendable {
         package var presence: Presence
         package var ago: UInt64
         package init(_ presence: Presence, ago: UInt64) {
@@ -57,19 +63,19 @@ package struct PeerPresence: PeerPayload {
     }
 
     package var from: NodeID
-    /// Drawn at its start: what it said before is void.
-    package var life: UInt32
+    /// An ID that the sender chooses at boot. A new ID invalidates its earlier messages.
+    package var bootID: UInt32
     package var part: Part
     package var number: UInt64
-    /// How far back the sender's knowledge goes.
+    /// The age of the sender's oldest knowledge.
     package var knownFor: UInt64
-    /// Nodes that are to tell it everything.
+    /// The nodes from which the sender requests the full state.
     package var wants: [NodeID] = []
-    package var people: [Person] = []
+    package var users: [User] = []
 
-    package init(from: NodeID, life: UInt32, _ part: Part, number: UInt64, knownFor: UInt64) {
+    package init(from: NodeID, bootID: UInt32, _ part: Part, number: UInt64, knownFor: UInt64) {
         self.from = from
-        self.life = life
+        self.bootID = bootID
         self.part = part
         self.number = number
         self.knownFor = knownFor
@@ -77,19 +83,19 @@ package struct PeerPresence: PeerPayload {
 
     package func encode(into writer: inout ByteWriter) {
         writer.u32(from.raw)
-        writer.u32(life)
+        writer.u32(bootID)
         writer.u8(part.rawValue)
         writer.varint(number)
         writer.varint(knownFor)
         writer.varint(wants.count)
         for node in wants { writer.u32(node.raw) }
-        writer.varint(people.count)
-        for person in people { person.encode(into: &writer) }
+        writer.varint(users.count)
+        for user in users { user.encode(into: &writer) }
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         from = NodeID(try reader.u32())
-        life = try reader.u32()
+        bootID = try reader.u32()
         guard let part = Part(rawValue: try reader.u8()) else {
             throw .invalid("unknown presence message type")
         }
@@ -99,29 +105,29 @@ package struct PeerPresence: PeerPayload {
         wants = try reader.list(limit: Self.nodesMax) { reader throws(DecodeError) in
             NodeID(try reader.u32())
         }
-        people = try reader.list(limit: Self.peopleMax) { reader throws(DecodeError) in
-            try Person(from: &reader)
+        users = try reader.list(limit: Self.usersMax) { reader throws(DecodeError) in
+            try User(from: &reader)
         }
     }
 }
 
-extension PeerPresence.Person {
-    /// Presence, what is recalled, and what was told take two bits each.
+extension PeerPresence.User {
+    /// The current, recalled and published presence occupy two bits each.
     private static let hasStatus: UInt8 = 1 << 6
-    private static let hasTold: UInt8 = 1 << 7
+    private static let hasPublished: UInt8 = 1 << 7
 
     fileprivate func encode(into writer: inout ByteWriter) {
         writer.string(userID)
         var flags = presence.rawValue | recalled.rawValue << 2
         if status != nil { flags |= Self.hasStatus }
-        if let told { flags |= Self.hasTold | told.presence.rawValue << 4 }
+        if let published { flags |= Self.hasPublished | published.presence.rawValue << 4 }
         writer.u8(flags)
         writer.varint(activeAgo.map { $0 &+ 1 } ?? 0)
         if let status {
             writer.varint(status.ago)
             writer.string(status.text)
         }
-        if let told { writer.varint(told.ago) }
+        if let published { writer.varint(published.ago) }
     }
 
     fileprivate init(from reader: inout ByteReader) throws(DecodeError) {
@@ -141,7 +147,7 @@ extension PeerPresence.Person {
             let ago = try reader.varint()
             status = PeerPresence.Status(try reader.string(), ago: ago)
         }
-        guard flags & Self.hasTold != 0 else { return }
-        told = PeerPresence.Told(try presence(4), ago: try reader.varint())
+        guard flags & Self.hasPublished != 0 else { return }
+        published = PeerPresence.Published(try presence(4), ago: try reader.varint())
     }
 }

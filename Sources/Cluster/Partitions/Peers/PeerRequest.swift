@@ -1,11 +1,11 @@
 package import Primitives
 
-/// Something for a partition's leader to decide, and whom to tell what became of it.
+/// A request for a partition's leader, with the node and number to which the outcome is returned.
 package struct PeerRequest: PeerPayload {
     package static var kind: UInt8 { 2 }
 
     package var from: NodeID
-    /// Names it there. No other request of that node ever has it, also none after a restart.
+    /// The request's ID, which is unique for the sending node, even across restarts.
     package var number: UInt64
     package var request: ForwardedRequest
 
@@ -30,7 +30,7 @@ package struct PeerRequest: PeerPayload {
     }
 }
 
-/// What became of a request, for the node that sent it.
+/// The outcome of a `PeerRequest`, returned to the node that sent it.
 package struct PeerOutcome: PeerPayload {
     package static var kind: UInt8 { 3 }
 

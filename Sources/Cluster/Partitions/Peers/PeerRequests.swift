@@ -1,70 +1,73 @@
 import Primitives
 
-/// A partition's leader on another node, as far as this node's replica has heard.
-struct LeaderElsewhere: Hashable, Sendable {
+/// The leader of a partition on another node, as far as this node knows.
+struct RemoteLeader: Hashable, Sendable {
     var replica: ReplicaID
-    /// In a later term it knows nothing more of what it was asked in this one.
+    /// The leader's term. In a later term, it has no state for the requests that it received in
+    /// this one.
     var term: Term
-    /// This node: where its answers go.
-    var asker: NodeID
+    /// This node, to which the leader sends its responses.
+    var requester: NodeID
 }
 
-/// What this host asks leaders on other nodes, and what other nodes ask leaders here. It is in memory
-/// only, on both sides: whoever is forgotten asks again.
+/// A table of in-flight requests to remote leaders and from other nodes to local leaders. Both
+/// sides hold it only in memory, and a requester retries a request that was lost.
 struct PeerRequests: Sendable {
-    /// Who here waits for a leader elsewhere.
-    enum Asker: Sendable {
-        /// A client's request, by the token of this node's gateway.
+    /// The local component that waits for a remote leader.
+    enum Requester: Sendable {
+        /// A client's request, identified by the local gateway's token.
         case gateway(token: UInt64)
-        /// A partition that leads here, about a message that it handed over.
+        /// A partition led here that has sent an outbox message.
         case outbox(PartitionID, OutboxSlot)
-        /// A partition that leads here and is short of keys.
+        /// A partition led here that is running out of keys.
         case keyBlock(PartitionID)
     }
 
     struct Sent: Sendable {
-        var asker: Asker
-        var leader: LeaderElsewhere
+        var requester: Requester
+        var leader: RemoteLeader
         var sinceTick: UInt64
 
-        fileprivate var isClients: Bool {
-            if case .gateway = asker { true } else { false }
+        fileprivate var isFromClient: Bool {
+            if case .gateway = requester { true } else { false }
         }
     }
 
-    /// Who elsewhere waits for a leader here.
-    struct Guest: Sendable {
+    /// A request from another node that waits for a local leader.
+    struct InboundRequest: Sendable {
         var node: NodeID
         var partition: PartitionID
         var number: UInt64
     }
 
     private var sent: [PartitionID: [UInt64: Sent]] = [:]
-    /// How many of them clients of this node wait for.
+    /// The number of sent requests for which clients of this node are waiting.
     private(set) var clientCount = 0
-    private var guests: [UInt64: Guest] = [:]
+    private var inbound: [UInt64: InboundRequest] = [:]
 
-    // MARK: Asked of others
+    // MARK: Outbound requests
 
-    /// Notes a request; the answer will come under its number.
+    /// Registers a request whose response will carry `number`.
     mutating func add(_ request: Sent, as number: UInt64, about partition: PartitionID) {
         sent[partition, default: [:]][number] = request
-        if request.isClients { clientCount += 1 }
+        if request.isFromClient { clientCount += 1 }
     }
 
-    /// Whom an answer is for; nil for one that comes twice, or too late.
+    /// Removes and returns the request for a response. Returns `nil` if the response is a duplicate
+    /// or too late.
     mutating func take(_ number: UInt64, about partition: PartitionID) -> Sent? {
         guard let found = sent[partition]?.removeValue(forKey: number) else { return nil }
         note([found], goneFrom: partition)
         return found
     }
 
-    /// Takes out what will not be answered any more, because another leads than was asked.
-    mutating func takeAbandoned(_ partition: PartitionID, by now: LeaderElsewhere?) -> [Sent] {
+    /// Removes and returns the requests that will receive no response because the leader has
+    /// changed.
+    mutating func takeAbandoned(_ partition: PartitionID, by now: RemoteLeader?) -> [Sent] {
         take(from: partition) { $0.leader != now }
     }
 
-    /// Takes out what was not answered for so long.
+    /// Removes and returns the requests that have had no response for `ticks`.
     mutating func takeLate(_ tick: UInt64, after ticks: UInt64) -> [Sent] {
         guard !sent.isEmpty else { return [] }
         return sent.keys.sorted().flatMap { partition in
@@ -75,7 +78,7 @@ struct PeerRequests: Sendable {
     var isWaiting: Bool { !sent.isEmpty }
     func isWaiting(for partition: PartitionID) -> Bool { sent[partition] != nil }
 
-    /// In the order in which they were asked.
+    /// Removes and returns the matching requests in the order in which they were sent.
     private mutating func take(
         from partition: PartitionID,
         where isDue: (Sent) -> Bool
@@ -88,16 +91,20 @@ struct PeerRequests: Sendable {
     }
 
     private mutating func note(_ gone: [Sent], goneFrom partition: PartitionID) {
-        clientCount -= gone.count { $0.isClients }
+        clientCount -= gone.count { $0.isFromClient }
         if sent[partition]?.isEmpty == true { sent[partition] = nil }
     }
 
-    // MARK: Asked by others
+    // MARK: Inbound requests
 
-    /// Notes whom a leader here answers under a token.
-    mutating func welcome(_ guest: Guest, as token: UInt64) { guests[token] = guest }
+    /// Registers the request to which a local leader will respond under `token`.
+    mutating func addInbound(_ inboundRequest: InboundRequest, as token: UInt64) {
+        inbound[token] = inboundRequest
+    }
 
-    var hasGuests: Bool { !guests.isEmpty }
+    var hasInbound: Bool { !inbound.isEmpty }
 
-    mutating func dismiss(_ token: UInt64) -> Guest? { guests.removeValue(forKey: token) }
+    mutating func removeInbound(_ token: UInt64) -> InboundRequest? {
+        inbound.removeValue(forKey: token)
+    }
 }

@@ -1,14 +1,16 @@
 package import MatrixModel
 package import Primitives
 
-/// Somebody types in a room, or has stopped. It is in the nodes' memory only, and nothing is promised of it:
-/// where it is lost, or its sender dies, it ends by itself.
+/// A notification that a user has started or stopped typing in a room. It is held only in memory
+/// and is delivered on a best-effort basis. If a message is lost or its sender fails, the typing
+/// state expires automatically.
 package struct PeerTyping: PeerPayload {
     package static var kind: UInt8 { 4 }
 
     package var roomID: RoomID
     package var userID: UserID
-    /// How much longer it holds from when it is heard, for no two clocks agree; 0 for who has stopped.
+    /// The remaining duration from the time of receipt, or 0 if the user has stopped. It is
+    /// relative because the clocks of two nodes never agree.
     package var milliseconds: UInt64
 
     package init(roomID: RoomID, userID: UserID, milliseconds: UInt64) {

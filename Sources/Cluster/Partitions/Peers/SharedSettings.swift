@@ -1,13 +1,13 @@
 package import Primitives
 
-/// What a node's settings say where all nodes should say the same, for people who look for a difference. Secrets
-/// are masked before.
+/// A node's values for the settings that should be identical on all nodes, so that administrators
+/// can find differences. Secrets are masked beforehand.
 package struct SharedSettings: PeerPayload {
     package static var kind: UInt8 { 6 }
-    /// More than there are.
+    /// A decoding limit that exceeds the number of settings.
     private static let valuesMax = 1_024
 
-    /// By the settings' names.
+    /// The values by setting name.
     package var values: [ByteString: String]
 
     package init(_ values: [ByteString: String]) { self.values = values }

@@ -1,37 +1,36 @@
 package import Primitives
 
-/// Somebody used up some of what they may do in the whole cluster. Each node counts in its own memory: where this
-/// is lost, one of them lets them do a little more.
+/// A notification that a principal has consumed part of a cluster-wide rate limit. Each node counts
+/// in its own memory, so a lost message makes one node slightly more permissive.
 package struct SpentLimit: PeerPayload {
     package static var kind: UInt8 { 5 }
 
-    /// Which limit, by its name at the gateways.
+    /// The name of the limit, as the gateways use it.
     package var limit: ByteString
-    /// Whose.
+    /// The principal to which the usage is charged.
     package var principal: ByteString
     package var cost: UInt64
-    /// It turned out not to count.
-    package var isGivenBack: Bool
+    /// Whether this refunds usage that turned out not to count.
+    package var isRefund: Bool
 
-    package init(limit: ByteString, principal: ByteString, cost: UInt64, isGivenBack: Bool = false)
-    {
+    package init(limit: ByteString, principal: ByteString, cost: UInt64, isRefund: Bool = false) {
         self.limit = limit
         self.principal = principal
         self.cost = cost
-        self.isGivenBack = isGivenBack
+        self.isRefund = isRefund
     }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(limit)
         writer.string(principal)
         writer.varint(cost)
-        writer.bool(isGivenBack)
+        writer.bool(isRefund)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         limit = try reader.string()
         principal = try reader.string()
         cost = try reader.varint()
-        isGivenBack = try reader.bool()
+        isRefund = try reader.bool()
     }
 }

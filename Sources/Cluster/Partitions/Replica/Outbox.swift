@@ -1,82 +1,85 @@
 package import Primitives
 
-/// A message's place in the outbox of one partition.
+/// The position of a message in a partition's outbox.
 package struct OutboxSlot: Hashable, Sendable {
     package var target: PartitionID
     package var sequence: UInt64
 }
 
-/// Where a command that another partition's outbox sent came from.
+/// The origin of a command that was sent by another partition's outbox.
 package struct Delivery: Hashable, Sendable {
     package var source: PartitionID
     package var sequence: UInt64
-    /// Under which the source's leader hears of it, where that is on another node.
+    /// The token under which the source's leader receives the outcome, if that leader is on another
+    /// node.
     var token: UInt64?
 }
 
-/// What other partitions still have to fold of this one's messages, in memory on its leader.
+/// The leader's in-memory queue of messages that other partitions have yet to apply.
 ///
-/// Several messages may be on their way to one target. Each names the one before it, so the target
-/// takes them in order, whatever order they come in; and what it says of one goes for all before it.
+/// Several messages may be in flight to one target. Each names its predecessor, so the target
+/// applies them in order regardless of arrival order. Acknowledgements are cumulative.
 struct Outbox: Sendable {
-    /// A message on its way.
-    struct Handed: Sendable {
+    /// A message in flight.
+    struct OutgoingMessage: Sendable {
         var sequence: UInt64
         var fact: [UInt8]
-        /// The message before it; nil when all that was before it is acknowledged: their rows are gone.
+        /// The sequence number of the preceding message, or `nil` if all earlier messages are
+        /// acknowledged and their rows deleted.
         var after: UInt64?
     }
 
-    /// What one target still has to fold. Changed in place: a copy would take every message along.
+    /// The messages that one target has yet to apply. It must be mutated in place to avoid copying
+    /// every message.
     private struct Queue: Sendable {
-        /// Not folded there as far as is known here, in order.
+        /// The messages not known to be applied by the target, in order.
         private var messages: [(sequence: UInt64, fact: [UInt8])] = []
-        /// So many of them are on their way, from the first on.
-        private(set) var underWay = 0
-        /// The last that the target folded since this replica leads.
-        private(set) var folded: UInt64?
-        /// How far that is recorded here.
+        /// The number of messages, from the first, that are in flight.
+        private(set) var inFlight = 0
+        /// The last sequence number that the target has applied since this replica became leader.
+        private(set) var applied: UInt64?
+        /// The sequence number up to which the acknowledgement is recorded in this partition.
         var acknowledged: UInt64 = 0
 
-        var waiting: Int { messages.count - underWay }
+        var waiting: Int { messages.count - inFlight }
         var isEmpty: Bool { messages.isEmpty }
         var last: UInt64? { messages.last?.sequence }
 
         mutating func add(_ sequence: UInt64, _ fact: [UInt8]) { messages.append((sequence, fact)) }
 
-        mutating func handOver(atMost most: Int) -> [Handed] {
+        mutating func dispatch(atMost most: Int) -> [OutgoingMessage] {
             let end = min(messages.count, most)
-            guard underWay < end else { return [] }
-            defer { underWay = end }
-            return (underWay..<end).map { place in
-                Handed(
-                    sequence: messages[place].sequence,
-                    fact: messages[place].fact,
-                    after: place == 0 ? folded : messages[place - 1].sequence
+            guard inFlight < end else { return [] }
+            defer { inFlight = end }
+            return (inFlight..<end).map { position in
+                OutgoingMessage(
+                    sequence: messages[position].sequence,
+                    fact: messages[position].fact,
+                    after: position == 0 ? applied : messages[position - 1].sequence
                 )
             }
         }
 
-        mutating func takeBack(_ sequence: UInt64) -> Bool {
-            let isUnderWay = messages[..<underWay].contains { $0.sequence == sequence }
-            if isUnderWay { underWay = 0 }
-            return isUnderWay
+        mutating func requeue(_ sequence: UInt64) -> Bool {
+            let isInFlight = messages[..<inFlight].contains { $0.sequence == sequence }
+            if isInFlight { inFlight = 0 }
+            return isInFlight
         }
 
-        mutating func fold(upTo sequence: UInt64) {
+        mutating func markApplied(upTo sequence: UInt64) {
             let count = messages.prefix { $0.sequence <= sequence }.count
             messages.removeFirst(count)
-            underWay = max(0, underWay - count)
-            folded = max(folded ?? 0, sequence)
+            inFlight = max(0, inFlight - count)
+            applied = max(applied ?? 0, sequence)
         }
     }
 
     private var queues: [PartitionID: Queue] = [:]
-    /// Targets for which messages wait that are not on their way.
+    /// The targets that have queued messages that are not in flight.
     private var waiting: Set<PartitionID> = []
-    /// Targets that could not take a message: not before the next tick.
-    private var resting: Set<PartitionID> = []
-    /// Targets that have folded something since the last look.
+    /// The targets that did not accept a message. They are not retried before the next tick.
+    private var backingOff: Set<PartitionID> = []
+    /// The targets that have applied a message since the last check.
     private var moved: Set<PartitionID> = []
 
     mutating func add(_ target: PartitionID, _ sequence: UInt64, _ fact: [UInt8]) {
@@ -84,8 +87,8 @@ struct Outbox: Sendable {
         waiting.insert(target)
     }
 
-    /// The last message for each target that has not folded all.
-    var owed: Set<OutboxSlot> {
+    /// The last message for each target that has not applied all of its messages.
+    var lastPendingSlots: Set<OutboxSlot> {
         var slots: Set<OutboxSlot> = []
         for (target, queue) in queues {
             if let last = queue.last { slots.insert(OutboxSlot(target: target, sequence: last)) }
@@ -93,33 +96,34 @@ struct Outbox: Sendable {
         return slots
     }
 
-    /// Targets for which there is more than is under way, in order.
-    var due: [PartitionID] { waiting.isEmpty ? [] : waiting.subtracting(resting).sorted() }
+    /// The targets that have messages ready to send, in sorted order.
+    var due: [PartitionID] { waiting.isEmpty ? [] : waiting.subtracting(backingOff).sorted() }
 
-    /// How many messages may be on their way to one target: `most`, or an even share of what may be to all.
-    func mostUnderWay(_ most: Int, inAll: Int) -> Int {
+    /// Returns the limit on in-flight messages to one target: `most`, or an equal share of `inAll`
+    /// if that is smaller, but at least one.
+    func inFlightLimit(_ most: Int, inAll: Int) -> Int {
         let targets = queues.values.reduce(0) { $1.isEmpty ? $0 : $0 + 1 }
         return min(most, max(1, inAll / max(1, targets)))
     }
 
-    /// Puts messages on their way, until `most` are.
-    mutating func handOver(to target: PartitionID, atMost most: Int) -> [Handed] {
-        let handed = queues[target]?.handOver(atMost: most) ?? []
+    /// Returns the messages to send so that up to `most` are in flight.
+    mutating func dispatch(to target: PartitionID, atMost most: Int) -> [OutgoingMessage] {
+        let outgoing = queues[target]?.dispatch(atMost: most) ?? []
         note(target)
-        return handed
+        return outgoing
     }
 
-    /// A target did not fold a message, or nobody knows. One before it may have been lost: all that is
-    /// under way goes again, after a rest.
-    mutating func takeBack(_ slot: OutboxSlot) {
-        guard queues[slot.target]?.takeBack(slot.sequence) == true else { return }
-        resting.insert(slot.target)
+    /// Handles a message that the target did not apply, or whose outcome is unknown. An earlier
+    /// message may have been lost, so all in-flight messages are resent after a backoff.
+    mutating func requeue(_ slot: OutboxSlot) {
+        guard queues[slot.target]?.requeue(slot.sequence) == true else { return }
+        backingOff.insert(slot.target)
         note(slot.target)
     }
 
-    /// A target has folded a message, and so all before it.
-    mutating func folded(_ slot: OutboxSlot) {
-        queues[slot.target]?.fold(upTo: slot.sequence)
+    /// Records that the target has applied a message, and therefore all earlier ones.
+    mutating func applied(_ slot: OutboxSlot) {
+        queues[slot.target]?.markApplied(upTo: slot.sequence)
         moved.insert(slot.target)
         note(slot.target)
     }
@@ -132,20 +136,20 @@ struct Outbox: Sendable {
         }
     }
 
-    /// Takes the targets that have folded at least `count` numbers more than is recorded here, each
-    /// with the last.
+    /// Returns the last applied message of each target that is at least `count` sequence numbers
+    /// past its recorded acknowledgement, and marks it as acknowledged.
     mutating func takeAcknowledgements(of count: UInt64) -> [OutboxSlot] {
         guard !moved.isEmpty else { return [] }
         defer { moved.removeAll(keepingCapacity: true) }
         return moved.sorted().compactMap { target in
-            guard let queue = queues[target], let folded = queue.folded,
-                folded >= queue.acknowledged + count
+            guard let queue = queues[target], let applied = queue.applied,
+                applied >= queue.acknowledged + count
             else { return nil }
-            queues[target]!.acknowledged = folded
-            return OutboxSlot(target: target, sequence: folded)
+            queues[target]!.acknowledged = applied
+            return OutboxSlot(target: target, sequence: applied)
         }
     }
 
-    /// Another tick: whoever could not take a message may be asked again.
-    mutating func endRest() { resting.removeAll(keepingCapacity: true) }
+    /// Allows targets that did not accept a message to be retried. Called on every tick.
+    mutating func endBackoff() { backingOff.removeAll(keepingCapacity: true) }
 }

@@ -8,10 +8,14 @@ import Projections
 import Raft
 
 extension PartitionReplica {
-    /// Folds committed, locally durable entries and answers the commands behind them.
-    mutating func apply(_ task: ApplyTask, _ moment: Moment, into output: inout HostOutput) throws {
+    /// Applies committed, locally durable entries and responds to the commands that produced them.
+    mutating func apply(
+        _ task: ApplyTask,
+        _ reading: ClockReading,
+        into output: inout SchedulerOutput
+    ) throws {
         for entry in task.entries {
-            try apply(entry, moment, into: &output)
+            try apply(entry, reading, into: &output)
         }
         if let last = task.entries.last {
             precondition(last.index >= applied, "applied never goes back")
@@ -19,69 +23,72 @@ extension PartitionReplica {
             raft.applied(upTo: last.index, bytes: task.bytes)
             output.appliedEntries += task.entries.count
             releaseReads(&output)
-            releaseRepeats(moment, &output)
+            releaseRepeats(reading, &output)
         }
     }
 
-    /// Whoever is no member any more may be switched off for good. A start must not wait for their votes: so
-    /// the disk is told at once that the change is committed.
+    /// Persists the commit index immediately after a membership change. Removed members may be shut
+    /// down permanently, so a restart must not wait for their votes.
     mutating func storeMembers(into log: inout LogBatch) {
         guard hasNewMembers else { return }
         hasNewMembers = false
         if raft.reader.log.storeCommitted(into: &log.rows) { log.mustSync = true }
     }
 
-    /// Moves folded rows into the turn's batch. Returns whether there were any.
-    mutating func flushRows(_ output: inout HostOutput) -> Bool {
-        let (rows, changes) = folder.takeBatch()
+    /// Moves the applied rows into the iteration's batch. Returns whether there were any.
+    mutating func flushRows(_ output: inout SchedulerOutput) -> Bool {
+        let (rows, changes) = projector.takeBatch()
         guard !rows.isEmpty else { return false }
         output.state.append(rows)
         output.applied.append(
             AppliedChanges(
                 partition: id,
-                applied: folder.applied?.index ?? applied,
+                applied: projector.applied?.index ?? applied,
                 changes: changes
             )
         )
         return true
     }
 
-    /// Takes note of a new role. A leader decides once its rows hold the first entry of its term.
+    /// Handles a change of Raft role. A leader starts deciding once its state store contains the
+    /// first entry of its term.
     ///
-    /// The term tells, not the role: who lost the lead and won it again since the last look leads
-    /// in another term, and what it decided in the old one may be gone.
+    /// The method compares terms, not roles. A replica that lost and regained leadership since the
+    /// last call leads in a new term, and its decisions from the old term may be lost.
     ///
-    /// Its own node voted for it too, and so handed it its clock floor.
-    mutating func noteRole(_ floor: HybridTimestamp, _ output: inout HostOutput) throws {
+    /// The leader's own node also voted for it, so the leader adopts that node's clock floor.
+    mutating func noteRole(_ floor: HybridTimestamp, _ output: inout SchedulerOutput) throws {
         let term = raft.isLeader ? raft.term : nil
-        guard term != leadsIn else { return }
-        if leadsIn != nil { stepDown(&output) }
+        guard term != leaderTerm else { return }
+        if leaderTerm != nil { stepDown(&output) }
         guard let term else { return }
-        leadsIn = term
+        leaderTerm = term
         clock.observe(floor)
-        // Nothing was proposed in this term yet: its last entry is its first.
+        // Nothing has been proposed in this term yet, so its last entry is its first.
         try beginLeading()
     }
 
-    /// Returns whether the disk has to be told anything: a commit index alone is not written.
+    /// Adds an append task to the log batch. Returns whether it added rows; a commit index alone is
+    /// not written.
     mutating func write(_ task: AppendTask, into log: inout LogBatch) throws -> Bool {
         let before = log.rows.count
         try raft.reader.write(task, replica: raft.id, into: &log.rows)
-        // Whoever leads next stamps above the last record, applied or not.
+        // The next leader must use timestamps after the last entry, whether or not that entry is
+        // applied.
         clock.observe(raft.reader.log.tail.clock)
         if task.mustSync { log.mustSync = true }
         guard log.rows.count > before else { return false }
         log.entries += task.entries.count
-        log.marks.append(raft.reader.log.markEntry)
+        log.watermarks.append(raft.reader.log.watermarkEntry)
         return true
     }
 
-    /// The disk has what was appended, and all before it: what rests on it may leave, votes with
-    /// the node's clock floor.
+    /// Handles an append that has become durable, along with all earlier ones, and releases the
+    /// messages that depend on it. Granted votes carry the node's clock floor.
     mutating func finish(
         _ append: UnsyncedAppend,
         _ floor: HybridTimestamp,
-        _ output: inout HostOutput
+        _ output: inout SchedulerOutput
     ) {
         raft.reader.log.markDurable(append.tail)
         raft.appended(append.acknowledgement)
@@ -93,27 +100,27 @@ extension PartitionReplica {
 
     private mutating func apply(
         _ entry: Entry,
-        _ moment: Moment,
-        into output: inout HostOutput
+        _ reading: ClockReading,
+        into output: inout SchedulerOutput
     ) throws {
-        let input: FoldInput
-        if let made = madeHere.removeValue(forKey: entry.index), made.term == entry.term {
-            input = FoldInput(made.facts, at: entry.id, clock: made.clock)
+        let input: ApplyInput
+        if let made = locallyProposed.removeValue(forKey: entry.index), made.term == entry.term {
+            input = ApplyInput(made.facts, at: entry.id, clock: made.clock)
         } else {
             input = try decode(entry)
         }
-        let before = folder.changes.count
-        if let group = try folder.fold(input) {
+        let before = projector.changes.count
+        if let group = try projector.apply(input) {
             raft.adopt(group.members)
             raft.reader.configuration = group.members
             hasNewMembers = true
         }
-        settle(entry, changesFrom: before, moment, &output)
+        settle(entry, changesFrom: before, reading, &output)
     }
 
-    private func decode(_ entry: Entry) throws -> FoldInput {
+    private func decode(_ entry: Entry) throws -> ApplyInput {
         do throws(DecodeError) {
-            return try FoldInput(LogEntry(entry, after: folder.applied?.clock ?? .zero))
+            return try ApplyInput(LogEntry(entry, after: projector.applied?.clock ?? .zero))
         } catch {
             guard entry.kind != .normal else { throw error }
             throw UnreadableChange(partition: id, index: entry.index, reason: error)
@@ -123,18 +130,18 @@ extension PartitionReplica {
     private mutating func settle(
         _ entry: Entry,
         changesFrom before: Int,
-        _ moment: Moment,
-        _ output: inout HostOutput
+        _ reading: ClockReading,
+        _ output: inout SchedulerOutput
     ) {
-        var told: Set<OutboxSlot> = []
-        for change in folder.changes[before...] {
+        var enqueued: Set<OutboxSlot> = []
+        for change in projector.changes[before...] {
             switch change {
             case .outbox(let target, let sequence, let message):
                 guard hasOutbox else { continue }
                 outbox.add(target, sequence, message)
-                told.insert(OutboxSlot(target: target, sequence: sequence))
+                enqueued.insert(OutboxSlot(target: target, sequence: sequence))
             case .keyBlock:
-                keyBlockFolded = true
+                keyBlockApplied = true
             default: break
             }
         }
@@ -155,48 +162,51 @@ extension PartitionReplica {
                 )
                 continue
             }
-            let spread = SpreadingAnswer(
+            let pendingResult = PropagatingResult(
                 token: token,
                 answer: one.answer,
                 index: entry.index,
-                waitingFor: told,
-                sinceTick: moment.tick
+                waitingFor: enqueued,
+                sinceTick: reading.tick
             )
-            answerOnceSpread(spread, &output)
+            respondOncePropagated(pendingResult, &output)
         }
     }
 
-    mutating func releaseReads(_ output: inout HostOutput) {
+    mutating func releaseReads(_ output: inout SchedulerOutput) {
         guard !reads.isEmpty else { return }
         for read in reads where read.index <= applied {
-            output.answers.append(.read(token: read.token, applied))
+            output.responses.append(.read(token: read.token, applied))
         }
         reads.removeAll { $0.index <= applied }
     }
 
-    /// A target has folded a message, and those before it: whoever waited for it may be answered.
-    mutating func delivered(_ slot: OutboxSlot, _ output: inout HostOutput) {
-        // What is known of it from another term says nothing of the queues of this one.
+    /// Records that a target has applied a message and all earlier ones, and releases the results
+    /// that waited for them.
+    mutating func delivered(_ slot: OutboxSlot, _ output: inout SchedulerOutput) {
+        // An acknowledgement from another term does not apply to this term's queues.
         guard hasOutbox else { return }
-        outbox.folded(slot)
-        guard !spreading.isEmpty else { return }
-        for index in spreading.indices {
-            // In order: with this one, all before it.
-            spreading[index].waitingFor = spreading[index].waitingFor.filter {
+        outbox.applied(slot)
+        guard !propagating.isEmpty else { return }
+        for index in propagating.indices {
+            // Messages are applied in order, so this one implies all earlier ones.
+            propagating[index].waitingFor = propagating[index].waitingFor.filter {
                 $0.target != slot.target || $0.sequence > slot.sequence
             }
         }
-        for one in spreading where one.waitingFor.isEmpty {
+        for one in propagating where one.waitingFor.isEmpty {
             answer(one.token, .answered(one.answer, one.index), &output)
         }
-        spreading.removeAll { $0.waitingFor.isEmpty }
+        propagating.removeAll { $0.waitingFor.isEmpty }
     }
 
-    /// Answers what waited long enough for other partitions: the change itself is recorded.
-    mutating func releaseLate(_ tick: UInt64, after ticks: UInt64, _ output: inout HostOutput) {
-        for one in spreading where tick - one.sinceTick >= ticks {
+    /// Releases the results that have waited too long for other partitions. The change itself is
+    /// already committed.
+    mutating func releaseLate(_ tick: UInt64, after ticks: UInt64, _ output: inout SchedulerOutput)
+    {
+        for one in propagating where tick - one.sinceTick >= ticks {
             answer(one.token, .answered(one.answer, one.index), &output)
         }
-        spreading.removeAll { tick - $0.sinceTick >= ticks }
+        propagating.removeAll { tick - $0.sinceTick >= ticks }
     }
 }

@@ -2,10 +2,11 @@ import MessageLog
 import Primitives
 import Raft
 
-/// A read of the stored log for a follower that lags behind. It waits for the disk, so it is no part of a turn.
+/// A read of the stored log for a lagging follower. It blocks on the disk, so it runs outside the
+/// scheduler loop.
 package struct LogRead: Sendable {
-    /// Returns what the host is to be told.
-    package let run: @Sendable () -> HostInput
+    /// Performs the read and returns the input for the scheduler.
+    package let run: @Sendable () -> SchedulerInput
 }
 
 extension PartitionReplica {

@@ -7,44 +7,45 @@ import Primitives
 import Projections
 import Raft
 
-/// What is to become one entry, and who hears of it.
+/// The facts for one log entry, with the requesters that wait for its result.
 struct Proposal: Sendable {
     var facts: [Fact]
-    var answer: CommandAnswer
-    /// Who is to be answered: several where their wishes go into one entry.
+    var answer: CommandResult
+    /// The tokens to respond to. There are several if multiple requests are merged into one entry.
     var tokens: [UInt64]
-    /// The message of another partition that it comes from, if so.
+    /// The outbox message of another partition that caused the proposal, if any.
     var origin: Delivery?
 }
 
 extension PartitionReplica {
-    /// Decides a command and proposes what follows, in one breath (architecture 2.2).
+    /// Decides a command and proposes the resulting facts in one atomic step.
     mutating func handle(
         _ command: Command,
         token: UInt64?,
         delivery: Delivery? = nil,
-        _ moment: Moment,
-        into output: inout HostOutput
+        _ reading: ClockReading,
+        into output: inout SchedulerOutput
     ) throws {
         guard isReady else {
             answer(token, .unavailable("partition \(id) has no ready leader on this node"), &output)
             if let delivery { refused(delivery, &output) }
             return
         }
-        if let delivery, waitsItsTurn(command, delivery, moment, &output) { return }
+        if let delivery, deferBehindEarlierDelivery(command, delivery, reading, &output) { return }
         let next = raft.last.index.next
         let context = DecisionContext(
-            now: moment.wallTime,
-            recordTime: max(moment.wallTime, clock.last.wallTime),
+            now: reading.wallTime,
+            logTime: max(reading.wallTime, clock.last.wallTime),
             nextIndex: next,
             visible: visible
         )
-        decider.random.stir(moment.entropy)
+        decider.random.reseed(reading.entropy)
         commandObserver?(command)
         defer { commandObserver?(nil) }
         switch try decider.decide(command, context) {
         case .rejected(let error):
-            // Nobody else has to agree to a refusal: it must not rest on rows that others have left behind.
+            // A rejection is not confirmed by a quorum, so it must not be based on a stale state
+            // store.
             answer(
                 token,
                 raft.isStillFollowed
@@ -52,20 +53,21 @@ extension PartitionReplica {
                     : .unavailable("the leader of partition \(id) may have changed"),
                 &output
             )
-            // A message is rejected only when one before it is missing: it must not be lost too.
+            // A message is rejected only if an earlier one is missing. It must be resent so that it
+            // is not lost too.
             if let delivery { refused(delivery, &output) }
         case .repeated(let known, let after):
             repeats.append(
                 RepeatedCommand(token: token, delivery: delivery, answer: known, after: after)
             )
-            releaseRepeats(moment, &output)
+            releaseRepeats(reading, &output)
         case .wait(let index):
             deferred.append(
                 DeferredCommand(
                     command: command,
                     token: token,
                     until: index,
-                    sinceTick: moment.tick,
+                    sinceTick: reading.tick,
                     delivery: delivery
                 )
             )
@@ -75,7 +77,7 @@ extension PartitionReplica {
                     command: command,
                     token: token,
                     until: nil,
-                    sinceTick: moment.tick,
+                    sinceTick: reading.tick,
                     delivery: delivery
                 )
             )
@@ -86,23 +88,23 @@ extension PartitionReplica {
                 tokens: token.map { [$0] } ?? [],
                 origin: delivery
             )
-            try propose(proposal, at: next, moment, into: &output)
+            try propose(proposal, at: next, reading, into: &output)
         }
     }
 
-    /// Messages of one partition keep their order: while one waits for a key or a row, so do those
-    /// behind it.
-    private mutating func waitsItsTurn(
+    /// Preserves the order of messages from one partition: while one waits for a key or a row,
+    /// later ones wait too. Returns whether the message was deferred.
+    private mutating func deferBehindEarlierDelivery(
         _ command: Command,
         _ delivery: Delivery,
-        _ moment: Moment,
-        _ output: inout HostOutput
+        _ reading: ClockReading,
+        _ output: inout SchedulerOutput
     ) -> Bool {
         let others = deferred.indices.filter { deferred[$0].delivery?.source == delivery.source }
         guard let last = others.last else { return false }
         let same = others.first { deferred[$0].delivery?.sequence == delivery.sequence }
         if let same, let known = deferred[same].delivery {
-            // Whoever handed it over has given up waiting, or is not the leader any more.
+            // The earlier sender has timed out or is no longer the leader.
             refused(known, &output)
             deferred[same].delivery = delivery
         } else {
@@ -111,7 +113,7 @@ extension PartitionReplica {
                     command: command,
                     token: nil,
                     until: deferred[last].until,
-                    sinceTick: moment.tick,
+                    sinceTick: reading.tick,
                     delivery: delivery
                 )
             )
@@ -122,26 +124,27 @@ extension PartitionReplica {
     mutating func propose(
         _ proposal: Proposal,
         at next: LogIndex,
-        _ moment: Moment,
-        into output: inout HostOutput
+        _ reading: ClockReading,
+        into output: inout SchedulerOutput
     ) throws {
         let facts = proposal.facts
-        // An entry of more could not be read again: of an account in tens of thousands of rooms.
+        // An entry with more facts could not be decoded. This can happen for an account in tens of
+        // thousands of rooms.
         guard facts.count <= EntryBody.factsMax else {
-            try loseCount()
+            try discardSpeculativeState()
             let text =
                 "The request is too large: it would make more than \(EntryBody.factsMax) changes"
             refuse(proposal, .rejected(.tooLarge(text)), &output)
             return
         }
         let retention = EntryBody.retention(of: facts)
-        let stamp = clock.next(now: moment.wallTime)
+        let stamp = clock.next(now: reading.wallTime)
         let payload = EntryEnvelope.encode(
-            retention: retention == .kept ? .kept : .passing,
+            retention: retention == .permanent ? .permanent : .compactable,
             clock: stamp
         ) { EntryBody.encode(facts, into: &$0) }
         guard payload.count <= PeerMessage.entryBytesMax else {
-            try loseCount()
+            try discardSpeculativeState()
             let text = "The request is too large: its log entry would have \(payload.count) bytes"
             refuse(proposal, .rejected(.tooLarge(text)), &output)
             return
@@ -155,9 +158,9 @@ extension PartitionReplica {
                 answer: proposal.answer,
                 origin: proposal.origin
             )
-            madeHere[next] = (assigned.term, facts, stamp)
+            locallyProposed[next] = (assigned.term, facts, stamp)
         } catch {
-            try loseCount()
+            try discardSpeculativeState()
             refuse(proposal, .unavailable("partition \(id): \(error)"), &output)
         }
     }
@@ -165,58 +168,60 @@ extension PartitionReplica {
     private func refuse(
         _ proposal: Proposal,
         _ outcome: CommandOutcome,
-        _ output: inout HostOutput
+        _ output: inout SchedulerOutput
     ) {
         for token in proposal.tokens { answer(token, outcome, &output) }
         if let origin = proposal.origin { refused(origin, &output) }
     }
 
-    func answer(_ token: UInt64?, _ outcome: CommandOutcome, _ output: inout HostOutput) {
-        if let token { output.answers.append(.command(token: token, outcome)) }
+    func answer(_ token: UInt64?, _ outcome: CommandOutcome, _ output: inout SchedulerOutput) {
+        if let token { output.responses.append(.command(token: token, outcome)) }
     }
 
-    /// Answers at once if no other partition needs to hear of it, else when all of them have.
-    mutating func answerOnceSpread(_ one: SpreadingAnswer, _ output: inout HostOutput) {
-        guard one.waitingFor.isEmpty else { return spreading.append(one) }
+    /// Responds immediately if no other partition is affected, otherwise when all affected
+    /// partitions have applied their messages.
+    mutating func respondOncePropagated(_ one: PropagatingResult, _ output: inout SchedulerOutput) {
+        guard one.waitingFor.isEmpty else { return propagating.append(one) }
         answer(one.token, .answered(one.answer, one.index), &output)
     }
 
-    /// Answers who asked for the same again. What it means for other partitions may still be on its way to
-    /// them, from this leader or the one before: it is among all that they are owed by now.
-    mutating func releaseRepeats(_ moment: Moment, _ output: inout HostOutput) {
+    /// Responds to duplicate commands whose original entry is applied. The command's messages to
+    /// other partitions, from this leader or the previous one, may still be undelivered, so the
+    /// response waits for everything now in the outbox.
+    mutating func releaseRepeats(_ reading: ClockReading, _ output: inout SchedulerOutput) {
         guard !repeats.isEmpty else { return }
-        let owed = outbox.owed
+        let pendingSlots = outbox.lastPendingSlots
         for one in repeats where one.after <= applied {
             if let delivery = one.delivery { settled(delivery, &output) }
             guard let token = one.token else { continue }
-            let spread = SpreadingAnswer(
+            let pendingResult = PropagatingResult(
                 token: token,
                 answer: one.answer,
                 index: max(one.after, applied),
-                waitingFor: owed,
-                sinceTick: moment.tick
+                waitingFor: pendingSlots,
+                sinceTick: reading.tick
             )
-            answerOnceSpread(spread, &output)
+            respondOncePropagated(pendingResult, &output)
         }
         repeats.removeAll { $0.after <= applied }
     }
 
-    /// Tells the turn that a message of another partition's outbox needs no more work here.
-    func settled(_ delivery: Delivery, _ output: inout HostOutput) {
+    /// Reports to the scheduler that a message from another partition's outbox is fully processed.
+    func settled(_ delivery: Delivery, _ output: inout SchedulerOutput) {
         output.settled.append((delivery, id))
     }
 
-    /// Tells the turn that a message was not folded here, and is to come again.
-    func refused(_ delivery: Delivery, _ output: inout HostOutput) {
+    /// Reports to the scheduler that a message was not applied and must be resent.
+    func refused(_ delivery: Delivery, _ output: inout SchedulerOutput) {
         output.refused.append((delivery, id))
     }
 
-    /// Whether a deferred command may be decided again once this turn's rows are written.
+    /// Whether a deferred command can be retried once this iteration's rows are written.
     var hasDueAfterWriting: Bool {
-        keyBlockFolded || deferred.contains { ($0.until ?? .zero) <= applied && $0.until != nil }
+        keyBlockApplied || deferred.contains { ($0.until ?? .zero) <= applied && $0.until != nil }
     }
 
-    /// Takes out the deferred commands that may be decided again.
+    /// Removes and returns the deferred commands that can be retried.
     mutating func takeDue(keysArrived: Bool) -> [DeferredCommand] {
         guard !deferred.isEmpty else { return [] }
         var due: [DeferredCommand] = []
@@ -229,15 +234,16 @@ extension PartitionReplica {
         return due
     }
 
-    /// Goes out of service: whoever waits for it is told.
-    consuming func retire(_ output: inout HostOutput) {
+    /// Takes the replica out of service and responds to all waiting requests.
+    consuming func retire(_ output: inout SchedulerOutput) {
         stepDown(&output)
         let waiting = raft.abandonReads() + reads.map(\.token)
-        output.answers += waiting.map { .read(token: $0, nil) }
+        output.responses += waiting.map { .read(token: $0, nil) }
     }
 
-    /// No longer leads: what was under way may or may not happen.
-    mutating func stepDown(_ output: inout HostOutput) {
+    /// Ends leadership and responds to all waiting requests. Commands in flight may or may not take
+    /// effect.
+    mutating func stepDown(_ output: inout SchedulerOutput) {
         for (_, one) in pending.sorted(by: { $0.key < $1.key }) {
             for token in one.tokens { answer(token, .outcomeUnknown, &output) }
             if let origin = one.origin { refused(origin, &output) }
@@ -252,16 +258,16 @@ extension PartitionReplica {
             answer(one.token, .outcomeUnknown, &output)
             if let delivery = one.delivery { refused(delivery, &output) }
         }
-        for one in spreading {
+        for one in propagating {
             answer(one.token, .answered(one.answer, one.index), &output)
         }
         pending = [:]
-        madeHere = [:]
+        locallyProposed = [:]
         deferred = []
         repeats = []
-        spreading = []
-        asksForKeysFrom = 0
-        leadsIn = nil
+        propagating = []
+        nextKeyRequestTick = 0
+        leaderTerm = nil
         stopLeading()
     }
 }

@@ -5,25 +5,25 @@ import Primitives
 import Projections
 import Raft
 
-/// Receipts of one partition on their way into one record (architecture 2.1): every reader of a
-/// busy room sends one with each message, and only the furthest of each counts.
+/// A buffer that merges a partition's read receipts into one log entry. Every reader of a busy room
+/// sends a receipt for each message, and only each reader's furthest receipt matters.
 struct CollectedReceipts: Sendable {
-    /// More than these are not kept waiting.
+    /// The number of receipts at which the buffer is written without further delay.
     static var countMax: Int { 1_024 }
 
-    private struct Place: Hashable, Sendable {
+    private struct ReceiptKey: Hashable, Sendable {
         var room: Int
         var user: UserID
         var type: ByteString
         var thread: ByteString
     }
 
-    /// In the order they came.
+    /// The receipts by room, in arrival order.
     private(set) var sets: [ReceiptsSet] = []
     private(set) var tokens: [UInt64] = []
     private(set) var count = 0
     private var rooms: [RoomID: Int] = [:]
-    private var places: [Place: Int] = [:]
+    private var indexes: [ReceiptKey: Int] = [:]
 
     var isEmpty: Bool { sets.isEmpty }
 
@@ -35,18 +35,18 @@ struct CollectedReceipts: Sendable {
             sets.append(ReceiptsSet(roomID: set.roomID, receipts: []))
         }
         for receipt in set.receipts {
-            let place = Place(
+            let key = ReceiptKey(
                 room: room,
                 user: receipt.userID,
                 type: receipt.type,
                 thread: receipt.thread
             )
-            if let known = places[place] {
-                // Of two devices the slower one takes nothing back.
+            if let known = indexes[key] {
+                // A slower device must not move the user's receipt backwards.
                 guard sets[room].receipts[known].position <= receipt.position else { continue }
                 sets[room].receipts[known] = receipt
             } else {
-                places[place] = sets[room].receipts.count
+                indexes[key] = sets[room].receipts.count
                 sets[room].receipts.append(receipt)
                 count += 1
             }
@@ -55,17 +55,17 @@ struct CollectedReceipts: Sendable {
 }
 
 extension PartitionReplica {
-    /// Takes receipts along for the next record of them. Returns whether it did.
+    /// Buffers receipts for the next receipts entry. Returns whether they were accepted.
     mutating func collect(
         _ set: ReceiptsSet,
         token: UInt64,
-        into output: inout HostOutput
+        into output: inout SchedulerOutput
     ) -> Bool {
         guard isReady else {
             answer(token, .unavailable("partition \(id) has no ready leader on this node"), &output)
             return false
         }
-        if let refusal = decider.space.refusalOfReceipts {
+        if let refusal = decider.space.receiptRejection {
             answer(token, .rejected(refusal), &output)
             return false
         }
@@ -73,16 +73,16 @@ extension PartitionReplica {
         return true
     }
 
-    /// Proposes what was collected as one entry, at most one in `ticks`. The first after a pause
-    /// goes at the end of the turn it came in; whoever comes soon after it waits for the next.
-    /// Returns whether receipts go on waiting.
+    /// Proposes the buffered receipts as one entry, at most once every `ticks`. The first receipt
+    /// after an idle period is proposed in the iteration in which it arrives, and those that follow
+    /// soon wait for the next entry. Returns whether receipts remain buffered.
     mutating func writeReceipts(
         every ticks: UInt64,
-        _ moment: Moment,
-        into output: inout HostOutput
+        _ reading: ClockReading,
+        into output: inout SchedulerOutput
     ) throws -> Bool {
         guard !receipts.isEmpty else { return false }
-        if let last = receiptsTick, moment.tick < last + ticks,
+        if let last = receiptsTick, reading.tick < last + ticks,
             receipts.count < CollectedReceipts.countMax
         {
             return true
@@ -90,13 +90,13 @@ extension PartitionReplica {
         guard isReady else { return true }
         let merged = receipts
         receipts = CollectedReceipts()
-        receiptsTick = moment.tick
+        receiptsTick = reading.tick
         let proposal = Proposal(
             facts: merged.sets.map { .receiptsSet($0) },
             answer: .done,
             tokens: merged.tokens
         )
-        try propose(proposal, at: raft.last.index.next, moment, into: &output)
+        try propose(proposal, at: raft.last.index.next, reading, into: &output)
         return false
     }
 }

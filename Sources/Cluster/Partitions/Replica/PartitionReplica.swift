@@ -7,77 +7,83 @@ package import Primitives
 import Projections
 package import Raft
 
-/// One node's copy of one partition: Raft, the log, the leader's decisions and the rows, as one
-/// value that is stepped (architecture 2.4). It never waits: what it owes goes out with the turn.
+/// One node's copy of one partition: its Raft node, log, decider and projector, as a single state
+/// machine. It never blocks; its output is returned by the scheduler iteration.
 package struct PartitionReplica: Sendable {
     package let id: PartitionID
     package var raft: RaftNode<ReplicaLog>
     package var decider: Decider
-    package var folder: RowFolder
+    package var projector: Projector
     var clock: HybridClock
-    /// See `ReplicaMaker.commandObserver`.
-    var commandObserver: ReplicaMaker.CommandObserver?
-    /// To campaign once everything that is known to be committed is applied.
+    /// See `ReplicaFactory.commandObserver`.
+    var commandObserver: ReplicaFactory.CommandObserver?
+    /// Whether to campaign once all entries known to be committed are applied.
     private var candidacy = Candidacy.none
-    /// The term this replica leads in, as far as it has taken note.
-    var leadsIn: Term?
-    /// The end of the log when this replica began to lead, or when it lost count of what is under
-    /// way: it decides nothing before the rows hold that.
-    var leadsFrom: LogIndex?
-    /// The rows hold everything up to `leadsFrom`: decisions may rest on them.
+    /// The term in which this replica leads, as of the last role change that it processed.
+    var leaderTerm: Term?
+    /// The last log index when this replica became leader or last discarded its speculative state.
+    /// It decides nothing until the state store contains that index.
+    var leaderBarrier: LogIndex?
+    /// Whether the state store contains everything up to `leaderBarrier`, so that decisions can
+    /// rely on it.
     private var decides = false
-    /// The outbox was read from the rows since this replica began to lead.
+    /// Whether the outbox has been loaded from the state store since this replica became leader.
     private(set) var hasOutbox = false
-    /// Commands whose entry is under way, by index.
+    /// The commands whose entries are in flight, by index.
     var pending: [LogIndex: PendingCommand] = [:]
-    /// Facts by index, so that the leader need not decode what it just made.
-    var madeHere: [LogIndex: (term: Term, facts: [Fact], clock: HybridTimestamp)] = [:]
-    /// Commands to decide again once an index is applied, or keys are there.
+    /// The facts of locally proposed entries by index, so that the leader need not decode its own
+    /// entries.
+    var locallyProposed: [LogIndex: (term: Term, facts: [Fact], clock: HybridTimestamp)] = [:]
+    /// The commands to retry once an index is applied or keys arrive.
     var deferred: [DeferredCommand] = []
-    /// Commands and messages that came again while the entry with their effect is under way.
+    /// Duplicate commands and messages whose original entry is still in flight.
     var repeats: [RepeatedCommand] = []
     /// Reads that wait for an index to be applied.
     var reads: [(token: UInt64, index: LogIndex)] = []
-    /// Answers that wait (at most a second) for other partitions to fold what this one told them.
-    var spreading: [SpreadingAnswer] = []
+    /// The results that wait, for at most a second, for other partitions to apply this partition's
+    /// messages.
+    var propagating: [PropagatingResult] = []
     var outbox = Outbox()
     package internal(set) var applied: LogIndex
-    /// What was committed when a leader was first heard since the start.
-    private var toCatchUp = LogIndex.zero
-    /// Where its log ended when this node started, if there are other nodes. What lies before it may name them:
-    /// until it is applied, the members in force are those of long ago.
+    /// The commit index at the first contact with a leader since startup.
+    private var catchUpTarget = LogIndex.zero
+    /// The last log index at startup, if the node has peers. Earlier entries may add those peers,
+    /// so the membership may be stale until this index is applied.
     let membersKnownFrom: LogIndex
-    /// Other members were applied, and the disk does not know yet that they are for good.
+    /// Whether a membership change has been applied but its commit index has not been persisted
+    /// yet.
     var hasNewMembers = false
-    /// Rows up to here are written: decisions that depend on rows see them.
+    /// The index up to which rows are written and therefore visible to decisions.
     var visible: LogIndex
-    /// A block of keys was folded and its row is not written yet.
-    var keyBlockFolded = false
-    /// Keys are not asked for before this tick: they are on their way, or were refused just now.
-    var asksForKeysFrom: UInt64 = 0
+    /// Whether a block of keys has been applied but its row has not been written yet.
+    var keyBlockApplied = false
+    /// The earliest tick at which to request keys. Until then, a request is in flight or has just
+    /// been rejected.
+    var nextKeyRequestTick: UInt64 = 0
 
-    var closed = ClosedTimes()
+    var closed = ClosedTimestampState()
     var freshness = Freshness()
-    /// What this node promised to the other members' nodes.
+    /// The support that this node has granted to the nodes of the other members.
     var supportGiven: [SupportView.Given] = []
 
-    /// Receipts that wait to go into one record.
+    /// The receipts that wait to be merged into one entry.
     var receipts = CollectedReceipts()
-    /// When the last record of receipts was proposed.
+    /// The tick at which the last receipts entry was proposed.
     var receiptsTick: UInt64?
 
     struct PendingCommand: Sendable {
-        /// Who is to be answered: several where their commands went into one entry.
+        /// The tokens to respond to. There are several if multiple commands were merged into one
+        /// entry.
         var tokens: [UInt64]
         var term: Term
-        var answer: CommandAnswer
+        var answer: CommandResult
         var origin: Delivery?
     }
 
     struct DeferredCommand: Sendable {
         var command: Command
         var token: UInt64?
-        /// Nil: until keys arrive.
+        /// The index to wait for, or `nil` to wait for keys.
         var until: LogIndex?
         var sinceTick: UInt64
         var delivery: Delivery?
@@ -86,14 +92,14 @@ package struct PartitionReplica: Sendable {
     struct RepeatedCommand: Sendable {
         var token: UInt64?
         var delivery: Delivery?
-        var answer: CommandAnswer
-        /// Due once this is applied.
+        var answer: CommandResult
+        /// The index that must be applied before responding.
         var after: LogIndex
     }
 
-    struct SpreadingAnswer: Sendable {
+    struct PropagatingResult: Sendable {
         var token: UInt64
-        var answer: CommandAnswer
+        var answer: CommandResult
         var index: LogIndex
         var waitingFor: Set<OutboxSlot>
         var sinceTick: UInt64
@@ -103,7 +109,7 @@ package struct PartitionReplica: Sendable {
         id: PartitionID,
         raft: consuming RaftNode<ReplicaLog>,
         decider: Decider,
-        folder: RowFolder,
+        projector: Projector,
         clock: HybridClock,
         applied: LogIndex,
         membersKnownFrom: LogIndex = .zero
@@ -111,41 +117,45 @@ package struct PartitionReplica: Sendable {
         self.id = id
         self.raft = raft
         self.decider = decider
-        self.folder = folder
+        self.projector = projector
         self.clock = clock
         self.applied = applied
         self.membersKnownFrom = membersKnownFrom
         visible = applied
     }
 
-    /// Leads, and its rows hold everything that was there before it led. What is applied but not
-    /// written yet is not enough: nothing in memory stands for it.
-    package var isReady: Bool { raft.isLeader && raft.term == leadsIn && decides }
+    /// Whether this replica leads and its state store contains everything from before its term.
+    /// Entries that are applied but not yet written are insufficient, because no in-memory overlay
+    /// represents them.
+    package var isReady: Bool { raft.isLeader && raft.term == leaderTerm && decides }
 
-    /// Whether it answers reads and commands as soon as they come, or knows who does.
+    /// Whether the replica can serve reads and commands immediately, either itself or through a
+    /// known leader.
     var isServing: Bool {
         get throws {
-            // Without the server's own keys a node does nothing.
+            // A node cannot operate without the server keys.
             if id == .keys, try !opensServerKeys { return false }
             if raft.isLeader { return isReady }
-            let goal = toCatchUp > .zero ? toCatchUp : raft.commitIndex
-            // A newcomer knows nothing before its first record.
+            let goal = catchUpTarget > .zero ? catchUpTarget : raft.commitIndex
+            // A joining replica has no state before its first entry.
             return raft.leader != .none && visible > .zero && visible >= goal
         }
     }
 
-    /// Of the key partition: whether the server's own keys are there and open. After an absence
-    /// this node may have to be given the ring first; alone, nobody could, and a start says so.
+    /// For the key partition, whether the server keys exist and can be decrypted. After downtime,
+    /// the node may first need the key ring from a peer. A single node has no such peer, so its
+    /// startup reports the error instead.
     private var opensServerKeys: Bool {
         get throws {
-            if decider.opensServerKeys { return true }
+            if decider.canDecryptServerKeys { return true }
             return try raft.configuration.members == [raft.id] && decider.hasServerKeys()
         }
     }
 
-    /// How far it is behind shows in the first append: each tells what its sender has committed.
+    /// Takes the catch-up target from the first append message, which carries the leader's commit
+    /// index.
     mutating func noteLead(_ message: Message) {
-        if toCatchUp == .zero, message.kind == .append { toCatchUp = message.commit }
+        if catchUpTarget == .zero, message.kind == .append { catchUpTarget = message.commit }
     }
 
     enum Candidacy { case none, wanted, wantedIfAlone }
@@ -155,56 +165,58 @@ package struct PartitionReplica: Sendable {
         campaignIfDue()
     }
 
-    /// Before the last change of members is applied, a campaign would count with the wrong ones.
+    /// Starts a requested campaign once all committed entries are applied. Before the last
+    /// membership change is applied, a campaign would count the wrong voters.
     mutating func campaignIfDue() {
-        guard candidacy != .none, raft.isVouched, raft.appliedIndex == raft.commitIndex
+        guard candidacy != .none, raft.hasPassedRollbackCheck, raft.appliedIndex == raft.commitIndex
         else { return }
         if candidacy == .wanted || raft.configuration.allVoters == [raft.id] { raft.campaign() }
         candidacy = .none
     }
 
-    /// Whether it could decide once this turn's rows are written.
+    /// Whether the replica can start deciding once this iteration's rows are written.
     var waitsForRows: Bool {
-        guard !decides, raft.isLeader, let leadsFrom else { return false }
-        return applied >= leadsFrom
+        guard !decides, raft.isLeader, let leaderBarrier else { return false }
+        return applied >= leaderBarrier
     }
 
-    /// The last turn's rows are written: the overlay that stood for them may go.
-    /// Returns whether keys came with them.
+    /// Records that the last iteration's rows are written, and drops the overlay that represented
+    /// them. Returns whether the rows included keys.
     mutating func becomeVisible() throws -> Bool {
         visible = applied
-        folder.written()
+        projector.written()
         decider.applied(upTo: visible)
         try decideIfVisible()
-        if keyBlockFolded {
-            keyBlockFolded = false
-            asksForKeysFrom = 0
+        if keyBlockApplied {
+            keyBlockApplied = false
+            nextKeyRequestTick = 0
             try decider.keyBlockArrived()
             return true
         }
         return false
     }
 
-    /// A new term: everything that is in the log by now comes first.
+    /// Begins a term as leader. All existing entries must be applied before the first decision.
     mutating func beginLeading() throws {
-        leadsFrom = raft.last.index
+        leaderBarrier = raft.last.index
         decides = false
         hasOutbox = false
         outbox = Outbox()
         try decideIfVisible()
     }
 
-    /// A decision was not recorded, so memory is ahead of the log. The rows lag behind what is
-    /// under way: nothing more is decided until they hold it.
-    mutating func loseCount() throws {
+    /// Recovers from a decision that was not appended, which leaves the in-memory state ahead of
+    /// the log. The state store lags behind the entries in flight, so no decisions are made until
+    /// it contains them.
+    mutating func discardSpeculativeState() throws {
         guard raft.isLeader else { return }
-        leadsFrom = raft.last.index
+        leaderBarrier = raft.last.index
         decides = false
         try decideIfVisible()
     }
 
     mutating func stopLeading() {
-        leadsFrom = nil
+        leaderBarrier = nil
         decides = false
         hasOutbox = false
         outbox = Outbox()
@@ -212,11 +224,11 @@ package struct PartitionReplica: Sendable {
     }
 
     private mutating func decideIfVisible() throws {
-        guard !decides, raft.isLeader, let leadsFrom, visible >= leadsFrom else { return }
+        guard !decides, raft.isLeader, let leaderBarrier, visible >= leaderBarrier else { return }
         decider.reset()
         if !hasOutbox {
-            // Messages that other partitions may not have folded yet. Those folded from here on
-            // come with the entries that add them.
+            // Load the messages that other partitions may not have applied yet. Later messages are
+            // added as their entries are applied.
             outbox = Outbox()
             try decider.rows.outbox { target, sequence, message in
                 outbox.add(target, sequence, message)

@@ -3,11 +3,12 @@ package import MessageLog
 package import Primitives
 package import Raft
 
-/// One of the histories of a cluster. A restore from a backup and a recovery without a majority begin
-/// the next: what they leave behind is not part of it, and positions in it mean something else.
-package struct Incarnation: Hashable, Sendable {
+/// The identity of one history of a cluster. A restore from a backup or a quorum loss recovery
+/// begins a new timeline. The abandoned entries are not part of the new timeline, and the same log
+/// positions refer to different entries.
+package struct Timeline: Hashable, Sendable {
     package var cluster: ClusterID
-    /// 1 for the founding.
+    /// The timeline's number, which is 1 at bootstrap.
     package var number: UInt64
 
     package init(cluster: ClusterID, number: UInt64) {
@@ -16,26 +17,26 @@ package struct Incarnation: Hashable, Sendable {
     }
 }
 
-/// Who holds copies of a partition, and in which history.
+/// The members of a partition's Raft group and the timeline to which the group belongs.
 package struct ReplicaGroup: Versioned {
-    package var incarnation: Incarnation
+    package var timeline: Timeline
     package var members: VoterConfiguration
 
-    package init(_ incarnation: Incarnation, members: VoterConfiguration) {
-        self.incarnation = incarnation
+    package init(_ timeline: Timeline, members: VoterConfiguration) {
+        self.timeline = timeline
         self.members = members
     }
 
     package func encode(into writer: inout ByteWriter) {
-        writer.u64(incarnation.cluster.high)
-        writer.u64(incarnation.cluster.low)
-        writer.varint(incarnation.number)
+        writer.u64(timeline.cluster.high)
+        writer.u64(timeline.cluster.low)
+        writer.varint(timeline.number)
         members.encode(into: &writer)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         let cluster = ClusterID(high: try reader.u64(), low: try reader.u64())
-        incarnation = Incarnation(cluster: cluster, number: try reader.varint())
+        timeline = Timeline(cluster: cluster, number: try reader.varint())
         members = try VoterConfiguration(from: &reader)
     }
 
@@ -45,14 +46,14 @@ package struct ReplicaGroup: Versioned {
     }
 }
 
-/// Body of a record of kind `incarnationBegun`: with it a partition's log begins, or goes on after a
-/// restore. Whoever folds the log has its members, and where its numbers go on, from there.
-package struct IncarnationBegun: Versioned {
+/// The body of the entry that begins a timeline, at the start of a partition's log or after a
+/// restore. It defines the members and the values from which the partition's counters continue.
+package struct TimelineBegun: Versioned {
     package var group: ReplicaGroup
-    /// Messages to other partitions are numbered above this: what lies before it in other histories
-    /// may have given out any up to here. 0 for the founding.
+    /// Outbox messages are numbered above this value, because earlier timelines may have issued any
+    /// number up to it. It is 0 at bootstrap.
     package var outboxAbove: UInt64
-    /// The same for the IDs of keys.
+    /// The equivalent of `outboxAbove` for key IDs.
     package var keysAbove: UInt64
 
     package init(_ group: ReplicaGroup, outboxAbove: UInt64 = 0, keysAbove: UInt64 = 0) {
@@ -80,12 +81,13 @@ package struct IncarnationBegun: Versioned {
 }
 
 extension ReplicaGroup {
-    /// The group that a log begins with; nil for a newcomer's, which is empty.
+    /// Reads the group from the first entry of a log. Returns `nil` for the empty log of a joining
+    /// replica.
     package init?(beginning log: MessageLog) throws {
         guard !log.isEmpty else { return nil }
         let record = try log.record(at: log.firstIndex).entry
-        guard let group = try FoldInput(record).firstGroup else {
-            throw LogError.damaged(
+        guard let group = try ApplyInput(record).firstGroup else {
+            throw LogError.corrupt(
                 log.partition,
                 record.index,
                 "the entry is not a valid first entry of a log"

@@ -3,10 +3,11 @@ package import MessageLog
 package import Primitives
 package import Raft
 
-/// A partition's message log as Raft reads and writes it: one log, two views (architecture 2.1).
+/// An adapter through which Raft reads and writes a partition's `MessageLog`, so that one stored
+/// log serves both purposes.
 package struct ReplicaLog: LogReader, Sendable {
     package var log: MessageLog
-    /// Membership as of the applied index: what a snapshot would carry.
+    /// The membership at the applied index, which a Raft snapshot would carry.
     package var configuration: VoterConfiguration
 
     package init(_ log: MessageLog, configuration: VoterConfiguration) {
@@ -22,7 +23,7 @@ package struct ReplicaLog: LogReader, Sendable {
         case .term(let term): .term(term)
         case .compacted: .compacted
         case .unavailable: .unavailable
-        case .damaged: .faulty
+        case .corrupt: .faulty
         }
     }
 
@@ -35,7 +36,7 @@ package struct ReplicaLog: LogReader, Sendable {
         } catch {
             switch error {
             case .compacted: throw .compacted
-            case .damaged(_, let index, _): throw .faulty(index)
+            case .corrupt(_, let index, _): throw .faulty(index)
             case .beyondEnd, .refused, .store: throw .faulty(range.lowerBound)
             }
         }
@@ -43,12 +44,16 @@ package struct ReplicaLog: LogReader, Sendable {
 
     package func isInMemory(_ index: LogIndex) -> Bool { log.isCached(index) }
 
-    /// A leader must be able to hand every record out. Where there is nobody to hand them to, and
-    /// nobody else who could lead, a hole stops only what needs the record.
-    package var isDamaged: Bool { !log.holes.isEmpty && configuration.members.count > 1 }
+    /// Whether corruption prevents this replica from leading, because a leader must be able to send
+    /// every entry. In a single-member group, a corrupt entry blocks only the operations that need
+    /// it.
+    package var isCorrupt: Bool { !log.corruptIndexes.isEmpty && configuration.members.count > 1 }
 
-    /// Only the key partition's log is ever trimmed, and what stays of it says everything again. So a
-    /// replica that misses what went needs no rows: it goes on from where the log begins.
+    /// Returns the metadata for a Raft snapshot, or `nil` if the log is untrimmed.
+    ///
+    /// Only the key partition's log is ever trimmed, and its remaining entries restate the whole
+    /// state. A replica that missed trimmed entries therefore needs no rows and continues from the
+    /// start of the log.
     package func snapshot() -> SnapshotMetadata? {
         guard log.base.index > .zero else { return nil }
         return SnapshotMetadata(
@@ -82,7 +87,7 @@ package struct ReplicaLog: LogReader, Sendable {
         )
     }
 
-    /// Appends what Raft wants stored.
+    /// Adds the snapshot, hard state and entries of an append task to `batch`.
     package mutating func write(
         _ task: AppendTask,
         replica: ReplicaID,

@@ -5,59 +5,60 @@ package import MessageLog
 package import Primitives
 import Raft
 
-/// How a cluster goes on from a snapshot (architecture 2.8): with its logs up to there, and behind each the
-/// record that begins the next history, which one new node has by itself.
+/// A builder for the logs of a cluster restored from a snapshot. Each log contains the snapshot's
+/// entries followed by an entry that begins the next timeline, with one new node as its only
+/// member.
 ///
-/// The key partition's log is not in a snapshot. It begins anew behind its old end, and states all keys.
+/// A snapshot does not contain the key partition's log. That log restarts after its previous last
+/// index and restates all keys.
 package struct Restoration: Sendable {
-    private static var factsTogether: Int { 1_000 }
+    private static var factsPerEntry: Int { 1_000 }
 
-    package let incarnation: Incarnation
+    package let timeline: Timeline
     private let replica: ReplicaID
     private let clock: HybridTimestamp
-    /// What is promised once everything is on the disk.
-    package private(set) var marks: [MarkEntry] = []
+    /// The durability watermarks that apply once everything is on disk.
+    package private(set) var watermarks: [WatermarkEntry] = []
 
-    /// - Parameters:
-    ///   - incarnation: The next one.
-    ///   - node: A number that no node had before.
-    ///   - clock: Past that of every record in the snapshot.
-    package init(_ incarnation: Incarnation, as node: NodeID, clock: HybridTimestamp) {
-        self.incarnation = incarnation
+    /// - Parameter timeline: The new timeline.
+    /// - Parameter node: An ID that no node has had before.
+    /// - Parameter clock: A timestamp later than that of every entry in the snapshot.
+    package init(_ timeline: Timeline, as node: NodeID, clock: HybridTimestamp) {
+        self.timeline = timeline
         replica = ReplicaID(of: node)
         self.clock = clock
     }
 
     private var group: ReplicaGroup {
-        ReplicaGroup(incarnation, members: VoterConfiguration(voters: [replica]))
+        ReplicaGroup(timeline, members: VoterConfiguration(voters: [replica]))
     }
 
-    /// A partition's log before its first record.
+    /// Creates an empty log for a partition.
     package func begin(
         _ partition: PartitionID,
         in store: any KeyValueReader,
         into batch: inout WriteBatch
     ) -> MessageLog {
         var settings = MessageLogSettings()
-        // Nobody reads it before the next start.
+        // Nothing reads the log before the next startup.
         settings.cacheBytesMax = 0
         return MessageLog.begin(partition, as: replica, in: store, settings: settings, into: &batch)
     }
 
-    /// Behind the last record of the snapshot.
+    /// Begins the new timeline after the snapshot's last entry.
     ///
-    /// - Parameter facts: What is different from now on.
+    /// - Parameter facts: The changes that take effect in the new timeline.
     package mutating func end(
         _ log: inout MessageLog,
         _ facts: [Fact] = [],
         into batch: inout WriteBatch
     ) throws {
-        // What followed the snapshot may have given out any number up to there.
+        // Entries after the snapshot may have issued any number up to this floor.
         let floor = numbersFloor(at: log.lastIndex.next)
-        let begun = IncarnationBegun(group, outboxAbove: floor, keysAbove: floor)
+        let begun = TimelineBegun(group, outboxAbove: floor, keysAbove: floor)
         var entries = [entry(behind: log, kind: .incarnationBegun, begun.encoded)]
-        for first in stride(from: 0, to: facts.count, by: Self.factsTogether) {
-            let some = Array(facts[first..<min(first + Self.factsTogether, facts.count)])
+        for first in stride(from: 0, to: facts.count, by: Self.factsPerEntry) {
+            let some = Array(facts[first..<min(first + Self.factsPerEntry, facts.count)])
             let body = EntryBody.encode(some)
             entries.append(entry(behind: log, by: entries.count + 1, kind: .facts, body))
         }
@@ -65,7 +66,7 @@ package struct Restoration: Sendable {
         finish(log)
     }
 
-    /// The key partition's log, with its first record.
+    /// Creates the key partition's log with its first entry.
     package func beginKeys(
         in store: any KeyValueReader,
         behind end: LogIndex,
@@ -80,7 +81,7 @@ package struct Restoration: Sendable {
             destroyedUnder: 0,
             nextKeyID: nextKeyID,
             numbers: [],
-            waiting: [],
+            queued: [],
             group: group.encoded
         )
         let body = EntryBody.encode([.keyLogBegun(begun)])
@@ -89,17 +90,17 @@ package struct Restoration: Sendable {
     }
 
     package func restate(
-        _ keys: KeysRestated,
+        _ keys: KeysRewrapped,
         in log: inout MessageLog,
         into batch: inout WriteBatch
     ) throws {
-        let body = EntryBody.encode([.keysRestated(keys)])
+        let body = EntryBody.encode([.keysRewrapped(keys)])
         try append([entry(behind: log, kind: .facts, body)], to: &log, into: &batch)
     }
 
-    /// Nothing more is restored of this partition.
+    /// Completes the restore of a partition and records its watermark.
     package mutating func finish(_ log: MessageLog) {
-        marks.append(log.markEntry)
+        watermarks.append(log.watermarkEntry)
     }
 
     private func entry(
@@ -123,7 +124,7 @@ package struct Restoration: Sendable {
         into batch: inout WriteBatch
     ) throws {
         guard let last = entries.last else { return }
-        // Nobody was elected in this term: the first to lead does so in the next.
+        // No leader was elected in this term. The first leader is elected in the next one.
         log.setHardState(term: last.term, vote: .none, replica: replica, into: &batch)
         log.noteCommitted(last.index)
         try log.append(entries, into: &batch)

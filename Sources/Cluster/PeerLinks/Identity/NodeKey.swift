@@ -3,18 +3,19 @@ package import Encryption
 import NIOSSL
 import Primitives
 
-/// What other nodes know a node by: the public half of its Ed25519 key.
+/// The Ed25519 public key that identifies a node to its peers.
 package struct PeerKey: Hashable, Sendable, CustomStringConvertible {
     package static let count = 32
     package let bytes: [UInt8]
 
-    /// Nil for anything but 32 bytes.
+    /// Returns nil unless `bytes` has 32 bytes.
     package init?(_ bytes: [UInt8]) {
         guard bytes.count == Self.count else { return nil }
         self.bytes = bytes
     }
 
-    /// The key of a certificate; nil for one of another kind. What else a certificate says does not count.
+    /// Extracts the key from a certificate and ignores all other fields. Returns nil if it is not
+    /// an Ed25519 key.
     init?(of certificate: NIOSSLCertificate?) {
         guard let info = try? certificate?.extractPublicKey().toSPKIBytes(),
             info.starts(with: PeerCertificate.keyInfoPrefix)
@@ -22,16 +23,19 @@ package struct PeerKey: Hashable, Sendable, CustomStringConvertible {
         self.init(Array(info.dropFirst(PeerCertificate.keyInfoPrefix.count)))
     }
 
-    /// In hexadecimal, for people to compare.
+    /// The key in hexadecimal, for manual comparison.
     package var description: String { hexadecimal(bytes) }
 }
 
-/// A node's own key. It proves to other nodes who it is, for as long as the node exists.
+/// A node identity key: the Ed25519 key pair with which a node authenticates to its peers
+/// throughout its lifetime.
 package struct NodeKey: Sendable {
     package let secret: SecretKey
     package let peerKey: PeerKey
 
-    /// - Parameter secret: 32 random bytes, the same at each start of the node.
+    /// Derives the key pair.
+    ///
+    /// - Parameter secret: 32 random bytes that persist across restarts.
     package init(_ secret: SecretKey) {
         self.secret = secret
         let key = secret.withExposedBytes { Self.signingKey($0) }

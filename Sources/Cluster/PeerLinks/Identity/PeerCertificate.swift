@@ -2,10 +2,10 @@ import Encryption
 import NIOCore
 import NIOSSL
 
-/// The certificate that a node shows to others, made of its key alone: TLS asks for one, and nobody reads
-/// more of it than the key (`Specs/Explanation/Decisions/0005-nodes-known-by-key.md`).
+/// A self-signed certificate generated from a node identity key. TLS requires a certificate, but
+/// peers read only its public key (`Specs/Explanation/Decisions/0005-nodes-known-by-key.md`).
 package struct PeerCertificate {
-    /// The two ends of a certificate's time, as X.509 writes them.
+    /// A validity period in X.509 time format.
     package struct Validity: Sendable {
         var notBefore = "700101000000Z"
         /// "No well-defined expiration date" (RFC 5280, 4.1.2.5).
@@ -18,15 +18,15 @@ package struct PeerCertificate {
         }
     }
 
-    /// What stands before an Ed25519 key in a SubjectPublicKeyInfo (RFC 8410).
+    /// The DER prefix of an Ed25519 key in a SubjectPublicKeyInfo (RFC 8410).
     static let keyInfoPrefix: [UInt8] = [0x30, 0x2A] + algorithm + [0x03, 0x21, 0x00]
-    /// What stands before the 32 secret bytes in PKCS #8.
+    /// The DER prefix of the 32-byte private key in PKCS #8.
     private static let secretPrefix: [UInt8] =
         [0x30, 0x2E, 0x02, 0x01, 0x00] + algorithm + [0x04, 0x22, 0x04, 0x20]
     /// AlgorithmIdentifier of Ed25519.
     private static let algorithm: [UInt8] = [0x30, 0x05, 0x06, 0x03, 0x2B, 0x65, 0x70]
 
-    /// DER.
+    /// The DER encoding of the certificate.
     let bytes: [UInt8]
 
     init(of key: NodeKey, _ validity: Validity = Validity()) {
@@ -61,12 +61,13 @@ package struct PeerCertificate {
         return item(0x30, item(0x31, item(0x30, commonName + item(0x0C, Array(text.utf8)))))
     }
 
-    /// With two digits for the year until 2049, with four from then on.
+    /// Encodes a UTCTime, which is used until 2049, or a GeneralizedTime, which has a four-digit
+    /// year.
     private static func time(_ text: String) -> [UInt8] {
         item(text.utf8.count == 13 ? 0x17 : 0x18, Array(text.utf8))
     }
 
-    /// Tag, length, content. Nothing here is longer than 65,535 bytes.
+    /// Encodes a DER tag, length and value. The value must not exceed 65,535 bytes.
     private static func item(_ tag: UInt8, _ content: [UInt8]) -> [UInt8] {
         let count = content.count
         let length: [UInt8] =
@@ -79,7 +80,8 @@ package struct PeerCertificate {
     }
 }
 
-/// TLS 1.3 in which both ends prove that they have the key they show. Whose key it is, the greeting looks up.
+/// The mutual TLS 1.3 configuration of peer connections. TLS proves possession of a key, and the
+/// peer handshake then checks which node the key belongs to.
 package struct PeerTLS: Sendable {
     let dialing: NIOSSLContext
     let accepting: NIOSSLContext
@@ -97,7 +99,8 @@ package struct PeerTLS: Sendable {
             configuration.minimumTLSVersion = .tlsv13
             configuration.signingSignatureAlgorithms = [.ed25519]
             configuration.verifySignatureAlgorithms = [.ed25519]
-            // Asks for a certificate; `anyKey` then takes the place of checking who issued it.
+            // This requires a certificate from the peer. `anyKey` replaces the validation of its
+            // issuer.
             configuration.certificateVerification = .noHostnameVerification
             configuration.trustRoots = .certificates([])
             configuration.shutdownTimeout = .milliseconds(250)
@@ -124,8 +127,8 @@ package struct PeerTLS: Sendable {
         NIOSSLServerHandler(context: accepting, customVerificationCallback: Self.anyKey)
     }
 
-    /// TLS has proved that the other end has the key of its certificate. Nothing is said or believed before
-    /// the key was looked up.
+    /// Accepts any certificate. TLS proves that the peer holds its private key, and the connection
+    /// handlers check that key before they send or trust any message.
     private static func anyKey(
         _: [NIOSSLCertificate],
         _ verified: EventLoopPromise<NIOSSLVerificationResult>

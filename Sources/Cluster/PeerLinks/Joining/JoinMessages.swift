@@ -1,12 +1,13 @@
 package import Encryption
 package import Primitives
 
-/// What a machine says that wants to become a node. Its key came with TLS.
+/// A request to join a cluster. The TLS handshake supplies the new node's public key.
 package struct JoinRequest: Hashable, Sendable {
     package static let secretCount = 32
-    /// Of the join token.
+    /// The secret of the join token.
     package var secret: [UInt8]
-    /// Where it will listen, as others reach it. Without a host: wherever it calls from.
+    /// The advertised address of the new node. An empty host means the source address of the
+    /// connection.
     package var address: PeerAddress
 
     package init(secret: [UInt8], address: PeerAddress) {
@@ -46,17 +47,18 @@ package struct JoinRequest: Hashable, Sendable {
     }
 }
 
-/// All that a new node needs to know of its cluster. The cluster's keys are in it: it goes over an encrypted
-/// connection to whoever showed a token, and into no log.
-package struct JoinAnswer: Hashable, Sendable {
+/// The cluster configuration and keys that a new node needs. Because it contains keys, it is sent
+/// only over TLS to the holder of a join token, and is never logged.
+package struct JoinAcceptance: Hashable, Sendable {
     package var node: NodeID
     package var serverName: String
     package var partitions: UInt16
-    /// Logs of another history may have other records under the same numbers.
+    /// The cluster's timeline. Logs of different timelines may have different entries at the same
+    /// index.
     package var history: UInt64
-    /// All nodes, this one among them.
+    /// All nodes, including the new one.
     package var peers: [NamedPeer]
-    package var ring: RingHandover
+    package var keyRing: RingHandover
 
     package init(
         node: NodeID,
@@ -64,14 +66,14 @@ package struct JoinAnswer: Hashable, Sendable {
         partitions: UInt16,
         history: UInt64,
         peers: [NamedPeer],
-        ring: RingHandover
+        keyRing: RingHandover
     ) {
         self.node = node
         self.serverName = serverName
         self.partitions = partitions
         self.history = history
         self.peers = peers
-        self.ring = ring
+        self.keyRing = keyRing
     }
 
     private static var nodesMax: Int { 10_000 }
@@ -88,9 +90,9 @@ package struct JoinAnswer: Hashable, Sendable {
             writer.raw(peer.peer.key.bytes)
             writer.string(peer.peer.address?.host ?? "")
             writer.u16(peer.peer.address?.port ?? 0)
-            writer.u8(peer.peer.standing == .member ? 1 : 0)
+            writer.u8(peer.peer.membership == .member ? 1 : 0)
         }
-        var secret = ring.encoded
+        var secret = keyRing.encoded
         writer.blob(secret)
         Cipher.wipe(&secret)
     }
@@ -108,17 +110,17 @@ package struct JoinAnswer: Hashable, Sendable {
                 throw .invalid("a node in the list has no public key")
             }
             let address = PeerAddress(host: try reader.string(), port: try reader.u16())
-            let standing: Peer.Standing = try reader.u8() == 1 ? .member : .removed
-            let peer = Peer(node, key, at: address.host.isEmpty ? nil : address, standing)
+            let membership: Peer.MembershipState = try reader.u8() == 1 ? .member : .removed
+            let peer = Peer(node, key, at: address.host.isEmpty ? nil : address, membership)
             peers.append(NamedPeer(name: name, peer: peer))
         }
         var secret = Array(try reader.blob())
         defer { Cipher.wipe(&secret) }
-        ring = try RingHandover(secret)
+        keyRing = try RingHandover(secret)
     }
 }
 
-/// Another node, with what people call it.
+/// A peer and its display name.
 package struct NamedPeer: Hashable, Sendable {
     package var name: String
     package var peer: Peer
@@ -129,26 +131,26 @@ package struct NamedPeer: Hashable, Sendable {
     }
 }
 
-/// What became of a request to join.
+/// The response to a `JoinRequest`.
 package enum JoinReply: Hashable, Sendable {
-    case admitted(JoinAnswer)
-    /// For good, in words for whoever typed the line.
-    case turnedAway(String)
-    /// Ask again in a moment.
-    case notYet(String)
+    case admitted(JoinAcceptance)
+    /// A permanent rejection, with a message for the administrator.
+    case rejected(String)
+    /// A temporary rejection. The request should be retried shortly.
+    case retryLater(String)
 
     static var bytesMax: Int { 8 << 20 }
 
     package var frame: Frame {
         var writer = ByteWriter(reserving: 1 << 10)
         switch self {
-        case .admitted(let answer):
+        case .admitted(let acceptance):
             writer.u8(1)
-            answer.encode(into: &writer)
-        case .turnedAway(let reason):
+            acceptance.encode(into: &writer)
+        case .rejected(let reason):
             writer.u8(0)
             writer.string(reason)
-        case .notYet(let reason):
+        case .retryLater(let reason):
             writer.u8(2)
             writer.string(reason)
         }
@@ -161,9 +163,9 @@ package enum JoinReply: Hashable, Sendable {
         do {
             var reader = ByteReader(frame.body)
             switch try reader.u8() {
-            case 0: self = .turnedAway(try reader.string())
-            case 1: self = .admitted(try JoinAnswer(from: &reader))
-            case 2: self = .notYet(try reader.string())
+            case 0: self = .rejected(try reader.string())
+            case 1: self = .admitted(try JoinAcceptance(from: &reader))
+            case 2: self = .retryLater(try reader.string())
             case let other: throw DecodeError.unknownKind(UInt64(other))
             }
             try reader.expectEnd()

@@ -3,54 +3,55 @@ import NIOCore
 import NIOPosix
 import Primitives
 
-/// What all links of a node share.
+/// The configuration and callbacks that all links of a node share.
 struct LinkContext: Sendable {
     let node: NodeID
     let cluster: ClusterID
     let version: UInt16
     let tls: PeerTLS
-    let roster: Roster
+    let registry: PeerRegistry
     let settings: LinkSettings
-    /// Where this node listens, as others reach it.
+    /// The advertised address of this node.
     let address: PeerAddress?
     let event: @Sendable (LinkEvent) -> Void
     let admit: PeerLinks.Admit
 }
 
-/// Carries one lane to one other node: it connects, and begins anew whenever that ends. Who has something to
-/// say makes the connection, so each of two nodes has its own to the other, and none waits for a tie to be
-/// broken.
+/// An outbound connection for one lane to one peer, which reconnects automatically.
+///
+/// The sender always dials. Each node of a pair therefore has its own connections, and simultaneous
+/// dials need no tie-break.
 final class Link: Sendable {
     let lane: PeerLane
-    let outbox: Outbox
+    let sendQueue: SendQueue
     private let loop: any EventLoop
     private let dialer: NIOLoopBoundBox<Dialer>
 
     init(to peer: NodeID, _ lane: PeerLane, _ context: LinkContext, on loop: any EventLoop) {
         self.lane = lane
         self.loop = loop
-        // Nothing is as dense as ciphertext.
-        let outbox = Outbox(
+        // Blobs are encrypted and therefore incompressible.
+        let sendQueue = SendQueue(
             bytesMax: context.settings.waitingBytesMax(lane),
-            packs: lane != .blobs
+            compresses: lane != .blobs
         )
-        self.outbox = outbox
+        self.sendQueue = sendQueue
         dialer = NIOLoopBoundBox.makeBoxSendingValue(
-            Dialer(to: peer, lane, context, outbox, loop),
+            Dialer(to: peer, lane, context, sendQueue, loop),
             eventLoop: loop
         )
-        // What is sent from now on waits for the first connection.
-        outbox.open()
+        // Messages are queued from now on until the first connection is established.
+        sendQueue.open()
         run { $0.dial() }
     }
 
-    /// There is something to send.
+    /// Wakes the event loop to send queued messages.
     func wake() { run { $0.pump() } }
-    /// The other node is there: now is a good time to try again.
-    func hurry() { run { $0.hurry() } }
-    /// For good.
+    /// Skips the current backoff, because the peer is probably reachable.
+    func retryNow() { run { $0.retryNow() } }
+    /// Closes the link permanently.
     func end() {
-        outbox.close()
+        sendQueue.close()
         run { $0.end() }
     }
 
@@ -63,31 +64,33 @@ extension LinkFailure {
     fileprivate init(connecting error: any Error) {
         let attempts = (error as? NIOConnectionError)?.connectionErrors.map(\.error) ?? [error]
         let isRefused = attempts.allSatisfy { ($0 as? IOError)?.errnoCode == ECONNREFUSED }
-        self = isRefused && !attempts.isEmpty ? .ended : .unreachable(String(describing: error))
+        self =
+            isRefused && !attempts.isEmpty
+            ? .connectionRefused : .unreachable(String(describing: error))
     }
 }
 
-/// The part of a link that lives on its event loop.
+/// The connection state machine of a `Link`, confined to its event loop.
 final class Dialer {
     private enum State {
-        /// Until the next attempt; nil where nobody knows the other node's address.
+        /// Waiting for the next attempt. The task is nil if the peer's address is unknown.
         case waiting(Scheduled<Void>?)
-        /// A connection is being made, or greeted; nil before there is a channel.
+        /// Connecting or performing the handshake. The value is nil until a channel exists.
         case dialing((any Channel)?)
         case open(any Channel, since: NIODeadline)
         case ended
     }
 
-    /// Handed to the channel at once. Smaller pieces of a large message keep its memory from being taken
-    /// three times over.
+    /// The size of one write. Splitting a large message avoids holding three copies of it in
+    /// memory.
     private static let pieceBytes = 256 << 10
-    /// After as many, others on the event loop have their turn.
+    /// The number of writes after which the link yields to other work on the event loop.
     private static let piecesMax = 16
 
     let peer: NodeID
     let lane: PeerLane
     let context: LinkContext
-    private let outbox: Outbox
+    private let sendQueue: SendQueue
     private let loop: any EventLoop
     private var state = State.waiting(nil)
     private var attempt: UInt64 = 0
@@ -98,25 +101,25 @@ final class Dialer {
         to peer: NodeID,
         _ lane: PeerLane,
         _ context: LinkContext,
-        _ outbox: Outbox,
+        _ sendQueue: SendQueue,
         _ loop: any EventLoop
     ) {
         self.peer = peer
         self.lane = lane
         self.context = context
-        self.outbox = outbox
+        self.sendQueue = sendQueue
         self.loop = loop
     }
 
     func dial() {
         guard case .waiting = state else { return }
-        guard let address = context.roster.address(of: peer) else {
-            outbox.close()
+        guard let address = context.registry.address(of: peer) else {
+            sendQueue.close()
             return
         }
         attempt += 1
         state = .dialing(nil)
-        outbox.open()
+        sendQueue.open()
         let (number, link) = (attempt, NIOLoopBound(self, eventLoop: loop))
         let tls = context.tls
         ClientBootstrap(group: loop)
@@ -132,7 +135,7 @@ final class Dialer {
                     let handler = try tls.dialer()
                     try channel.pipeline.syncOperations.addHandler(handler)
                     try channel.pipeline.syncOperations.addHandler(
-                        CallingHandler(link.value, number, handler)
+                        OutboundHandler(link.value, number, handler)
                     )
                 }
             }
@@ -142,13 +145,13 @@ final class Dialer {
             }
     }
 
-    /// The connection is there, and not greeted yet.
+    /// Records that the TCP connection is established and the handshake is pending.
     func began(_ number: UInt64, _ channel: any Channel) {
         guard case .dialing = state, number == attempt else { return channel.close(promise: nil) }
         state = .dialing(channel)
     }
 
-    /// The other node takes messages.
+    /// Starts sending after the peer has accepted the handshake.
     func opened(_ number: UInt64, _ channel: any Channel) {
         guard case .dialing = state, number == attempt else { return }
         state = .open(channel, since: .now())
@@ -162,19 +165,20 @@ final class Dialer {
         case .waiting, .ended: return
         case .dialing: failures += 1
         case .open(_, let since):
-            // One that breaks as soon as it is made is as good as none.
+            // A connection that fails soon after it was established does not reset the backoff.
             let held = NIODeadline.now() - since
             let wasGood = held >= .milliseconds(context.settings.retryMilliseconds.upperBound)
             failures = wasGood ? 1 : failures + 1
         }
-        outbox.close()
+        sendQueue.close()
         pending = ByteBuffer()
-        state = .waiting(retry(after: pause))
+        state = .waiting(retry(after: backoff))
         context.event(.failed(peer, lane, failure))
     }
 
-    /// Doubles with each failure. Chance keeps the links of all nodes from knocking together.
-    private var pause: Int64 {
+    /// The exponential backoff in milliseconds. Jitter prevents all nodes from reconnecting at the
+    /// same time.
+    private var backoff: Int64 {
         let range = context.settings.retryMilliseconds
         let longest = min(range.upperBound, range.lowerBound << Int64(min(failures - 1, 16)))
         return Int64.random(in: longest / 2...longest)
@@ -185,7 +189,7 @@ final class Dialer {
         return loop.scheduleTask(in: .milliseconds(milliseconds)) { link.value.dial() }
     }
 
-    func hurry() {
+    func retryNow() {
         guard case .waiting(let next) = state else { return }
         next?.cancel()
         dial()
@@ -200,16 +204,17 @@ final class Dialer {
         }
         state = .ended
         pending = ByteBuffer()
-        // An attempt that had just begun may have opened it again.
-        outbox.close()
+        // An attempt that had just started may have reopened the queue.
+        sendQueue.close()
     }
 
-    /// Sends as much as the socket takes. Called when something came, and when the socket has room again.
+    /// Sends queued messages while the channel is writable. Called when a message is queued and
+    /// when the channel becomes writable.
     func pump() {
         for _ in 0..<Self.piecesMax {
             guard case .open(let channel, _) = state, channel.isWritable else { return }
             if pending.readableBytes == 0 {
-                guard let taken = outbox.take(atLeast: Self.pieceBytes) else { return }
+                guard let taken = sendQueue.take(atLeast: Self.pieceBytes) else { return }
                 if taken.isSecret {
                     sendSecret(taken.frames, on: channel)
                     continue
@@ -224,7 +229,8 @@ final class Dialer {
         loop.execute { link.value.pump() }
     }
 
-    /// There are keys in these: they go as a whole, and are wiped once they were encrypted and sent.
+    /// Sends frames that contain keys in one write, and wipes them after they have been encrypted
+    /// and sent.
     private func sendSecret(_ bytes: ByteBuffer, on channel: any Channel) {
         channel.writeAndFlush(bytes).whenComplete { _ in bytes.wipeStorage() }
     }

@@ -1,22 +1,23 @@
 package import Primitives
 
-/// Limits and times of the links to other nodes.
+/// The limits and timeouts of peer connections.
 package struct LinkSettings: Sendable {
-    /// What may wait for one other node, on all lanes. Appends under way to one node have up to 64 MiB
-    /// (`NodeBounds.inflightBytes`): with less, catching up would lose much of what it sends.
+    /// The send queue limit for one peer across all lanes. It must exceed the 64 MiB of appends in
+    /// flight (`NodeBounds.inflightBytes`), or catching up would drop many messages.
     package var waitingBytesMax = 96 << 20
     package var connectMilliseconds: Int64 = 2_000
-    /// From a connection to its greeting.
-    package var greetingMilliseconds: Int64 = 5_000
-    /// Between two attempts: from the first of these, doubled each time, up to the second.
+    /// The time allowed for the handshake after connecting.
+    package var handshakeMilliseconds: Int64 = 5_000
+    /// The reconnection backoff, which doubles from the lower bound to the upper bound.
     package var retryMilliseconds: ClosedRange<Int64> = 50...1_000
-    /// Data that nobody acknowledges for so long ends a connection. TCP itself would try for a quarter of an
-    /// hour, and after a split ever more seldom.
+    /// The time after which unacknowledged data closes a connection. By default, TCP would retry
+    /// for about 15 minutes, at growing intervals during a network partition.
     package var unacknowledgedMilliseconds = 4_000
 
     package init() {}
 
-    /// Each lane has a share of its own, so that no other can take its place.
+    /// Returns a lane's fixed share of the queue limit, which prevents one lane from starving
+    /// another.
     package func waitingBytesMax(_ lane: PeerLane) -> Int {
         switch lane {
         case .liveness: waitingBytesMax / 16
@@ -27,14 +28,15 @@ package struct LinkSettings: Sendable {
     }
 }
 
-/// What happens to connections, for whoever logs and shows it.
+/// A peer connection event, for logging and status reporting.
 package enum LinkEvent: Sendable {
-    /// This node can talk to another.
+    /// An outbound connection was established.
     case connected(NodeID, PeerLane)
-    /// It cannot, or no longer, and tries again.
+    /// An outbound connection failed or was lost, and will be retried.
     case failed(NodeID, PeerLane, LinkFailure)
-    /// Somebody called and was refused. Only whoever has a key that is known is who it says.
+    /// An inbound connection was rejected. `caller` is unverified unless the peer presented a known
+    /// key.
     case refused(Refusal, caller: NodeID)
-    /// A node said something in another one's name, or what nobody can read; it was dropped.
+    /// A message was dropped because it was malformed or named another node as its sender.
     case dropped(from: NodeID, reason: String)
 }

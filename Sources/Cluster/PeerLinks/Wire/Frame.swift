@@ -1,21 +1,23 @@
 import Glibc
 package import NIOCore
 
-/// What a frame holds. Numbers are sent: never renumber (`Specs/Reference/Formats/PeerLinks.md`).
+/// The type of a frame. The raw values are part of the wire format and must not change
+/// (`Specs/Reference/Formats/PeerLinks.md`).
 package enum FrameKind: UInt8 {
     case hello = 1
     case welcome = 2
     case refusal = 3
     case message = 4
-    /// A machine that belongs to no cluster yet.
+    /// A join request from a node that is not yet a member.
     case join = 5
     case joined = 6
-    /// Several messages in less space.
-    case packed = 7
+    /// A compressed batch of message frames.
+    case compressed = 7
 }
 
+/// A length-prefixed unit of data on a peer connection.
 package struct Frame {
-    /// Length and kind.
+    /// The size of the length and kind fields.
     static let headBytes = 5
 
     package var kind: FrameKind
@@ -37,28 +39,29 @@ package struct Frame {
     }
 }
 
-/// Cuts what comes in into frames.
+/// An incremental decoder that splits a byte stream into frames.
 package struct FrameReader {
-    /// Bodies of more are refused before they are read.
+    /// The maximum body size. A larger frame is rejected before its body is read.
     var bodyBytesMax: Int
     private var buffer = ByteBuffer()
 
     package init(bodyBytesMax: Int) { self.bodyBytesMax = bodyBytesMax }
 
-    /// Whether nothing is left of a frame that is not whole.
+    /// Whether no unread bytes, such as a partial frame, remain.
     package var isEmpty: Bool { buffer.readableBytes == 0 }
 
     package mutating func add(_ bytes: ByteBuffer) {
         if buffer.readableBytes == 0 {
             buffer = bytes
         } else {
-            // Only what came is kept: a length alone makes nobody reserve memory.
+            // The buffer grows only with received data, so a declared length alone cannot allocate
+            // memory.
             buffer.discardReadBytes()
             buffer.writeImmutableBuffer(bytes)
         }
     }
 
-    /// The next whole frame, if there is one.
+    /// Returns the next frame, or nil if it is incomplete.
     package mutating func next() throws(LinkFailure) -> Frame? {
         guard let length = buffer.getInteger(at: buffer.readerIndex, as: UInt32.self) else {
             return nil
@@ -74,12 +77,14 @@ package struct FrameReader {
         return Frame(kind: kind, body: body)
     }
 
-    /// Overwrites what was read since bytes last came, of a message with keys in it.
+    /// Zeroes the bytes consumed since the last `add`. Call this after reading a message that
+    /// contains keys.
     func wipeRead() { buffer.wipeStorage(upTo: buffer.readerIndex) }
 }
 
 extension ByteBuffer {
-    /// Overwrites the bytes themselves, also where others still point to them. Nobody may need them any more.
+    /// Zeroes the underlying storage, bypassing copy-on-write. No copy of the buffer may still need
+    /// these bytes.
     package func wipeStorage(upTo end: Int? = nil) {
         withVeryUnsafeBytes { bytes in
             guard let start = UnsafeMutableRawPointer(mutating: bytes.baseAddress) else { return }

@@ -3,15 +3,18 @@ package import Partitions
 package import Primitives
 import Raft
 
-/// Messages that share a connection. What must not wait has one of its own.
+/// A class of peer traffic with its own connection, so that bulk data does not delay urgent
+/// messages.
 package enum PeerLane: UInt8, Sendable, CaseIterable {
-    /// Who is alive, votes, heartbeats, how far a read must be: small, and late is as bad as lost.
+    /// Support, votes, heartbeats and ReadIndex. These messages are small and are useless if they
+    /// arrive late.
     case liveness = 1
-    /// Entries and their acknowledgements. They keep their order, or followers would refuse them.
+    /// Log entries and their acknowledgements, which must stay in order or followers would reject
+    /// them.
     case log = 2
-    /// What one node asks of another, and answers: commands, letters about rings, copies of records.
+    /// Requests and responses between nodes, such as commands, key ring sync and log repair.
     case requests = 3
-    /// Uploaded files: large, and nothing else may wait behind them.
+    /// Uploaded files, which are large and must not delay other traffic.
     case blobs = 4
 }
 
@@ -25,45 +28,48 @@ extension PeerMessage {
                 .timeoutNow, .transferLeader, .readIndex, .readIndexResponse:
                 .liveness
             }
-        case .support, .pulse: .liveness
-        case .request, .outcome, .typing, .presence, .spent, .settings, .ring, .ringFarewell,
-            .newcomers, .recordsWanted, .recordCopies, .filesHeld, .backupTroubles, .recordHeld:
+        case .support, .heartbeat: .liveness
+        case .request, .outcome, .typing, .presence, .spent, .settings, .keyRingSync,
+            .keyDestruction,
+            .addReplicas, .repairRequest, .repairResponse, .filesHeld, .backupErrors, .auditDigest:
             .requests
         case .blob: .blobs
         }
     }
 
-    /// Whether that node may say this: a message that names its sender names the node whose key the
-    /// connection has.
+    /// Returns whether the message may come from the authenticated `node`. A message that names its
+    /// sender must name that node.
     package func mayComeFrom(_ node: NodeID) -> Bool {
         switch self {
         case .raft(_, let message): message.from.node == node
         case .request(let request): request.from == node
         case .support(.request(let request)): request.from == node
-        case .support(.answer(let answer)): answer.from == node
-        case .pulse(let pulse): pulse.from == node
-        case .presence(let letter): letter.from == node
-        case .ring(let letter): letter.from.node == node
-        case .ringFarewell(let farewell): farewell.from.node == node
-        case .newcomers(let newcomers): newcomers.replicas.allSatisfy { $0.id.node == node }
-        case .recordsWanted(let wanted): wanted.from == node
-        // An outcome answers a number that only its node was told, copies are held against chain values or names,
-        // of typing nothing is promised, and any node may count for any limit, and what files it has. Of backups
-        // people are told who says so.
-        case .outcome, .typing, .spent, .settings, .recordCopies, .blob, .filesHeld,
-            .backupTroubles, .recordHeld:
+        case .support(.response(let answer)): answer.from == node
+        case .heartbeat(let heartbeat): heartbeat.from == node
+        case .presence(let payload): payload.from == node
+        case .keyRingSync(let payload): payload.from.node == node
+        case .keyDestruction(let destruction): destruction.from.node == node
+        case .addReplicas(let addRequest): addRequest.replicas.allSatisfy { $0.id.node == node }
+        case .repairRequest(let wanted): wanted.from == node
+        // These messages need no sender check. A command result carries an ID that only its
+        // recipient knew. Repair data and blobs are verified against their hashes. Typing is
+        // best-effort. Any node may report rate limit usage and its own files. Backup errors are
+        // displayed with their sender.
+        case .outcome, .typing, .spent, .settings, .repairResponse, .blob, .filesHeld,
+            .backupErrors, .auditDigest:
             true
         }
     }
 
-    /// What may be said to a node that was removed: that it is to destroy its rings.
-    package var isFarewell: Bool {
-        if case .ringFarewell = self { true } else { false }
+    /// Whether the message concerns the destruction of key rings, which is the only kind that a
+    /// removed node receives.
+    package var isKeyDestructionMessage: Bool {
+        if case .keyDestruction = self { true } else { false }
     }
 
-    /// What a node that was removed may still say: that its rings are destroyed. Never that others are to
-    /// destroy theirs.
-    package var isLastWord: Bool {
-        if case .ringFarewell(let farewell) = self { farewell.isDone } else { false }
+    /// Whether the message confirms that the sender destroyed its key rings. A removed node may
+    /// send only this, and never a request to destroy keys.
+    package var isKeyDestructionConfirmation: Bool {
+        if case .keyDestruction(let destruction) = self { destruction.isDone } else { false }
     }
 }

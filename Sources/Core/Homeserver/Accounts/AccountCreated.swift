@@ -1,28 +1,28 @@
 package import MatrixModel
 package import Primitives
 
-/// An account began. Credentials are sealed under the user's key.
+/// A fact that creates an account. The credentials are encrypted with the user key.
 package struct AccountCreated: FactPayload {
     package static var kind: UInt8 { 30 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var userID: UserID
     package var keyID: UInt64
     package var createdAt: WallTime
     package var isAdministrator: Bool
-    package var sealedCredentials: [UInt8]
+    package var encryptedCredentials: [UInt8]
 
     package init(
         userID: UserID,
         keyID: UInt64,
         createdAt: WallTime,
         isAdministrator: Bool,
-        sealedCredentials: [UInt8]
+        encryptedCredentials: [UInt8]
     ) {
         self.userID = userID
         self.keyID = keyID
         self.createdAt = createdAt
         self.isAdministrator = isAdministrator
-        self.sealedCredentials = sealedCredentials
+        self.encryptedCredentials = encryptedCredentials
     }
 
     package func encode(into writer: inout ByteWriter) {
@@ -30,7 +30,7 @@ package struct AccountCreated: FactPayload {
         writer.varint(keyID)
         writer.varint(createdAt)
         writer.bool(isAdministrator)
-        writer.blob(sealedCredentials)
+        writer.blob(encryptedCredentials)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
@@ -38,22 +38,22 @@ package struct AccountCreated: FactPayload {
         keyID = try reader.varint()
         createdAt = try reader.wallTime()
         isAdministrator = try reader.bool()
-        sealedCredentials = Array(try reader.blob())
+        encryptedCredentials = Array(try reader.blob())
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at position: FactPosition
     ) throws {
         let row = AccountRow(
             keyID: keyID,
             createdAt: createdAt,
             isAdministrator: isAdministrator,
             isDeactivated: false,
-            sealedCredentials: sealedCredentials
+            encryptedCredentials: encryptedCredentials
         )
         rows.put(rows.keys.account(userID), row)
-        if isAdministrator { rows.note(.founder(userID: userID)) }
+        if isAdministrator { rows.notify(.initialOwner(userID: userID)) }
         try rows.useKey(keyID)
     }
 }

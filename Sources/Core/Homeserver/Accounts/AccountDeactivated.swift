@@ -1,10 +1,11 @@
 package import MatrixModel
 package import Primitives
 
-/// No more logins. `erased`: the user's key is being destroyed.
+/// A fact that deactivates an account, which prevents further logins. If `erased` is set, the user
+/// key is also being destroyed.
 package struct AccountDeactivated: FactPayload {
     package static var kind: UInt8 { 32 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var userID: UserID
     package var erased: Bool
 
@@ -23,18 +24,18 @@ package struct AccountDeactivated: FactPayload {
         erased = try reader.bool()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at position: FactPosition
     ) throws {
         guard var row = try rows[rows.keys.account(userID)] else { return }
         row.isDeactivated = true
-        row.sealedCredentials = []
+        row.encryptedCredentials = []
         rows.put(rows.keys.account(userID), row)
         rows.delete(rows.keys.profile(userID))
         rows.delete(rows.keys.spentCodes(userID))
-        rows.delete(rows.keys.deskLogins(userID))
+        rows.delete(rows.keys.cliLogins(userID))
         rows.delete(rows.keys.factors(userID))
-        rows.note(.deactivated(userID: userID))
+        rows.notify(.deactivated(userID: userID))
     }
 }

@@ -4,16 +4,19 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// An account. `sealedCredentials` holds the password hash, sealed under the user's key.
+/// The stored state of an account. `encryptedCredentials` is the password hash, encrypted with the
+/// user key.
 package struct AccountRow: Row {
     package var keyID: UInt64
     package var createdAt: WallTime
     package var isAdministrator: Bool
     package var isDeactivated: Bool
-    package var sealedCredentials: [UInt8]
-    /// Rises with every new password, and when somebody logs out everywhere: what was confirmed before is void.
+    package var encryptedCredentials: [UInt8]
+    /// A counter that increases with each new password and each logout of all devices. An increase
+    /// invalidates earlier password confirmations.
     package var passwordVersion: UInt64
-    /// Networks that the user logged in from, the latest last, under names that only the servers know.
+    /// The networks from which the user has logged in, most recent last, as opaque identifiers that
+    /// only the servers can compute.
     package var networks: [UInt64] = []
     package static let networksMax = 16
     package var locks: AccountLocks = []
@@ -23,14 +26,14 @@ package struct AccountRow: Row {
         createdAt: WallTime,
         isAdministrator: Bool,
         isDeactivated: Bool,
-        sealedCredentials: [UInt8],
+        encryptedCredentials: [UInt8],
         passwordVersion: UInt64 = 0
     ) {
         self.keyID = keyID
         self.createdAt = createdAt
         self.isAdministrator = isAdministrator
         self.isDeactivated = isDeactivated
-        self.sealedCredentials = sealedCredentials
+        self.encryptedCredentials = encryptedCredentials
         self.passwordVersion = passwordVersion
     }
 
@@ -40,7 +43,7 @@ package struct AccountRow: Row {
         writer.varint(createdAt)
         writer.bool(isAdministrator)
         writer.bool(isDeactivated)
-        writer.blob(sealedCredentials)
+        writer.blob(encryptedCredentials)
         writer.varint(passwordVersion)
         writer.networks(networks)
         writer.u8(locks.rawValue)
@@ -50,7 +53,7 @@ package struct AccountRow: Row {
         createdAt = try reader.wallTime()
         isAdministrator = try reader.bool()
         isDeactivated = try reader.bool()
-        sealedCredentials = Array(try reader.blob())
+        encryptedCredentials = Array(try reader.blob())
         passwordVersion = try reader.varint()
         networks = try reader.networks()
         locks = AccountLocks(rawValue: try reader.u8())
@@ -70,28 +73,30 @@ extension ByteReader {
     }
 }
 
-/// A profile, an item of account data or a filter: sealed, with the log index that set it.
-package struct SealedRow: Row {
+/// An encrypted profile, account data item or filter, with the index of the log entry that set it.
+package struct EncryptedRow: Row {
     package var index: LogIndex
-    package var sealed: [UInt8]
-    package init(index: LogIndex, sealed: [UInt8]) {
+    package var ciphertext: [UInt8]
+    package init(index: LogIndex, ciphertext: [UInt8]) {
         self.index = index
-        self.sealed = sealed
+        self.ciphertext = ciphertext
     }
     package func encode(into writer: inout ByteWriter) {
         writer.u64(index.raw)
-        writer.blob(sealed)
+        writer.blob(ciphertext)
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         index = LogIndex(try reader.u64())
-        sealed = Array(try reader.blob())
+        ciphertext = Array(try reader.blob())
     }
 }
 
 extension StateKeys {
     package func account(_ user: UserID) -> RowKey<AccountRow> { RowKey(key(.account).last(user)) }
     package var accounts: RowPrefix<AccountRow> { RowPrefix(key(.account)) }
-    package func profile(_ user: UserID) -> RowKey<SealedRow> { RowKey(key(.profile).last(user)) }
+    package func profile(_ user: UserID) -> RowKey<EncryptedRow> {
+        RowKey(key(.profile).last(user))
+    }
 }
 
 extension ItemBinding {
@@ -105,7 +110,7 @@ extension ItemBinding {
 
 extension StateReader {
     package func account(_ user: UserID) throws -> AccountRow? { try self[keys.account(user)] }
-    package func profile(_ user: UserID) throws -> SealedRow? { try self[keys.profile(user)] }
+    package func profile(_ user: UserID) throws -> EncryptedRow? { try self[keys.profile(user)] }
 
     package func accounts(_ body: (UserID, AccountRow) -> Bool) throws {
         try rows(keys.accounts) { key, row in

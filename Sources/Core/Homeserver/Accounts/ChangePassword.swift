@@ -2,7 +2,7 @@ import Encryption
 package import MatrixModel
 package import Primitives
 
-/// Sets a password without revoking devices or app passwords.
+/// A command that sets a password without revoking devices or app passwords.
 ///
 /// Use this command only when the user opts out of revocation, or to rehash the current password.
 /// All other password changes use `RevokeCredentials`.
@@ -12,12 +12,12 @@ package struct ChangePassword: CommandPayload {
     package var passwordHash: String
     /// Whether the password is unchanged and only its hash parameters are new. Otherwise the command
     /// increments `passwordVersion`, which ends browser sessions and pending confirmations.
-    package var isRenewal: Bool
+    package var isRehash: Bool
 
-    package init(userID: UserID, passwordHash: String, isRenewal: Bool = false) {
+    package init(userID: UserID, passwordHash: String, isRehash: Bool = false) {
         self.userID = userID
         self.passwordHash = passwordHash
-        self.isRenewal = isRenewal
+        self.isRehash = isRehash
     }
 
     package static var kind: UInt8 { 21 }
@@ -27,13 +27,13 @@ package struct ChangePassword: CommandPayload {
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
         writer.string(passwordHash)
-        writer.bool(isRenewal)
+        writer.bool(isRehash)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         passwordHash = try reader.string()
-        isRenewal = try reader.bool()
+        isRehash = try reader.bool()
     }
 
     package var scopes: [ByteString] { [ByteString(userID)] }
@@ -43,26 +43,26 @@ package struct ChangePassword: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         try decider.withKey(userID) { decider, key in
-            let fact = try decider.setPassword(passwordHash, of: userID, key, isRenewal: isRenewal)
+            let fact = try decider.setPassword(passwordHash, of: userID, key, isRehash: isRehash)
             return .append([fact], .done)
         }
     }
 }
 
 extension Decider {
-    /// Returns the fact that stores a password hash and, unless `isRenewal` is set, increments the
+    /// Returns the fact that stores a password hash and, unless `isRehash` is set, increments the
     /// account's `passwordVersion`.
     mutating func setPassword(
         _ hash: String,
         of userID: UserID,
         _ key: UserKey,
-        isRenewal: Bool = false
+        isRehash: Bool = false
     ) throws -> Fact {
         .credentialsChanged(
             CredentialsChanged(
                 userID: userID,
-                sealedCredentials: seal(Array(hash.utf8), .credentials(userID), key),
-                passwordVersion: try passwordVersion(of: userID) + (isRenewal ? 0 : 1)
+                encryptedCredentials: encrypt(Array(hash.utf8), .credentials(userID), key),
+                passwordVersion: try passwordVersion(of: userID) + (isRehash ? 0 : 1)
             )
         )
     }

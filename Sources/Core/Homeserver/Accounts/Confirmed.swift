@@ -1,11 +1,11 @@
 package import MatrixModel
 package import Primitives
 
-/// What somebody confirmed by their password. It happens only while that is their password: a new one ends
-/// all that was begun before it.
+/// A wrapper for a command that the user confirmed with their password. It is rejected if
+/// `passwordVersion` has changed since the confirmation.
 package struct Confirmed: CommandPayload {
     package var userID: UserID
-    /// Of the password that was checked.
+    /// The version of the password that was checked.
     package var passwordVersion: UInt64
     package var action: Command.Action
     package init(userID: UserID, passwordVersion: UInt64, action: Command.Action) {
@@ -33,7 +33,7 @@ package struct Confirmed: CommandPayload {
     }
 
     package var scopes: [ByteString] { action.payload.scopes + [ByteString(userID)] }
-    package var relieves: Bool { action.relieves }
+    package var isAllowedOnLowDisk: Bool { action.isAllowedOnLowDisk }
     package var largestContent: Int { action.largestContent }
     package var bytesRecorded: Int { action.bytesRecorded }
 

@@ -2,13 +2,13 @@ import Encryption
 package import MatrixModel
 package import Primitives
 
-/// Registers a user.
+/// A command that registers a user.
 package struct CreateAccount: CommandPayload {
     package var userID: UserID
-    /// An encoded Argon2id hash; sealed by the leader.
+    /// An encoded Argon2id hash. The leader encrypts it.
     package var passwordHash: String
     package var isAdministrator: Bool
-    /// Logged in at once, unless the client inhibits it.
+    /// The device to log in immediately, or nil if the client inhibited the login.
     package var device: AddDevice?
     package init(userID: UserID, passwordHash: String, isAdministrator: Bool, device: AddDevice?) {
         self.userID = userID
@@ -41,18 +41,18 @@ package struct CreateAccount: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        var answer = CommandAnswer.done
-        let decision = try decider.beginAccount(
+        var result = CommandResult.done
+        let decision = try decider.createAccount(
             userID,
             passwordHash: passwordHash,
             isAdministrator: isAdministrator,
             context
         ) { decider, key in
             guard let device else { return [] }
-            answer = .device(device.deviceID)
+            result = .device(device.deviceID)
             return [device.fact(in: &decider, key, context)]
         }
         guard case .append(let facts, _) = decision else { return decision }
-        return .append(facts, answer)
+        return .append(facts, result)
     }
 }

@@ -1,40 +1,40 @@
 package import MatrixModel
 package import Primitives
 
-/// A new password hash, sealed.
+/// A fact that stores a new, encrypted password hash.
 package struct CredentialsChanged: FactPayload {
     package static var kind: UInt8 { 31 }
     package static var version: UInt8 { 2 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
-    package var sealedCredentials: [UInt8]
+    package var encryptedCredentials: [UInt8]
     /// The version of the password. Rehashing the same password does not change it.
     package var passwordVersion: UInt64
 
-    package init(userID: UserID, sealedCredentials: [UInt8], passwordVersion: UInt64) {
+    package init(userID: UserID, encryptedCredentials: [UInt8], passwordVersion: UInt64) {
         self.userID = userID
-        self.sealedCredentials = sealedCredentials
+        self.encryptedCredentials = encryptedCredentials
         self.passwordVersion = passwordVersion
     }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
-        writer.blob(sealedCredentials)
+        writer.blob(encryptedCredentials)
         writer.varint(passwordVersion)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
-        sealedCredentials = Array(try reader.blob())
+        encryptedCredentials = Array(try reader.blob())
         passwordVersion = try reader.varint()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at position: FactPosition
     ) throws {
         try rows.change(rows.keys.account(userID)) {
-            $0.sealedCredentials = sealedCredentials
+            $0.encryptedCredentials = encryptedCredentials
             $0.passwordVersion = max($0.passwordVersion, passwordVersion)
         }
     }

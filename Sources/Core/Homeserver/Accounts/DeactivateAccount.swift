@@ -2,10 +2,11 @@ import Keyspace
 package import MatrixModel
 package import Primitives
 
-/// Ends an account: it logs in no more, and leaves its rooms by the outbox.
+/// A command that deactivates an account. The user can no longer log in, and leaves all rooms
+/// through outbox messages.
 package struct DeactivateAccount: CommandPayload {
     package var userID: UserID
-    /// The user's key is destroyed after this.
+    /// Whether the user key is destroyed afterwards.
     package var erase: Bool
     package init(userID: UserID, erase: Bool) {
         self.userID = userID
@@ -27,7 +28,7 @@ package struct DeactivateAccount: CommandPayload {
     package var scopes: [ByteString] {
         [ByteString(userID), MembershipRow.scope(of: userID), SetKeyBackup.scope(of: userID)]
     }
-    package var relieves: Bool { true }
+    package var isAllowedOnLowDisk: Bool { true }
     package static var isUrgent: Bool { true }
 
     package func decide(
@@ -42,12 +43,12 @@ package struct DeactivateAccount: CommandPayload {
             .accountDeactivated(AccountDeactivated(userID: userID, erased: erase)),
             .devicesRemoved(DevicesRemoved(userID: userID, deviceIDs: devices)),
         ]
-        // Nobody opens a backup of message keys any more, and it tells which rooms they were in.
+        // The key backup will never be used again, and it reveals which rooms the user was in.
         for version in try decider.rows.keyBackups(of: userID) {
             facts.append(.keyBackupSet(KeyBackupSet(withoutVersion: version, of: userID)))
         }
         if try decider.rows.crossSigningKeys(of: userID) != nil {
-            let none = CrossSigningSet(userID: userID, keys: CrossSigningKeys(), isOther: true)
+            let none = CrossSigningSet(userID: userID, keys: CrossSigningKeys(), replacesKeys: true)
             facts.append(.crossSigningSet(none))
         }
         for (id, _) in try decider.rows.allPushers(of: userID) {
@@ -55,7 +56,7 @@ package struct DeactivateAccount: CommandPayload {
         }
         for (room, row) in try decider.rows.memberships(userID)
         where ["join", "invite", "knock"].contains(row.membership) {
-            let message = DepartureAsked(userID: userID, roomID: room, userKeyID: account.keyID)
+            let message = LeaveRequested(userID: userID, roomID: room, userKeyID: account.keyID)
             facts.append(message.queued(for: decider.map.partition(of: room)))
         }
         return .append(facts, .done)

@@ -1,17 +1,17 @@
 import Encryption
 import MatrixModel
 
-/// What one account may have.
+/// The resource limits of one account.
 package struct AccountLimits: Sendable, Hashable {
     package var devices = 50
     package var filters = 100
-    /// Bytes of all files that one user has uploaded.
+    /// The maximum total size of one user's uploaded files, in bytes.
     package var mediaBytes: UInt64 = 10 << 30
     package init() {}
 }
 
 extension Decider {
-    mutating func seal(_ bytes: [UInt8], _ binding: ItemBinding, _ key: UserKey) -> [UInt8] {
+    mutating func encrypt(_ bytes: [UInt8], _ binding: ItemBinding, _ key: UserKey) -> [UInt8] {
         ItemSealer.seal(
             bytes,
             for: binding,
@@ -20,17 +20,17 @@ extension Decider {
         )
     }
 
-    /// Begins an account under a key of its own, with what else belongs to it.
-    /// - Parameters:
-    ///   - passwordHash: without one, no password opens it.
-    ///   - displayName: their user name, unless it is said.
-    mutating func beginAccount(
+    /// Creates an account with a new user key and a profile, together with any additional facts.
+    ///
+    /// - Parameter passwordHash: The password hash. If it is empty, the account has no password.
+    /// - Parameter displayName: The display name, which defaults to the localpart of the user ID.
+    mutating func createAccount(
         _ userID: UserID,
         passwordHash: String = "",
         isAdministrator: Bool = false,
         displayName: String? = nil,
         _ context: DecisionContext,
-        with more: (inout Self, UserKey) throws -> [Fact]
+        with additionalFacts: (inout Self, UserKey) throws -> [Fact]
     ) throws -> Decision {
         guard try rows.account(userID) == nil else {
             return .rejected(MatrixError(.userInUse, "User ID already taken"))
@@ -44,32 +44,34 @@ extension Decider {
             keyID: keyID,
             createdAt: context.now,
             isAdministrator: isAdministrator,
-            sealedCredentials: seal(Array(passwordHash.utf8), .credentials(userID), key)
+            encryptedCredentials: encrypt(Array(passwordHash.utf8), .credentials(userID), key)
         )
         let profile = ProfileSet(
             userID: userID,
-            sealed: seal(Profile(displayName: name).encoded, .profile(userID), key)
+            ciphertext: encrypt(Profile(displayName: name).encoded, .profile(userID), key)
         )
         let facts = [Fact.accountCreated(created), .profileSet(profile)]
-        return .append(facts + (try more(&self, key)), .done)
+        return .append(facts + (try additionalFacts(&self, key)), .done)
     }
 
     func passwordVersion(of userID: UserID) throws -> UInt64 {
         try rows.account(userID)?.passwordVersion ?? 0
     }
 
-    /// Voids what rests on the password as it was typed until now. The password stays.
-    func confirmationsEnded(of userID: UserID) throws -> [Fact] {
+    /// Returns the facts that invalidate everything bound to the current `passwordVersion`, without
+    /// changing the password.
+    func invalidateConfirmations(of userID: UserID) throws -> [Fact] {
         guard let account = try rows.account(userID), !account.isDeactivated else { return [] }
         let changed = CredentialsChanged(
             userID: userID,
-            sealedCredentials: account.sealedCredentials,
+            encryptedCredentials: account.encryptedCredentials,
             passwordVersion: account.passwordVersion + 1
         )
         return [.credentialsChanged(changed)]
     }
 
-    /// Decides with the key of an account that may still do things; otherwise says why not.
+    /// Calls `body` with the user key of an active account. Otherwise rejects the command, or parks
+    /// it if the key is not on this node yet.
     mutating func withKey(
         _ userID: UserID,
         _ body: (inout Self, UserKey) throws -> Decision

@@ -1,8 +1,8 @@
 package import Primitives
 import Projections
 
-/// A name that means something until it expires: the MAC of a token, a code that was used up, something that its
-/// user approved of.
+/// An identifier with an expiry time, such as the MAC of a token, a used code or an action that the
+/// user approved.
 package struct ExpiringName: Sendable, Hashable {
     package var name: [UInt8]
     package var expiresAt: WallTime
@@ -25,8 +25,8 @@ package struct ExpiringName: Sendable, Hashable {
 extension [ExpiringName] {
     package func contains(_ name: [UInt8]) -> Bool { contains { $0.name == name } }
 
-    /// What still means something.
-    package func alive(at now: WallTime) -> Self { filter { $0.expiresAt > now } }
+    /// Returns the entries that have not expired at `now`.
+    package func unexpired(at now: WallTime) -> Self { filter { $0.expiresAt > now } }
 }
 
 extension ByteWriter {
@@ -44,7 +44,7 @@ extension ByteReader {
     }
 }
 
-/// Those of one user, the latest last. Expired ones may be among them.
+/// The expiring identifiers of one user, most recent last. Some may have expired.
 package struct ExpiringNamesRow: Row {
     package var names: [ExpiringName]
     package init(_ names: [ExpiringName]) { self.names = names }

@@ -1,7 +1,7 @@
 package import MatrixModel
 package import Primitives
 
-/// Makes a token that logs another device in once (`m.login.token`).
+/// A command that issues a single-use token with which another device can log in (`m.login.token`).
 package struct IssueLoginToken: CommandPayload {
     package var userID: UserID
     package var tokenMAC: [UInt8]

@@ -1,17 +1,18 @@
 package import MatrixModel
 package import Primitives
 
-/// Why somebody may do nothing for now. Their devices stay logged in, and keep their keys.
+/// The reasons for which an account is locked. The devices of a locked account stay logged in and
+/// keep their keys.
 package struct AccountLocks: OptionSet, Sendable, Hashable {
     package let rawValue: UInt8
     package init(rawValue: UInt8) { self.rawValue = rawValue }
 
     package static let byAdministrator = AccountLocks(rawValue: 1)
-    /// The directory that knows them lets them in no more.
-    package static let byDirectory = AccountLocks(rawValue: 2)
+    /// The user's LDAP directory no longer permits the user to log in.
+    package static let byLDAP = AccountLocks(rawValue: 2)
 }
 
-/// Locks an account for one reason, or takes that reason away: it is open once there is none.
+/// A command that adds or removes one lock reason. The account is unlocked when no reason remains.
 package struct LockAccount: CommandPayload {
     package var userID: UserID
     package var reason: AccountLocks
@@ -37,7 +38,7 @@ package struct LockAccount: CommandPayload {
     }
 
     package var scopes: [ByteString] { [ByteString(userID)] }
-    package var relieves: Bool { true }
+    package var isAllowedOnLowDisk: Bool { true }
 
     package func decide(
         in decider: inout Decider,
@@ -52,10 +53,10 @@ package struct LockAccount: CommandPayload {
     }
 }
 
-/// Why an account is locked from here on; open where there is no reason.
+/// A fact that replaces the lock reasons of an account. An empty set unlocks the account.
 package struct AccountLocked: FactPayload {
     package static var kind: UInt8 { 69 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var locks: AccountLocks
 
@@ -74,9 +75,9 @@ package struct AccountLocked: FactPayload {
         locks = AccountLocks(rawValue: try reader.u8())
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
         try rows.change(rows.keys.account(userID)) { $0.locks = locks }
-        if !locks.isEmpty { rows.delete(rows.keys.deskLogins(userID)) }
-        rows.note(.locked(userID: userID))
+        if !locks.isEmpty { rows.delete(rows.keys.cliLogins(userID)) }
+        rows.notify(.locked(userID: userID))
     }
 }

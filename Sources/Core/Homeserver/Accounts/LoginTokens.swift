@@ -3,15 +3,15 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// A short-lived login token, as a MAC.
+/// A fact that stores the MAC of a short-lived login token.
 package struct LoginTokenIssued: FactPayload {
     package static var kind: UInt8 { 41 }
     package static var version: UInt8 { 2 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var tokenMAC: [UInt8]
     package var expiresAt: WallTime
-    /// Of the password that the user had then.
+    /// The user's password version when the token was issued.
     package var passwordVersion: UInt64
 
     package init(userID: UserID, tokenMAC: [UInt8], expiresAt: WallTime, passwordVersion: UInt64) {
@@ -35,9 +35,9 @@ package struct LoginTokenIssued: FactPayload {
         passwordVersion = try reader.varint()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at position: FactPosition
     ) throws {
         rows.put(
             rows.keys.loginToken(tokenMAC),
@@ -50,10 +50,10 @@ package struct LoginTokenIssued: FactPayload {
     }
 }
 
-/// A login token was used.
+/// A fact that records that a login token was used.
 package struct LoginTokenSpent: FactPayload {
     package static var kind: UInt8 { 42 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var tokenMAC: [UInt8]
 
@@ -72,16 +72,16 @@ package struct LoginTokenSpent: FactPayload {
         tokenMAC = Array(try reader.blob())
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at position: FactPosition
     ) throws {
         rows.delete(rows.keys.loginToken(tokenMAC))
     }
 }
 
-/// A login token (`m.login.token`): usable once before it expires, and while its user's password is the one
-/// that it was made with.
+/// A stored login token (`m.login.token`). It can be used once, before it expires, and only while
+/// the user's password version is unchanged.
 package struct LoginTokenRow: Row {
     package var userID: UserID
     package var expiresAt: WallTime

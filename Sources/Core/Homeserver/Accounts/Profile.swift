@@ -1,31 +1,31 @@
 package import MatrixModel
 
-/// A user's profile as it is sealed. Name and avatar go into member events, the other fields are read by
-/// who asks.
+/// A user's profile, which is stored as encrypted JSON. The display name and avatar are copied into
+/// member events, and the other fields are read on request.
 package struct Profile: Hashable, Sendable {
-    /// Of the whole, as JSON.
+    /// The maximum size of the whole profile as JSON, in bytes.
     package static let bytesMax = 64 << 10
 
     package var displayName: String?
     package var avatarURL: String?
-    /// Fields that clients have agreed upon, each once.
-    package var others: [JSONValue.Member]
+    /// Additional fields that clients define. Each key occurs once.
+    package var customFields: [JSONValue.Member]
 
     package init(
         displayName: String? = nil,
         avatarURL: String? = nil,
-        others: [JSONValue.Member] = []
+        customFields: [JSONValue.Member] = []
     ) {
         self.displayName = displayName
         self.avatarURL = avatarURL
-        self.others = others
+        self.customFields = customFields
     }
 
     package init(_ bytes: [UInt8]) throws(JSONError) {
         let root = try JSONDocument(parsing: bytes, limits: .stored).root
         displayName = root["displayname"]?.string
         avatarURL = root["avatar_url"]?.string
-        others = root.members.filter { $0.key != "displayname" && $0.key != "avatar_url" }
+        customFields = root.members.filter { $0.key != "displayname" && $0.key != "avatar_url" }
             .map { JSONValue.Member($0.key, JSONValue($0.value)) }
     }
 
@@ -37,7 +37,7 @@ package struct Profile: Hashable, Sendable {
         return writer.finish()
     }
 
-    /// The members `avatar_url` and `displayname`, in canonical order.
+    /// Writes the members `avatar_url` and `displayname`, in canonical order.
     package func write(into writer: inout JSONWriter) {
         if let avatarURL { writer.member("avatar_url", avatarURL) }
         if let displayName { writer.member("displayname", displayName) }
@@ -45,12 +45,12 @@ package struct Profile: Hashable, Sendable {
 
     package func writeAll(into writer: inout JSONWriter) {
         write(into: &writer)
-        for field in others {
+        for field in customFields {
             writer.key(field.key)
             writer.value(field.value)
         }
     }
 
-    /// What is shown in rooms.
-    package var face: Profile { Profile(displayName: displayName, avatarURL: avatarURL) }
+    /// The part of the profile that is shown in rooms.
+    package var memberProfile: Profile { Profile(displayName: displayName, avatarURL: avatarURL) }
 }

@@ -1,32 +1,35 @@
 package import MatrixModel
 package import Primitives
 
-/// Display name and avatar, sealed.
+/// A fact that stores a user's encrypted profile.
 package struct ProfileSet: FactPayload {
     package static var kind: UInt8 { 36 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
-    package var sealed: [UInt8]
+    package var ciphertext: [UInt8]
 
-    package init(userID: UserID, sealed: [UInt8]) {
+    package init(userID: UserID, ciphertext: [UInt8]) {
         self.userID = userID
-        self.sealed = sealed
+        self.ciphertext = ciphertext
     }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
-        writer.blob(sealed)
+        writer.blob(ciphertext)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
-        sealed = Array(try reader.blob())
+        ciphertext = Array(try reader.blob())
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at position: FactPosition
     ) throws {
-        rows.put(rows.keys.profile(userID), SealedRow(index: place.index, sealed: sealed))
+        rows.put(
+            rows.keys.profile(userID),
+            EncryptedRow(index: position.index, ciphertext: ciphertext)
+        )
     }
 }

@@ -2,14 +2,16 @@ import Encryption
 package import MatrixModel
 package import Primitives
 
-/// Revokes an account's credentials in one log entry. Every recovery action uses this command.
+/// A command that revokes an account's credentials in one log entry. Every recovery action uses
+/// this command.
 ///
 /// The command always revokes:
+///
 /// - devices with their access tokens, refresh tokens and pushers, including the dehydrated device;
 /// - app passwords and OpenID tokens;
-/// - invitation and rescue links that the account created as an administrator;
-/// - everything that is bound to the account's `passwordVersion`: browser sessions, CLI logins, login
-///   tokens, authorization codes, pending confirmations and rescue links.
+/// - invitation and recovery links that the account created as an administrator;
+/// - everything that is bound to the account's `passwordVersion`: browser sessions, CLI logins,
+///   login tokens, authorization codes, pending confirmations and recovery links.
 ///
 /// A new kind of credential must be revoked here or be bound to `passwordVersion`.
 package struct RevokeCredentials: CommandPayload {
@@ -56,7 +58,7 @@ package struct RevokeCredentials: CommandPayload {
             SetPusher.scope(of: userID), IssueOpenIDToken.scope,
         ]
     }
-    package var relieves: Bool { true }
+    package var isAllowedOnLowDisk: Bool { true }
 
     package func decide(
         in decider: inout Decider,
@@ -67,7 +69,7 @@ package struct RevokeCredentials: CommandPayload {
             if let passwordHash {
                 facts = [try decider.setPassword(passwordHash, of: userID, key)]
             } else {
-                facts = try decider.confirmationsEnded(of: userID)
+                facts = try decider.invalidateConfirmations(of: userID)
             }
             facts.append(decider.store(factorsRemaining(of: factors), of: userID, key))
 

@@ -3,26 +3,30 @@ import Keyspace
 package import MatrixModel
 package import Primitives
 
-/// A new profile. Name and avatar reach every joined room by the outbox.
+/// A command that replaces a user's profile. The display name and avatar are sent to every joined
+/// room through the outbox.
 package struct SetProfile: CommandPayload {
     package var userID: UserID
-    /// A JSON object.
+    /// The profile as a JSON object.
     package var profile: [UInt8]
-    /// Name or avatar are others than before: rooms show them.
-    package var isSeen: Bool
-    /// The profile that this one was made from, by the log index that set it; zero where there was none.
-    /// If it is another one by now, nothing happens. Nil takes the place of any.
+    /// Whether the display name or avatar changed, so that the user's rooms must be updated.
+    package var updatesRooms: Bool
+    /// The expected version: the log index that set the profile on which this one is based, or zero
+    /// if there was none.
+    ///
+    /// The command is rejected if the profile has changed since then. Nil replaces the profile
+    /// unconditionally.
     package var replacing: LogIndex?
 
     package init(
         userID: UserID,
         _ profile: Profile,
-        isSeen: Bool = true,
+        updatesRooms: Bool = true,
         replacing: LogIndex? = nil
     ) {
         self.userID = userID
         self.profile = profile.encoded
-        self.isSeen = isSeen
+        self.updatesRooms = updatesRooms
         self.replacing = replacing
     }
 
@@ -45,15 +49,15 @@ package struct SetProfile: CommandPayload {
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
         writer.blob(profile)
-        writer.bool(isSeen)
-        writer.basis(replacing)
+        writer.bool(updatesRooms)
+        writer.expectedVersion(replacing)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         profile = Array(try reader.blob())
-        isSeen = try reader.bool()
-        replacing = try reader.basis()
+        updatesRooms = try reader.bool()
+        replacing = try reader.expectedVersion()
     }
 
     package var scopes: [ByteString] { [ByteString(userID), MembershipRow.scope(of: userID)] }
@@ -66,18 +70,19 @@ package struct SetProfile: CommandPayload {
             if let replacing, try decider.rows.profile(userID)?.index ?? .zero != replacing {
                 return .rejected(.changedMeanwhile)
             }
-            let sealed = decider.seal(profile, .profile(userID), key)
-            var facts: [Fact] = [.profileSet(ProfileSet(userID: userID, sealed: sealed))]
-            guard isSeen else { return .append(facts, .done) }
-            let whole = try Profile(profile)
-            let face =
-                whole.others.isEmpty
-                ? sealed : decider.seal(whole.face.encoded, .profile(userID), key)
+            let ciphertext = decider.encrypt(profile, .profile(userID), key)
+            var facts: [Fact] = [.profileSet(ProfileSet(userID: userID, ciphertext: ciphertext))]
+            guard updatesRooms else { return .append(facts, .done) }
+            let fullProfile = try Profile(profile)
+            let encryptedMemberProfile =
+                fullProfile.customFields.isEmpty
+                ? ciphertext
+                : decider.encrypt(fullProfile.memberProfile.encoded, .profile(userID), key)
             for (room, row) in try decider.rows.memberships(userID) where row.membership == "join" {
-                let message = ProfileSpread(
+                let message = ProfileUpdateRequested(
                     userID: userID,
                     roomID: room,
-                    sealedProfile: face,
+                    encryptedProfile: encryptedMemberProfile,
                     userKeyID: key.id.raw
                 )
                 facts.append(message.queued(for: decider.map.partition(of: room)))

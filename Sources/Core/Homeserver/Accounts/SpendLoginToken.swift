@@ -1,7 +1,8 @@
 import MatrixModel
 package import Primitives
 
-/// Logs a device in by a login token, which is used up by that. Answered with the user it stands for.
+/// A command that logs a device in with a login token, and consumes the token. Its result is the ID
+/// of the token's user.
 package struct SpendLoginToken: CommandPayload {
     static let scopes: [ByteString] = ["login tokens"]
 

@@ -1,45 +1,50 @@
 package import MatrixModel
 package import Primitives
 
-/// What folding an entry changed, for whoever waits on this node (a hint, never the truth).
+/// A notification of what applying a log entry changed, used to wake waiting requests on this node.
+///
+/// A change is only a hint. The state store is the source of truth.
 package enum Change: Sendable, Hashable {
     case room(roomID: RoomID, position: StreamPosition)
-    /// An event of the room was emptied by another one. Nothing else changes what is in a timeline.
+    /// An event of the room was redacted. Redaction is the only way in which existing timeline
+    /// content changes.
     case redaction(roomID: RoomID, index: LogIndex)
     case receipts(roomID: RoomID, index: LogIndex)
-    /// Members have other devices, or other keys.
+    /// The devices or device keys of room members changed.
     case deviceLists(roomID: RoomID, index: LogIndex)
     case membership(userID: UserID, roomID: RoomID, membership: String)
     case user(userID: UserID, AccountPart)
-    /// So many messages to devices had to make room for others.
+    /// The given number of to-device messages were dropped to make room for newer ones.
     case messagesDropped(Int)
-    /// Tokens that these devices had are void: they logged out, or in anew.
-    case tokensVoided(userID: UserID, deviceIDs: [DeviceID])
+    /// The existing tokens of these devices are invalid, because the devices logged out or logged
+    /// in again.
+    case tokensRevoked(userID: UserID, deviceIDs: [DeviceID])
     case role(userID: UserID, given: Role)
-    /// An account was made with `--admin`.
-    case founder(userID: UserID)
+    /// An account was created with `--admin`.
+    case initialOwner(userID: UserID)
     case deactivated(userID: UserID)
-    /// It is locked for another reason than before, or open again.
+    /// The reasons for which the account is locked changed, or the account was unlocked.
     case locked(userID: UserID)
     case outbox(target: PartitionID, sequence: UInt64, message: [UInt8])
-    /// From where some may come, for good or on trial.
-    indirect case list(AccessList)
-    indirect case listTrial(ListTrial)
+    /// An IP rule set changed permanently. The next case reports a change that is pending
+    /// confirmation.
+    indirect case ipRules(IPRuleSet)
+    indirect case pendingIPRuleChange(PendingRuleChange)
     case keyBlock
     case keysDestroyed([UInt64])
-    /// An uploaded file came, is gone, or may not be had.
+    /// An uploaded file was stored, removed or quarantined.
     case media(mediaID: String)
 }
 
-/// What of an account changed: a sync reads no other part of it again.
+/// The part of an account that changed. A waiting sync reads only that part again.
 package enum AccountPart: Sendable, Hashable {
-    /// Which rooms its user is in, invited to, or was in.
+    /// The rooms that the user has joined, is invited to or has left.
     case memberships
     case accountData
-    /// Keys of its devices, and messages that wait for them.
+    /// The keys of the user's devices, and their pending to-device messages.
     case devices
-    /// Account data by which others' events are judged: push rules, and whom the user ignores.
-    case wishes
-    /// No sync tells of it.
+    /// Account data that is applied to other users' events: push rules and the ignore list.
+    case pushSettings
+    /// The user's pushers, which are not included in sync responses.
     case pushers
 }

@@ -2,11 +2,12 @@ import MatrixModel
 import MatrixRules
 package import Primitives
 
-/// A command as bytes, so that another node's partition can decide it. Drawn in
-/// `Specs/Reference/Formats/Commands.md`; each kind says itself how it is laid out, beside what it does.
+/// The binary encoding of a command, used to forward it to a leader on another node.
+///
+/// Each payload type defines its own layout. See `Specs/Reference/Formats/Commands.md`.
 extension Command {
     package static let version: UInt8 = 1
-    /// Of anything that a command lists: more would not fit into one entry either.
+    /// The maximum length of any list in a command. More items would not fit into one log entry.
     static let itemsMax = EntryBody.factsMax
 
     package var encoded: [UInt8] {
@@ -19,8 +20,8 @@ extension Command {
         writer.u8(Self.version)
         writer.u64(id.high)
         writer.u64(id.low)
-        writer.varint(answerLifetime)
-        // The hot kind goes without the existential.
+        writer.varint(resultLifetime)
+        // The most frequent command avoids the cost of the existential.
         if case .sendEvent(let send) = action {
             Self.write(send, into: &writer)
         } else {
@@ -45,7 +46,7 @@ extension Command {
         guard version == Self.version else { throw .unknownVersion(UInt64(version)) }
         let id = CommandID(high: try reader.u64(), low: try reader.u64())
         let lifetime = try reader.varint()
-        self.init(id: id, answerLifetime: lifetime, action: try Action(from: &reader))
+        self.init(id: id, resultLifetime: lifetime, action: try Action(from: &reader))
     }
 }
 

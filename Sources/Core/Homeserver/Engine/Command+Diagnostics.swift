@@ -14,7 +14,7 @@ extension Command.Action {
     /// The account that issued the command, or nil if the command does not identify one.
     package var account: ByteString? {
         switch self {
-        case .audited(let command): command.draft.act.actor ?? command.action.account
+        case .audited(let command): command.draft.event.actor ?? command.action.account
         case .createRoom(let command): ByteString(command.creator.userID)
         case .sendEvent(let command): ByteString(command.sender)
         case .sendToDevice(let command): ByteString(command.sender)
@@ -22,8 +22,8 @@ extension Command.Action {
         case .reserveAlias(let command): ByteString(command.creator)
         case .spendLoginToken(let command): command.device.map { ByteString($0.userID) }
         case .spendCode(let command): ByteString(command.device.userID)
-        case .approveDeskCode(let command): ByteString(command.approval.userID)
-        case .openDeskLogin(let command): ByteString(command.approval.userID)
+        case .approveDeviceCode(let command): ByteString(command.approval.userID)
+        case .openCLILogin(let command): ByteString(command.approval.userID)
         case .confirmed(let command): ByteString(command.userID)
         case .publishRoom(let command): ByteString(command.userID)
         case .reportContent(let command): ByteString(command.userID)
@@ -36,14 +36,14 @@ extension Command.Action {
         case .addDevice(let command): ByteString(command.userID)
         case .renameDevice(let command): ByteString(command.userID)
         case .removeDevices(let command): ByteString(command.userID)
-        case .takeUpRenewal(let command): ByteString(command.userID)
+        case .confirmRefresh(let command): ByteString(command.userID)
         case .setAccountData(let command): ByteString(command.userID)
         case .storeFilter(let command): ByteString(command.userID)
         case .forgetRoom(let command): ByteString(command.userID)
         case .issueOpenIDToken(let command): ByteString(command.userID)
         case .changeFactors(let command): ByteString(command.userID)
-        case .createForeignAccount(let command): ByteString(command.userID)
-        case .endPageSessions(let command): ByteString(command.userID)
+        case .createExternalAccount(let command): ByteString(command.userID)
+        case .endBrowserSessions(let command): ByteString(command.userID)
         case .uploadKeys(let command): ByteString(command.userID)
         case .takeToDevice(let command): ByteString(command.userID)
         case .setCrossSigningKeys(let command): ByteString(command.userID)
@@ -54,12 +54,13 @@ extension Command.Action {
         case .awaitMedia(let command): ByteString(command.userID)
         case .storeMedia(let command): ByteString(command.userID)
         case .setPusher(let command): ByteString(command.userID)
-        case .closeDeskLogin(let command): ByteString(command.userID)
-        case .closeReport, .lockAccount, .setRole, .advanceErasure, .setForeignAccount,
+        case .closeCLILogin(let command): ByteString(command.userID)
+        case .closeReport, .lockAccount, .setRole, .advanceErasure, .setExternalAccount,
             .removeMedia, .quarantineMedia, .notePushed, .removeAlias, .moveAlias, .createKeys,
-            .destroyKeys, .restateKeys, .noteActs, .signCheckpoint, .beginMonth, .setAuditMemo,
-            .countFailures, .deliverMessage, .acknowledgeOutbox, .changeNode, .changeList,
-            .confirmList, .setJoinToken, .setBackupPlan, .recordDrill, .admitNode, .appendRecord:
+            .destroyKeys, .rewrapKeys, .recordAuditEvents, .signCheckpoint, .beginAuditMonth,
+            .setAuditMetadata,
+            .countLoginFailures, .deliverMessage, .acknowledgeOutbox, .changeNode, .changeIPRules,
+            .confirmIPRules, .setJoinToken, .setBackupPlan, .recordDrill, .admitNode, .appendRecord:
             nil
         }
     }

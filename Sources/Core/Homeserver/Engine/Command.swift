@@ -1,27 +1,30 @@
 package import Primitives
 
-/// What somebody wants to happen in one partition. The gateway has parsed and limited it; the
-/// partition's leader decides it against its state.
+/// A request to change the data of one partition.
+///
+/// The gateway has already parsed the request and enforced its limits. The partition's leader
+/// decides it against the current state.
 package struct Command: Hashable, Sendable {
-    /// A retry carries the same value and gets the same answer.
+    /// The idempotency key. A retry carries the same ID and receives the same result.
     package var id: CommandID
-    /// How long the answer is kept, in milliseconds: 24 h for a client's transaction ID,
-    /// 10 min for an ID the gateway minted.
-    package var answerLifetime: UInt64
+    /// The time for which the result is stored, in milliseconds: 24 hours for a client's
+    /// transaction ID, and 10 minutes for an ID that the gateway generated.
+    package var resultLifetime: UInt64
     package var action: Action
 
-    /// What an entry takes in the log beside its content: names, hashes, keys and tags.
-    package static let bytesAround = 1_024
+    /// The approximate size of a log entry apart from its content: names, hashes, keys and
+    /// authentication tags.
+    package static let entryOverheadBytes = 1_024
     package static let clientLifetime: UInt64 = 24 * 3_600 * 1_000
-    package static let mintedLifetime: UInt64 = 10 * 60 * 1_000
+    package static let generatedIDLifetime: UInt64 = 10 * 60 * 1_000
 
-    package init(id: CommandID, answerLifetime: UInt64, action: Action) {
+    package init(id: CommandID, resultLifetime: UInt64, action: Action) {
         self.id = id
-        self.answerLifetime = answerLifetime
+        self.resultLifetime = resultLifetime
         self.action = action
     }
 
-    /// Every kind of command: a table of contents. What a kind does stands in its own file.
+    /// The list of all command kinds. Each payload type implements its behaviour in its own file.
     package enum Action: Hashable, Sendable {
         // Rooms
         case createRoom(CreateRoom)
@@ -40,7 +43,7 @@ package struct Command: Hashable, Sendable {
         case addDevice(AddDevice)
         case renameDevice(RenameDevice)
         case removeDevices(RemoveDevices)
-        case takeUpRenewal(TakeUpRenewal)
+        case confirmRefresh(ConfirmRefresh)
         case setAccountData(SetAccountData)
         case storeFilter(StoreFilter)
         case forgetRoom(ForgetRoom)
@@ -50,14 +53,14 @@ package struct Command: Hashable, Sendable {
         case lockAccount(LockAccount)
         case setRole(SetRole)
         case advanceErasure(AdvanceErasure)
-        case setForeignAccount(SetForeignAccount)
-        case createForeignAccount(CreateForeignAccount)
-        case endPageSessions(EndPageSessions)
+        case setExternalAccount(SetExternalAccount)
+        case createExternalAccount(CreateExternalAccount)
+        case endBrowserSessions(EndBrowserSessions)
         indirect case confirmed(Confirmed)
         case uploadKeys(UploadKeys)
         case claimKeys(ClaimKeys)
         case sendToDevice(SendToDevice)
-        case takeToDevice(TakeToDevice)
+        case takeToDevice(AcknowledgeToDevice)
         case setCrossSigningKeys(SetCrossSigningKeys)
         case addSignatures(AddSignatures)
         case setKeyBackup(SetKeyBackup)
@@ -69,37 +72,37 @@ package struct Command: Hashable, Sendable {
         case removeMedia(RemoveMedia)
         case quarantineMedia(QuarantineMedia)
         case setPusher(SetPusher)
-        case notePushed(NotePushed)
-        // Directory
+        case notePushed(RecordPushProgress)
+        // Room directory
         case reserveAlias(ReserveAlias)
         case removeAlias(RemoveAlias)
         case moveAlias(MoveAlias)
         // Keys
         case createKeys(CreateKeys)
         case destroyKeys(DestroyKeys)
-        case restateKeys(RestateKeys)
-        // The record
+        case rewrapKeys(RewrapKeys)
+        // Audit log
         indirect case audited(Audited)
-        case noteActs(NoteActs)
+        case recordAuditEvents(RecordAuditEvents)
         case signCheckpoint(SignCheckpoint)
-        case beginMonth(BeginMonth)
-        case setAuditMemo(SetAuditMemo)
-        case countFailures(CountFailures)
-        // Between partitions
+        case beginAuditMonth(BeginAuditMonth)
+        case setAuditMetadata(SetAuditMetadata)
+        case countLoginFailures(CountLoginFailures)
+        // Cross-partition messages
         case deliverMessage(DeliverMessage)
         case acknowledgeOutbox(AcknowledgeOutbox)
-        // The cluster
+        // Cluster
         case changeNode(ChangeNode)
-        case changeList(ChangeList)
-        case confirmList(ConfirmList)
-        case approveDeskCode(ApproveDeskCode)
-        case openDeskLogin(OpenDeskLogin)
-        case closeDeskLogin(CloseDeskLogin)
+        case changeIPRules(ChangeIPRules)
+        case confirmIPRules(ConfirmIPRules)
+        case approveDeviceCode(ApproveDeviceCode)
+        case openCLILogin(OpenCLILogin)
+        case closeCLILogin(CloseCLILogin)
         case setJoinToken(SetJoinToken)
         case setBackupPlan(SetBackupPlan)
         case recordDrill(RecordDrill)
         case admitNode(AdmitNode)
-        // The log by itself
+        // Log benchmark
         case appendRecord(AppendRecord)
     }
 }
@@ -122,7 +125,7 @@ extension Command.Action {
         case .addDevice(let command): command
         case .renameDevice(let command): command
         case .removeDevices(let command): command
-        case .takeUpRenewal(let command): command
+        case .confirmRefresh(let command): command
         case .setAccountData(let command): command
         case .storeFilter(let command): command
         case .forgetRoom(let command): command
@@ -132,9 +135,9 @@ extension Command.Action {
         case .lockAccount(let command): command
         case .setRole(let command): command
         case .advanceErasure(let command): command
-        case .setForeignAccount(let command): command
-        case .createForeignAccount(let command): command
-        case .endPageSessions(let command): command
+        case .setExternalAccount(let command): command
+        case .createExternalAccount(let command): command
+        case .endBrowserSessions(let command): command
         case .confirmed(let command): command
         case .uploadKeys(let command): command
         case .claimKeys(let command): command
@@ -156,21 +159,21 @@ extension Command.Action {
         case .moveAlias(let command): command
         case .createKeys(let command): command
         case .destroyKeys(let command): command
-        case .restateKeys(let command): command
+        case .rewrapKeys(let command): command
         case .audited(let command): command
-        case .noteActs(let command): command
+        case .recordAuditEvents(let command): command
         case .signCheckpoint(let command): command
-        case .beginMonth(let command): command
-        case .setAuditMemo(let command): command
-        case .countFailures(let command): command
+        case .beginAuditMonth(let command): command
+        case .setAuditMetadata(let command): command
+        case .countLoginFailures(let command): command
         case .deliverMessage(let command): command
         case .acknowledgeOutbox(let command): command
         case .changeNode(let command): command
-        case .changeList(let command): command
-        case .confirmList(let command): command
-        case .approveDeskCode(let command): command
-        case .openDeskLogin(let command): command
-        case .closeDeskLogin(let command): command
+        case .changeIPRules(let command): command
+        case .confirmIPRules(let command): command
+        case .approveDeviceCode(let command): command
+        case .openCLILogin(let command): command
+        case .closeCLILogin(let command): command
         case .setJoinToken(let command): command
         case .setBackupPlan(let command): command
         case .recordDrill(let command): command
@@ -200,7 +203,7 @@ extension Command.Action {
         case AddDevice.kind: self = .addDevice(try .read(version, from: &reader))
         case RenameDevice.kind: self = .renameDevice(try .read(version, from: &reader))
         case RemoveDevices.kind: self = .removeDevices(try .read(version, from: &reader))
-        case TakeUpRenewal.kind: self = .takeUpRenewal(try .read(version, from: &reader))
+        case ConfirmRefresh.kind: self = .confirmRefresh(try .read(version, from: &reader))
         case SetAccountData.kind: self = .setAccountData(try .read(version, from: &reader))
         case StoreFilter.kind: self = .storeFilter(try .read(version, from: &reader))
         case ForgetRoom.kind: self = .forgetRoom(try .read(version, from: &reader))
@@ -210,16 +213,16 @@ extension Command.Action {
         case LockAccount.kind: self = .lockAccount(try .read(version, from: &reader))
         case SetRole.kind: self = .setRole(try .read(version, from: &reader))
         case AdvanceErasure.kind: self = .advanceErasure(try .read(version, from: &reader))
-        case SetForeignAccount.kind:
-            self = .setForeignAccount(try .read(version, from: &reader))
-        case CreateForeignAccount.kind:
-            self = .createForeignAccount(try .read(version, from: &reader))
-        case EndPageSessions.kind: self = .endPageSessions(try .read(version, from: &reader))
+        case SetExternalAccount.kind:
+            self = .setExternalAccount(try .read(version, from: &reader))
+        case CreateExternalAccount.kind:
+            self = .createExternalAccount(try .read(version, from: &reader))
+        case EndBrowserSessions.kind: self = .endBrowserSessions(try .read(version, from: &reader))
         case Confirmed.kind: self = .confirmed(try .read(version, from: &reader))
         case UploadKeys.kind: self = .uploadKeys(try .read(version, from: &reader))
         case ClaimKeys.kind: self = .claimKeys(try .read(version, from: &reader))
         case SendToDevice.kind: self = .sendToDevice(try .read(version, from: &reader))
-        case TakeToDevice.kind: self = .takeToDevice(try .read(version, from: &reader))
+        case AcknowledgeToDevice.kind: self = .takeToDevice(try .read(version, from: &reader))
         case SetCrossSigningKeys.kind:
             self = .setCrossSigningKeys(try .read(version, from: &reader))
         case AddSignatures.kind: self = .addSignatures(try .read(version, from: &reader))
@@ -232,28 +235,28 @@ extension Command.Action {
         case RemoveMedia.kind: self = .removeMedia(try .read(version, from: &reader))
         case QuarantineMedia.kind: self = .quarantineMedia(try .read(version, from: &reader))
         case SetPusher.kind: self = .setPusher(try .read(version, from: &reader))
-        case NotePushed.kind: self = .notePushed(try .read(version, from: &reader))
+        case RecordPushProgress.kind: self = .notePushed(try .read(version, from: &reader))
         case ReserveAlias.kind: self = .reserveAlias(try .read(version, from: &reader))
         case RemoveAlias.kind: self = .removeAlias(try .read(version, from: &reader))
         case MoveAlias.kind: self = .moveAlias(try .read(version, from: &reader))
         case CreateKeys.kind: self = .createKeys(try .read(version, from: &reader))
         case DestroyKeys.kind: self = .destroyKeys(try .read(version, from: &reader))
-        case RestateKeys.kind: self = .restateKeys(try .read(version, from: &reader))
+        case RewrapKeys.kind: self = .rewrapKeys(try .read(version, from: &reader))
         case Audited.kind: self = .audited(try .read(version, from: &reader))
-        case NoteActs.kind: self = .noteActs(try .read(version, from: &reader))
+        case RecordAuditEvents.kind: self = .recordAuditEvents(try .read(version, from: &reader))
         case SignCheckpoint.kind: self = .signCheckpoint(try .read(version, from: &reader))
-        case BeginMonth.kind: self = .beginMonth(try .read(version, from: &reader))
-        case SetAuditMemo.kind: self = .setAuditMemo(try .read(version, from: &reader))
-        case CountFailures.kind: self = .countFailures(try .read(version, from: &reader))
+        case BeginAuditMonth.kind: self = .beginAuditMonth(try .read(version, from: &reader))
+        case SetAuditMetadata.kind: self = .setAuditMetadata(try .read(version, from: &reader))
+        case CountLoginFailures.kind: self = .countLoginFailures(try .read(version, from: &reader))
         case DeliverMessage.kind: self = .deliverMessage(try .read(version, from: &reader))
         case AcknowledgeOutbox.kind:
             self = .acknowledgeOutbox(try .read(version, from: &reader))
         case ChangeNode.kind: self = .changeNode(try .read(version, from: &reader))
-        case ChangeList.kind: self = .changeList(try .read(version, from: &reader))
-        case ConfirmList.kind: self = .confirmList(try .read(version, from: &reader))
-        case ApproveDeskCode.kind: self = .approveDeskCode(try .read(version, from: &reader))
-        case OpenDeskLogin.kind: self = .openDeskLogin(try .read(version, from: &reader))
-        case CloseDeskLogin.kind: self = .closeDeskLogin(try .read(version, from: &reader))
+        case ChangeIPRules.kind: self = .changeIPRules(try .read(version, from: &reader))
+        case ConfirmIPRules.kind: self = .confirmIPRules(try .read(version, from: &reader))
+        case ApproveDeviceCode.kind: self = .approveDeviceCode(try .read(version, from: &reader))
+        case OpenCLILogin.kind: self = .openCLILogin(try .read(version, from: &reader))
+        case CloseCLILogin.kind: self = .closeCLILogin(try .read(version, from: &reader))
         case SetJoinToken.kind: self = .setJoinToken(try .read(version, from: &reader))
         case SetBackupPlan.kind: self = .setBackupPlan(try .read(version, from: &reader))
         case RecordDrill.kind: self = .recordDrill(try .read(version, from: &reader))
@@ -263,7 +266,7 @@ extension Command.Action {
         }
     }
 
-    package var relieves: Bool { payload.relieves }
+    package var isAllowedOnLowDisk: Bool { payload.isAllowedOnLowDisk }
 
     package var bytesRecorded: Int {
         if case .sendEvent(let send) = self { return send.bytesRecorded }
@@ -271,7 +274,7 @@ extension Command.Action {
     }
 
     package var largestContent: Int {
-        // Asked of every message: without the existential.
+        // This is evaluated for every message, so it avoids the cost of the existential.
         if case .sendEvent(let send) = self { return send.largestContent }
         return payload.largestContent
     }

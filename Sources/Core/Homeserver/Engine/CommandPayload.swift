@@ -1,41 +1,51 @@
 package import AuditLog
 package import Primitives
 
-/// What each kind of command provides: what it asks for, how that is written, and what comes of it.
-/// `decide` runs on the partition's leader; `Command.Action` lists all kinds.
+/// The interface of one kind of command: its parameters, its encoding and its decision logic.
+///
+/// `decide` runs on the partition's leader. `Command.Action` lists all kinds.
 package protocol CommandPayload: Versioned {
-    /// Its number between nodes, for ever (`Specs/Reference/Formats/Commands.md`).
+    /// The number that identifies this kind between nodes. It must never change
+    /// (`Specs/Reference/Formats/Commands.md`).
     static var kind: UInt8 { get }
 
-    /// Whether the answer is kept, so that a retry gets the same. Work of the partitions among
-    /// themselves does without: it is numbered by the outbox, or harmless to repeat.
-    static var isRemembered: Bool { get }
+    /// Whether the result is stored so that a retry receives the same result.
+    ///
+    /// Internal commands between partitions do not need this, because they have an outbox sequence
+    /// number or are safe to repeat.
+    static var storesResult: Bool { get }
 
-    /// Passes however little space there is: the last that somebody can do to get some.
+    /// Whether the command is accepted even when disk space is critical, as a last resort for
+    /// freeing space.
     static var isUrgent: Bool { get }
 
-    /// What it reads of rows that have no overlay: commands that share a scope go one after
-    /// another. Without a default, since a forgotten scope lets two decisions cross.
+    /// The scopes that the command reads from rows without an in-memory overlay of pending changes.
+    /// Commands that share a scope are serialised.
+    ///
+    /// There is no default, because a forgotten scope would allow two decisions to race.
     var scopes: [ByteString] { get }
 
-    /// Scopes whose rows it changes without having read them: it waits for nobody, and whoever reads them waits
-    /// for it.
+    /// The scopes whose rows the command writes without reading them. The command does not wait for
+    /// these scopes, but later commands that read them wait for it.
     var scopesChanged: [ByteString] { get }
 
-    /// Gives space or access back, so it passes when the disk is low, not critical.
-    var relieves: Bool { get }
+    /// Whether the command is accepted when disk space is low but not critical, because it frees
+    /// space or revokes access.
+    var isAllowedOnLowDisk: Bool { get }
 
-    /// Bytes of the largest event content in it. What is too large for an event goes no further
-    /// than the gateway.
+    /// The size in bytes of the largest event content in the command. The gateway rejects content
+    /// that is too large for an event.
     var largestContent: Int { get }
 
-    /// Roughly what it adds to the log, in bytes.
+    /// The approximate number of bytes that the command adds to the log.
     var bytesRecorded: Int { get }
 
-    /// What its line in the record says of it, such as what was before and after. Nothing personal.
+    /// Returns the details for the command's audit entry, such as the values before and after. They
+    /// must not contain personal data.
     func auditDetails(in decider: Decider) throws -> [AuditDetail]
 
-    /// Decides against the leader's state. Facts it returns are taken as appended.
+    /// Decides the command against the leader's state. The decider assumes that the returned facts
+    /// will be appended.
     func decide(
         in decider: inout Decider,
         _ context: DecisionContext
@@ -43,11 +53,11 @@ package protocol CommandPayload: Versioned {
 }
 
 extension CommandPayload {
-    package static var isRemembered: Bool { true }
+    package static var storesResult: Bool { true }
     package static var isUrgent: Bool { false }
     package var scopesChanged: [ByteString] { [] }
-    package var relieves: Bool { false }
+    package var isAllowedOnLowDisk: Bool { false }
     package var largestContent: Int { 0 }
-    package var bytesRecorded: Int { largestContent + Command.bytesAround }
+    package var bytesRecorded: Int { largestContent + Command.entryOverheadBytes }
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] { [] }
 }

@@ -6,46 +6,51 @@ import MatrixRules
 package import Primitives
 package import Projections
 
-/// Decides the commands of one partition on its leader (architecture 2.2). Holds what is decided
-/// and not yet applied beside the rows; a replica that stops leading throws it away.
+/// The leader-side state machine that validates the commands of one partition and turns them into
+/// facts.
+///
+/// In addition to reading the state store, it tracks changes that are decided but not yet applied.
+/// A replica discards these changes when it loses leadership.
 package struct Decider: Sendable {
     package let partition: PartitionID
     package let map: PartitionMap
     package let server: ServerName
-    /// What the leader reads of its own rows.
+    /// The reader for the leader's state store.
     package let rows: StateReader
     let keys: any KeyReader
-    /// Nil until the server's signing key is there.
+    /// The event builder, or nil until the server's signing key is available.
     private var builder: EventBuilder?
     package var random: RandomStream
     package var limits = AccountLimits()
     package var space = StorageSpace.enough
 
-    /// Rooms in memory, advanced by what was appended.
+    /// The cached rooms, including changes that are appended but not yet applied.
     var rooms: [RoomID: RoomHead] = [:]
-    /// Users and aliases that an entry under way changes.
-    var busy: [ByteString: LogIndex] = [:]
-    /// Answers of commands under way.
-    var answers: [CommandID: (answer: CommandAnswer, index: LogIndex)] = [:]
-    /// Events under way, for redactions that follow at once.
-    var eventsUnderWay: [EventID: EventUnderWay] = [:]
-    /// The last message taken of each partition's outbox, and the entry that it is in.
+    /// The scopes, such as users and aliases, that in-flight entries change, with the index of the
+    /// latest such entry.
+    var busyScopes: [ByteString: LogIndex] = [:]
+    /// The results of in-flight commands.
+    var pendingResults: [CommandID: (answer: CommandResult, index: LogIndex)] = [:]
+    /// The in-flight events, so that a redaction that follows immediately can find its target.
+    var inFlightEvents: [EventID: InFlightEvent] = [:]
+    /// The last message accepted from each partition's outbox, and the index of the entry that
+    /// contains it.
     var inbox: [PartitionID: (sequence: UInt64, index: LogIndex)] = [:]
-    var recipients = Recipients()
-    /// Key IDs that are left to give out; nil: as in the rows.
+    var recipients = RecipientCache()
+    /// The key IDs that are still unallocated, or nil if the state store has the current value.
     var keyBlock: KeyBlockRow?
     var nextKeyID: UInt64?
     var lastKeyID: UInt64?
-    var keyIDsMistrustedBelow: UInt64?
+    var untrustedKeyIDsBelow: UInt64?
     var contentKeys: [UInt64: [UInt64: ContentKey]] = [:]
     var contentKeyCount = 0
-    /// Counts calls of `applied`.
+    /// The number of calls to `applied(upTo:)`.
     private(set) var passes = 0
-    /// Counts uses of rooms.
+    /// The number of accesses to cached rooms.
     var uses: UInt64 = 0
 
     package static var roomsMax: Int { 1_024 }
-    /// Bytes that the rooms held take together, roughly.
+    /// The approximate limit on the total size of the cached rooms, in bytes.
     package static var roomBytesMax: Int { 32 << 20 }
     package static var contentKeysMax: Int { 8_192 }
 
@@ -65,69 +70,72 @@ package struct Decider: Sendable {
         self.random = random
     }
 
-    /// Decides one command. Facts it returns are taken as appended at `context.nextIndex`: the
-    /// caller must propose them, or call `reset()`.
+    /// Decides one command.
+    ///
+    /// The decider assumes that the returned facts are appended at `context.nextIndex`. The caller
+    /// must either propose them or call `reset()`.
     package mutating func decide(_ command: Command, _ context: DecisionContext) throws -> Decision
     {
         switch command.action {
-        // The hot kind goes without the existential.
-        case .sendEvent(let send): try carryOut(send, of: command, context)
+        // The most frequent command avoids the cost of the existential.
+        case .sendEvent(let send): try decidePayload(send, of: command, context)
         case .audited(let one):
-            try carryOut(one.action.payload, of: command, with: one.draft, context)
-        default: try carryOut(command.action.payload, of: command, context)
+            try decidePayload(one.action.payload, of: command, with: one.draft, context)
+        default: try decidePayload(command.action.payload, of: command, context)
         }
     }
 
-    private mutating func carryOut<Payload: CommandPayload>(
+    private mutating func decidePayload<Payload: CommandPayload>(
         _ payload: Payload,
         of command: Command,
-        with draft: LineDraft? = nil,
+        with draft: AuditEntryDraft? = nil,
         _ context: DecisionContext
     ) throws -> Decision {
-        if Payload.isRemembered, let known = try earlierAnswer(to: command, context) {
+        if Payload.storesResult, let known = try earlierResult(to: command, context) {
             return known
         }
-        if let refusal = space.refusal(of: payload) { return .rejected(refusal) }
+        if let rejection = space.rejection(of: payload) { return .rejected(rejection) }
         let scopes = payload.scopes
-        if let index = scopes.compactMap({ busy[$0] }).max() { return .wait(until: index) }
-        if let draft, !canSeal(draft) { return .parked }
+        if let index = scopes.compactMap({ busyScopes[$0] }).max() { return .wait(until: index) }
+        if let draft, !canEncrypt(draft) { return .parked }
         let decision = try payload.decide(in: &self, context)
         guard case .append(var facts, let answer) = decision else { return decision }
-        if let draft { facts.append(try line(draft, of: payload, facts, context)) }
-        if Payload.isRemembered {
+        if let draft { facts.append(try auditEntry(draft, of: payload, facts, context)) }
+        if Payload.storesResult {
             facts.append(
-                .commandAnswered(
-                    CommandAnswered(
+                .commandCompleted(
+                    CommandCompleted(
                         command: command.id,
-                        expiresAt: context.recordTime.adding(milliseconds: command.answerLifetime),
-                        answer: answer.encoded
+                        expiresAt: context.logTime.adding(milliseconds: command.resultLifetime),
+                        result: answer.encoded
                     )
                 )
             )
-            answers[command.id] = (answer, context.nextIndex)
+            pendingResults[command.id] = (answer, context.nextIndex)
         }
         for scope in scopes + payload.scopesChanged {
-            busy[scope] = context.nextIndex
-            // A user's scope is their ID.
+            busyScopes[scope] = context.nextIndex
+            // The scope of a user is the user ID.
             recipients.forget(UserID(trusted: scope.raw))
         }
         return .append(facts, answer)
     }
 
-    private func earlierAnswer(
+    private func earlierResult(
         to command: Command,
         _ context: DecisionContext
     ) throws -> Decision? {
-        if let known = answers[command.id] {
+        if let known = pendingResults[command.id] {
             return .repeated(known.answer, after: known.index)
         }
         guard let stored = try rows[rows.keys.commandResult(command.id)],
-            stored.expiresAt >= context.recordTime
+            stored.expiresAt >= context.logTime
         else { return nil }
-        return .repeated(try CommandAnswer(stored.answer), after: .zero)
+        return .repeated(try CommandResult(stored.result), after: .zero)
     }
 
-    /// Builds and signs this server's events; nil while its key is not on this node.
+    /// Returns the builder that creates and signs this server's events, or nil if the signing key
+    /// is not on this node yet.
     mutating func eventBuilder() -> EventBuilder? {
         if builder == nil, let signer = keys.signer {
             builder = EventBuilder(server: server, signingKey: signer)
@@ -135,30 +143,35 @@ package struct Decider: Sendable {
         return builder
     }
 
-    /// Forgets what no longer lies ahead of the rows.
+    /// Discards the in-flight state of all entries up to `index`, which the state store now
+    /// reflects.
     package mutating func applied(upTo index: LogIndex) {
-        if !answers.isEmpty { answers = answers.filter { $0.value.index > index } }
-        if !busy.isEmpty { busy = busy.filter { $0.value > index } }
-        if !eventsUnderWay.isEmpty {
-            eventsUnderWay = eventsUnderWay.filter { $0.value.index > index }
+        if !pendingResults.isEmpty {
+            pendingResults = pendingResults.filter { $0.value.index > index }
+        }
+        if !busyScopes.isEmpty { busyScopes = busyScopes.filter { $0.value > index } }
+        if !inFlightEvents.isEmpty {
+            inFlightEvents = inFlightEvents.filter { $0.value.index > index }
         }
         passes &+= 1
-        forgetRooms(upTo: index)
+        evictRooms(upTo: index)
     }
 
-    /// Forgets everything that is not in rows: on losing the lead, or a refused proposal.
+    /// Discards all pending state that is not in the state store. Call this after losing leadership
+    /// or after a rejected proposal.
     package mutating func reset() {
         rooms = [:]
-        busy = [:]
-        answers = [:]
-        eventsUnderWay = [:]
+        busyScopes = [:]
+        pendingResults = [:]
+        inFlightEvents = [:]
         inbox = [:]
-        recipients = Recipients()
+        recipients = RecipientCache()
         keyBlock = nil
         nextKeyID = nil
         lastKeyID = nil
-        // What was there before a loss does not grow: a block asked for meanwhile is a new one.
-        if keyIDsMistrustedBelow == 0 { keyIDsMistrustedBelow = nil }
+        // A non-zero bound is kept, because the set of IDs from before a data loss does not grow.
+        // Any block requested since then is new.
+        if untrustedKeyIDsBelow == 0 { untrustedKeyIDsBelow = nil }
     }
 
     package mutating func forgetKeys() {

@@ -1,41 +1,45 @@
 package import MatrixModel
 package import Primitives
 
-/// What became of a command.
+/// The outcome of deciding a command.
 package enum Decision: Sendable {
-    /// The client's fault: nothing happened.
+    /// The command is invalid, and nothing changed.
     case rejected(MatrixError)
-    /// Decided before: the same answer, once everything up to `after` is applied.
-    case repeated(CommandAnswer, after: LogIndex)
-    /// To be recorded as one entry; answered when that is applied.
-    case append([Fact], CommandAnswer)
-    /// Depends on a row that an entry under way changes: decide again once that is applied.
+    /// The command was decided earlier. The same result is returned once all entries up to `after`
+    /// are applied.
+    case repeated(CommandResult, after: LogIndex)
+    /// The facts must be appended as one entry. The result is returned once that entry is applied.
+    case append([Fact], CommandResult)
+    /// The command depends on a row that an in-flight entry changes. Decide it again once that
+    /// entry is applied.
     case wait(until: LogIndex)
-    /// No key to give out or to seal with is on this node yet: decide again when keys arrive.
+    /// A key that the command must allocate or encrypt with is not on this node yet. Decide it
+    /// again when keys arrive.
     case parked
 }
 
-/// Everything a decision needs from outside.
+/// The external inputs of a decision: the current time and the log position.
 package struct DecisionContext: Sendable {
     package var now: WallTime
-    /// The same on the scale of records' clocks, which never go back: what a fold will compare.
-    package var recordTime: WallTime
-    /// Index the entry will get if one is appended.
+    /// The current time on the clock of log entries, which never goes backwards. This is the time
+    /// that the projector compares against.
+    package var logTime: WallTime
+    /// The index that the entry receives if one is appended.
     package var nextIndex: LogIndex
-    /// Rows up to here can be read.
+    /// The index of the last entry whose rows are readable.
     package var visible: LogIndex
     package init(
         now: WallTime,
-        recordTime: WallTime,
+        logTime: WallTime,
         nextIndex: LogIndex,
         visible: LogIndex
     ) {
         self.now = now
-        self.recordTime = recordTime
+        self.logTime = logTime
         self.nextIndex = nextIndex
         self.visible = visible
     }
 
-    /// Nothing is under way: the rows say all.
-    var isQuiet: Bool { visible.next == nextIndex }
+    /// Whether no entries are in flight, so that the state store is complete.
+    var isFullyApplied: Bool { visible.next == nextIndex }
 }

@@ -1,9 +1,10 @@
 package import Primitives
 
-/// The body of one log record: the facts of one command, in order.
+/// The codec for the body of a log entry, which contains the facts of one command in order.
 package enum EntryBody {
     package static let version: UInt8 = 1
-    /// Facts of one entry: a user in so many rooms can still change a display name at once.
+    /// The maximum number of facts in one entry. A user in about this many rooms can still change
+    /// their display name in a single entry.
     package static let factsMax = 65_536
 
     package static func encode(_ facts: [Fact]) -> [UInt8] {
@@ -31,7 +32,7 @@ package enum EntryBody {
         return facts
     }
 
-    /// The kind of the first fact, without reading the rest; nil where there is none.
+    /// Returns the kind of the first fact without decoding the rest, or nil if there is no fact.
     package static func firstKind(of bytes: [UInt8]) -> UInt8? {
         var reader = ByteReader(bytes)
         guard (try? reader.u8()) == version, let count = try? reader.count(limit: factsMax),
@@ -40,8 +41,9 @@ package enum EntryBody {
         return try? reader.u8()
     }
 
-    /// Kept when any fact is: one record has one class.
+    /// Returns the retention class of an entry, which is permanent if any of its facts is
+    /// permanent.
     package static func retention(of facts: [Fact]) -> Retention {
-        facts.contains { $0.retention == .kept } ? .kept : .passing
+        facts.contains { $0.retention == .permanent } ? .permanent : .compactable
     }
 }

@@ -1,8 +1,10 @@
 package import Primitives
 
-/// What happened. A decision made once by the leader; every replica folds it the same way and
-/// cannot refuse. Kinds are numbered for ever in `Specs/Reference/Formats/Facts.md`; a kind without a
-/// retention class does not compile.
+/// A domain event: a change that the leader has decided, and that every replica applies identically
+/// and cannot reject.
+///
+/// The kind numbers never change and are listed in `Specs/Reference/Formats/Facts.md`. A kind
+/// without a retention class does not compile.
 package enum Fact: Sendable, Hashable {
     // Rooms
     case roomCreated(RoomCreated)
@@ -18,11 +20,11 @@ package enum Fact: Sendable, Hashable {
     case deviceAdded(DeviceAdded)
     case deviceRenamed(DeviceRenamed)
     case devicesRemoved(DevicesRemoved)
-    case tokensRenewed(TokensRenewed)
+    case tokensRefreshed(TokensRenewed)
     case profileSet(ProfileSet)
     case accountDataSet(AccountDataSet)
     case filterStored(FilterStored)
-    case membershipNoted(MembershipNoted)
+    case membershipChanged(MembershipChanged)
     case roomForgotten(RoomForgotten)
     case loginTokenIssued(LoginTokenIssued)
     case loginTokenSpent(LoginTokenSpent)
@@ -32,7 +34,7 @@ package enum Fact: Sendable, Hashable {
     case accountLocked(AccountLocked)
     case roleSet(RoleSet)
     case erasureSet(ErasureSet)
-    case foreignAccountSet(ForeignAccountSet)
+    case externalAccountSet(ExternalAccountSet)
     case deviceKeysUploaded(DeviceKeysUploaded)
     case keysClaimed(KeysClaimed)
     case toDeviceSent(ToDeviceSent)
@@ -50,42 +52,42 @@ package enum Fact: Sendable, Hashable {
     case mediaQuarantined(MediaQuarantined)
     case pusherSet(PusherSet)
     case eventsPushed(EventsPushed)
-    // Directory
+    // Room directory
     case aliasReserved(AliasReserved)
     case aliasConfirmed(AliasConfirmed)
     case aliasRemoved(AliasRemoved)
-    // The record
-    case auditLineAdded(AuditLineAdded)
+    // Audit log
+    case auditEntryAdded(AuditEntryAdded)
     case checkpointSigned(CheckpointSigned)
-    case monthBegun(MonthBegun)
-    case auditMemoSet(AuditMemoSet)
-    // Between partitions
+    case auditMonthBegun(AuditMonthBegun)
+    case auditMetadataSet(AuditMetadataSet)
+    // Cross-partition messages
     case outboxQueued(OutboxQueued)
     case outboxReceived(OutboxReceived)
     case outboxAcknowledged(OutboxAcknowledged)
     case keyBlockGranted(KeyBlockGranted)
-    case profileSpread(ProfileSpread)
-    case departureAsked(DepartureAsked)
+    case profileUpdateRequested(ProfileUpdateRequested)
+    case leaveRequested(LeaveRequested)
     case deviceListChanged(DeviceListChanged)
     // Keys
     case keysCreated(KeysCreated)
     case keysDestroyed(KeysDestroyed)
     case keyLogBegun(KeyLogBegun)
-    case keysRestated(KeysRestated)
-    // The cluster
+    case keysRewrapped(KeysRewrapped)
+    // Cluster
     case nodeChanged(NodeChanged)
-    case accessListSet(AccessListSet)
-    case listTrialSet(ListTrialSet)
-    case deskCodeSet(DeskCodeSet)
-    case deskLoginsSet(DeskLoginsSet)
+    case ipRulesChanged(IPRulesChanged)
+    case pendingRuleChangeSet(PendingRuleChangeSet)
+    case deviceCodeSet(DeviceCodeSet)
+    case cliLoginsSet(CLILoginsSet)
     case joinTokenSet(JoinTokenSet)
     case backupPlanSet(BackupPlanSet)
     case backupDrilled(BackupDrilled)
     case clusterRestored(ClusterRestored)
-    // The log by itself
+    // Log benchmark
     case recordAppended(RecordAppended)
-    // The command itself
-    case commandAnswered(CommandAnswered)
+    // Command results
+    case commandCompleted(CommandCompleted)
 
     package var payload: any FactPayload {
         switch self {
@@ -101,11 +103,11 @@ package enum Fact: Sendable, Hashable {
         case .deviceAdded(let fact): fact
         case .deviceRenamed(let fact): fact
         case .devicesRemoved(let fact): fact
-        case .tokensRenewed(let fact): fact
+        case .tokensRefreshed(let fact): fact
         case .profileSet(let fact): fact
         case .accountDataSet(let fact): fact
         case .filterStored(let fact): fact
-        case .membershipNoted(let fact): fact
+        case .membershipChanged(let fact): fact
         case .roomForgotten(let fact): fact
         case .loginTokenIssued(let fact): fact
         case .loginTokenSpent(let fact): fact
@@ -115,7 +117,7 @@ package enum Fact: Sendable, Hashable {
         case .accountLocked(let fact): fact
         case .roleSet(let fact): fact
         case .erasureSet(let fact): fact
-        case .foreignAccountSet(let fact): fact
+        case .externalAccountSet(let fact): fact
         case .deviceKeysUploaded(let fact): fact
         case .keysClaimed(let fact): fact
         case .toDeviceSent(let fact): fact
@@ -135,41 +137,41 @@ package enum Fact: Sendable, Hashable {
         case .aliasReserved(let fact): fact
         case .aliasConfirmed(let fact): fact
         case .aliasRemoved(let fact): fact
-        case .auditLineAdded(let fact): fact
+        case .auditEntryAdded(let fact): fact
         case .checkpointSigned(let fact): fact
-        case .monthBegun(let fact): fact
-        case .auditMemoSet(let fact): fact
+        case .auditMonthBegun(let fact): fact
+        case .auditMetadataSet(let fact): fact
         case .outboxQueued(let fact): fact
         case .outboxReceived(let fact): fact
         case .outboxAcknowledged(let fact): fact
         case .keyBlockGranted(let fact): fact
-        case .profileSpread(let fact): fact
-        case .departureAsked(let fact): fact
+        case .profileUpdateRequested(let fact): fact
+        case .leaveRequested(let fact): fact
         case .deviceListChanged(let fact): fact
         case .keysCreated(let fact): fact
         case .keysDestroyed(let fact): fact
         case .keyLogBegun(let fact): fact
-        case .keysRestated(let fact): fact
+        case .keysRewrapped(let fact): fact
         case .nodeChanged(let fact): fact
-        case .accessListSet(let fact): fact
-        case .listTrialSet(let fact): fact
-        case .deskCodeSet(let fact): fact
-        case .deskLoginsSet(let fact): fact
+        case .ipRulesChanged(let fact): fact
+        case .pendingRuleChangeSet(let fact): fact
+        case .deviceCodeSet(let fact): fact
+        case .cliLoginsSet(let fact): fact
         case .joinTokenSet(let fact): fact
         case .backupPlanSet(let fact): fact
         case .backupDrilled(let fact): fact
         case .clusterRestored(let fact): fact
         case .recordAppended(let fact): fact
-        case .commandAnswered(let fact): fact
+        case .commandCompleted(let fact): fact
         }
     }
 
     package func encode(into writer: inout ByteWriter) {
-        // The hot kinds go without the existential.
+        // The most frequent facts avoid the cost of the existential.
         switch self {
-        case .eventAppended(let fact): fact.encodeWhole(into: &writer)
-        case .commandAnswered(let fact): fact.encodeWhole(into: &writer)
-        default: payload.encodeWhole(into: &writer)
+        case .eventAppended(let fact): fact.encodeWithHeader(into: &writer)
+        case .commandCompleted(let fact): fact.encodeWithHeader(into: &writer)
+        default: payload.encodeWithHeader(into: &writer)
         }
     }
 
@@ -189,11 +191,11 @@ package enum Fact: Sendable, Hashable {
         case DeviceAdded.kind: self = .deviceAdded(try read(version, &reader))
         case DeviceRenamed.kind: self = .deviceRenamed(try read(version, &reader))
         case DevicesRemoved.kind: self = .devicesRemoved(try read(version, &reader))
-        case TokensRenewed.kind: self = .tokensRenewed(try read(version, &reader))
+        case TokensRenewed.kind: self = .tokensRefreshed(try read(version, &reader))
         case ProfileSet.kind: self = .profileSet(try read(version, &reader))
         case AccountDataSet.kind: self = .accountDataSet(try read(version, &reader))
         case FilterStored.kind: self = .filterStored(try read(version, &reader))
-        case MembershipNoted.kind: self = .membershipNoted(try read(version, &reader))
+        case MembershipChanged.kind: self = .membershipChanged(try read(version, &reader))
         case RoomForgotten.kind: self = .roomForgotten(try read(version, &reader))
         case LoginTokenIssued.kind: self = .loginTokenIssued(try read(version, &reader))
         case LoginTokenSpent.kind: self = .loginTokenSpent(try read(version, &reader))
@@ -203,7 +205,7 @@ package enum Fact: Sendable, Hashable {
         case AccountLocked.kind: self = .accountLocked(try read(version, &reader))
         case RoleSet.kind: self = .roleSet(try read(version, &reader))
         case ErasureSet.kind: self = .erasureSet(try read(version, &reader))
-        case ForeignAccountSet.kind: self = .foreignAccountSet(try read(version, &reader))
+        case ExternalAccountSet.kind: self = .externalAccountSet(try read(version, &reader))
         case DeviceKeysUploaded.kind: self = .deviceKeysUploaded(try read(version, &reader))
         case KeysClaimed.kind: self = .keysClaimed(try read(version, &reader))
         case ToDeviceSent.kind: self = .toDeviceSent(try read(version, &reader))
@@ -225,39 +227,39 @@ package enum Fact: Sendable, Hashable {
         case AliasReserved.kind: self = .aliasReserved(try read(version, &reader))
         case AliasConfirmed.kind: self = .aliasConfirmed(try read(version, &reader))
         case AliasRemoved.kind: self = .aliasRemoved(try read(version, &reader))
-        case AuditLineAdded.kind: self = .auditLineAdded(try read(version, &reader))
+        case AuditEntryAdded.kind: self = .auditEntryAdded(try read(version, &reader))
         case CheckpointSigned.kind: self = .checkpointSigned(try read(version, &reader))
-        case MonthBegun.kind: self = .monthBegun(try read(version, &reader))
-        case AuditMemoSet.kind: self = .auditMemoSet(try read(version, &reader))
+        case AuditMonthBegun.kind: self = .auditMonthBegun(try read(version, &reader))
+        case AuditMetadataSet.kind: self = .auditMetadataSet(try read(version, &reader))
         case OutboxQueued.kind: self = .outboxQueued(try read(version, &reader))
         case OutboxReceived.kind: self = .outboxReceived(try read(version, &reader))
         case OutboxAcknowledged.kind: self = .outboxAcknowledged(try read(version, &reader))
         case KeyBlockGranted.kind: self = .keyBlockGranted(try read(version, &reader))
-        case ProfileSpread.kind: self = .profileSpread(try read(version, &reader))
-        case DepartureAsked.kind: self = .departureAsked(try read(version, &reader))
+        case ProfileUpdateRequested.kind: self = .profileUpdateRequested(try read(version, &reader))
+        case LeaveRequested.kind: self = .leaveRequested(try read(version, &reader))
         case DeviceListChanged.kind: self = .deviceListChanged(try read(version, &reader))
         case KeysCreated.kind: self = .keysCreated(try read(version, &reader))
         case KeysDestroyed.kind: self = .keysDestroyed(try read(version, &reader))
         case KeyLogBegun.kind: self = .keyLogBegun(try read(version, &reader))
-        case KeysRestated.kind: self = .keysRestated(try read(version, &reader))
+        case KeysRewrapped.kind: self = .keysRewrapped(try read(version, &reader))
         case NodeChanged.kind: self = .nodeChanged(try read(version, &reader))
-        case AccessListSet.kind: self = .accessListSet(try read(version, &reader))
-        case ListTrialSet.kind: self = .listTrialSet(try read(version, &reader))
-        case DeskCodeSet.kind: self = .deskCodeSet(try read(version, &reader))
-        case DeskLoginsSet.kind: self = .deskLoginsSet(try read(version, &reader))
+        case IPRulesChanged.kind: self = .ipRulesChanged(try read(version, &reader))
+        case PendingRuleChangeSet.kind: self = .pendingRuleChangeSet(try read(version, &reader))
+        case DeviceCodeSet.kind: self = .deviceCodeSet(try read(version, &reader))
+        case CLILoginsSet.kind: self = .cliLoginsSet(try read(version, &reader))
         case JoinTokenSet.kind: self = .joinTokenSet(try read(version, &reader))
         case BackupPlanSet.kind: self = .backupPlanSet(try read(version, &reader))
         case BackupDrilled.kind: self = .backupDrilled(try read(version, &reader))
         case ClusterRestored.kind: self = .clusterRestored(try read(version, &reader))
         case RecordAppended.kind: self = .recordAppended(try read(version, &reader))
-        case CommandAnswered.kind: self = .commandAnswered(try read(version, &reader))
+        case CommandCompleted.kind: self = .commandCompleted(try read(version, &reader))
         default: throw .unknownKind(UInt64(kind))
         }
     }
 
     package var retention: Retention {
         switch self {
-        case .eventAppended: .kept
+        case .eventAppended: .permanent
         default: type(of: payload).retention
         }
     }

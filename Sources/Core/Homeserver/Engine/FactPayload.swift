@@ -1,40 +1,45 @@
 package import Primitives
 
-/// How long a record's body lives (architecture 2.1).
+/// The retention class of a fact, which determines how long the body of its log entry is kept.
 package enum Retention: UInt8, Sendable {
-    /// Events and whatever decides who may see them: as long as the room's policy says.
-    case kept = 0
-    /// Only the latest counts: pruned once folding without it gives the same.
-    case passing = 1
+    /// Events, and the facts that determine who may see them. They are kept for as long as the
+    /// room's policy requires.
+    case permanent = 0
+    /// Facts of which only the latest value matters. They can be pruned once a replay without them
+    /// produces the same state.
+    case compactable = 1
 }
 
-/// What each kind of fact provides: its number, its layout, its retention class, and what it does
-/// to rows. `Fact` lists all kinds.
+/// The interface of one kind of fact: its number, its encoding, its retention class and its effect
+/// on the state store. `Fact` lists all kinds.
 package protocol FactPayload: Versioned {
     static var kind: UInt8 { get }
     static var retention: Retention { get }
 
-    /// Changes the partition's rows. Cannot refuse, causes nothing outside, opens and seals
-    /// nothing; sees rows and what was folded before, never a clock.
-    func fold(into rows: inout RowFolder, at place: FactPlace) throws
+    /// Applies the fact to the partition's rows.
+    ///
+    /// An implementation must be deterministic. It must not reject the fact, have external side
+    /// effects, encrypt, decrypt or read a clock. It sees only the rows, including the changes of
+    /// earlier facts.
+    func apply(into rows: inout Projector, at place: FactPosition) throws
 }
 
 extension FactPayload {
-    /// With its kind and version before it, as it stands in an entry.
-    func encodeWhole(into writer: inout ByteWriter) {
+    /// Encodes the fact preceded by its kind and version, as it is stored in a log entry.
+    func encodeWithHeader(into writer: inout ByteWriter) {
         writer.u8(Self.kind)
         writer.u8(Self.version)
         encode(into: &writer)
     }
 }
 
-/// Where in its partition a fact stands.
-package struct FactPlace: Sendable {
-    /// The entry's.
+/// The position of a fact in its partition's log.
+package struct FactPosition: Sendable {
+    /// The index of the entry that contains the fact.
     package var index: LogIndex
-    /// How many events the entry holds before it.
+    /// The number of events that precede the fact in the entry.
     package var ordinal: Int
 
-    /// What an event gets here.
+    /// The stream position that an event at this position receives.
     package var position: StreamPosition { StreamPosition(index, ordinal) }
 }

@@ -1,24 +1,30 @@
 import Encryption
 
-/// Unpredictable bytes for one partition's decisions. The kernel's come in with each turn (`stir`), so that
-/// no two lives of a machine draw the same, a copied memory included; and each draw replaces what it was made
-/// from, so that who reads the memory learns nothing of keys that were made before. The same seed and the
-/// same turns give the same bytes: a simulated run repeats.
+/// A cryptographically secure random generator for the decisions of one partition, based on a
+/// SHA-256 ratchet.
+///
+/// Kernel entropy is mixed in on every scheduler iteration (`reseed`), so two runs of a machine
+/// never produce the same bytes, even if its memory was cloned. Each draw replaces the state that
+/// produced it, so reading the memory reveals nothing about earlier keys. The same seed and the
+/// same entropy produce the same bytes, which makes simulations reproducible.
 package struct RandomStream: Sendable {
     private var state: [UInt8]
-    /// What came in last.
-    private var fresh: [UInt8] = []
+    /// The entropy that was mixed in most recently.
+    private var lastEntropy: [UInt8] = []
 
-    /// - Parameter seed: at least 32 bytes, from the kernel in production.
+    /// Creates a generator.
+    ///
+    /// - Parameter seed: At least 32 bytes, which come from the kernel in production.
     package init(seed: [UInt8]) {
         precondition(seed.count >= 32, "a seed has at least 32 bytes")
         state = Cipher.sha256(seed)
     }
 
-    /// Takes in a turn's own bytes, once.
-    package mutating func stir(_ entropy: [UInt8]) {
-        guard entropy != fresh else { return }
-        fresh = entropy
+    /// Mixes in the entropy of one scheduler iteration. Repeated calls with the same bytes have no
+    /// effect.
+    package mutating func reseed(_ entropy: [UInt8]) {
+        guard entropy != lastEntropy else { return }
+        lastEntropy = entropy
         state = Cipher.sha256(state + entropy)
     }
 

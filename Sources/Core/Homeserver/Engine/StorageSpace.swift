@@ -1,25 +1,29 @@
 package import MatrixModel
 
-/// How much room a node's disk has left for the log: what its partitions still take on as leaders.
+/// The level of free disk space on a node, which determines the commands that its leaders still
+/// accept.
 package enum StorageSpace: Int, Sendable {
     case enough
-    /// Nothing new is recorded, while whatever gives space or access back goes on.
+    /// New data is rejected. Commands that free space or revoke access are still accepted.
     case low
-    /// That is refused as well, but for the closing of accounts: only what partitions owe each other is still
-    /// written.
+    /// Only urgent commands, such as account deactivation, and internal commands between partitions
+    /// are accepted.
     case critical
 
-    func refusal<Payload: CommandPayload>(of payload: Payload) -> MatrixError? {
+    /// Returns the error with which to reject `payload` at this level, or nil if the command is
+    /// accepted.
+    func rejection<Payload: CommandPayload>(of payload: Payload) -> MatrixError? {
         switch self {
         case .enough: return nil
-        case .low where payload.relieves: return nil
+        case .low where payload.isAllowedOnLowDisk: return nil
         case .low, .critical:
-            return Payload.isRemembered && !Payload.isUrgent ? .storageFull : nil
+            return Payload.storesResult && !Payload.isUrgent ? .storageFull : nil
         }
     }
 
-    /// Receipts are wishes of clients, and the next one says the same.
-    package var refusalOfReceipts: MatrixError? { self == .enough ? nil : .storageFull }
+    /// The error with which to reject receipts, or nil. Receipts are safe to reject, because a
+    /// client's next receipt supersedes them.
+    package var receiptRejection: MatrixError? { self == .enough ? nil : .storageFull }
 }
 
 extension MatrixError {

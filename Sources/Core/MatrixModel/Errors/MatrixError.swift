@@ -1,6 +1,7 @@
-/// An answer that refuses a request: code, HTTP status, a sentence for people and the further
-/// keys some codes define (`soft_logout`, `retry_after_ms`, `room_version`, …).
-/// The message is shown to the client: no paths, addresses or other people's data.
+/// A Matrix error response: a code, an HTTP status, a message and any additional fields, such as
+/// `soft_logout` or `retry_after_ms`.
+///
+/// The client sees the message, so it must not contain paths, addresses or other users' data.
 package struct MatrixError: Error, Hashable, Sendable {
     package var code: MatrixErrorCode
     package var status: Int
@@ -19,7 +20,7 @@ package struct MatrixError: Error, Hashable, Sendable {
         self.fields = fields
     }
 
-    /// The body of the answer: `errcode`, `error` and the further fields.
+    /// Writes the response body: `errcode`, `error` and the additional fields.
     package func write(into writer: inout JSONWriter) {
         writer.beginObject()
         writer.member("errcode", code.rawValue)
@@ -63,7 +64,7 @@ extension MatrixError {
         MatrixError(.tooLarge, message)
     }
 
-    /// A cap on what one user may keep.
+    /// Returns the error for exceeding a per-user quota.
     package static func limitReached(_ message: String) -> MatrixError {
         MatrixError(
             .userLimitExceeded,
@@ -72,7 +73,9 @@ extension MatrixError {
         )
     }
 
-    /// - Parameter softLogout: the client may keep its data and log in again.
+    /// Returns the error for an invalid access token.
+    ///
+    /// - Parameter softLogout: Whether the client may keep its data and log in again.
     package static func unknownToken(softLogout: Bool = false) -> MatrixError {
         MatrixError(
             .unknownToken,
@@ -83,7 +86,8 @@ extension MatrixError {
         )
     }
 
-    /// What was asked for is damaged and waits for the operator. Trying again at once is no use.
+    /// The requested data is corrupt until an administrator repairs it. An immediate retry will not
+    /// help.
     package static let outOfService = MatrixError(
         .unknown,
         "The data for this request is unavailable until it is repaired. Contact your server administrator.",
@@ -99,7 +103,7 @@ extension MatrixError {
         )
     }
 
-    /// Text that is no JSON is M_NOT_JSON; JSON that Matrix does not allow is M_BAD_JSON.
+    /// Maps invalid JSON to `M_NOT_JSON`, and valid JSON that Matrix forbids to `M_BAD_JSON`.
     package init(_ error: JSONError) {
         let message = "Invalid JSON: \(error.description)"
         switch error {

@@ -1,5 +1,5 @@
-/// The error codes of the Client-Server API (section "Standard error response" and the
-/// endpoints' own), with the HTTP status each is answered with unless the endpoint says otherwise.
+/// The error codes of the Client-Server API, from "Standard error response" and from individual
+/// endpoints, with their default HTTP statuses.
 package enum MatrixErrorCode: String, Hashable, Sendable, CaseIterable {
     case forbidden = "M_FORBIDDEN"
     case unknownToken = "M_UNKNOWN_TOKEN"
@@ -51,7 +51,7 @@ package enum MatrixErrorCode: String, Hashable, Sendable, CaseIterable {
     case keyTooLarge = "M_KEY_TOO_LARGE"
     case profileTooLarge = "M_PROFILE_TOO_LARGE"
     case unknownDevice = "M_UNKNOWN_DEVICE"
-    /// Sliding sync: the connection's position is not known (any more); begin anew.
+    /// The sliding sync position is unknown or has expired. The client must start a new connection.
     case unknownPosition = "M_UNKNOWN_POS"
 
     case notYetUploaded = "M_NOT_YET_UPLOADED"
@@ -60,7 +60,7 @@ package enum MatrixErrorCode: String, Hashable, Sendable, CaseIterable {
     case connectionFailed = "M_CONNECTION_FAILED"
     case connectionTimeout = "M_CONNECTION_TIMEOUT"
 
-    /// The HTTP status answered with when the endpoint names no other.
+    /// The default HTTP status.
     package var status: Int {
         switch self {
         case .unknownToken, .missingToken, .unauthorized, .userLocked: 401

@@ -1,5 +1,5 @@
-/// An event as clients see it (client-server API, "Room event format"). Writes only: the content
-/// is spliced, never decoded.
+/// An event in the client format (Client-Server API, "Room event format"). It is only encoded: the
+/// content is copied verbatim and never parsed.
 package struct ClientEvent: Sendable {
     package var eventID: EventID
     /// Nil inside `/sync`, where the surrounding object names the room.
@@ -12,7 +12,8 @@ package struct ClientEvent: Sendable {
     package var content: ArraySlice<UInt8>
     /// A JSON object.
     package var unsigned: [UInt8]?
-    /// Room version 11 on keeps this in the content; older clients look for it at the top.
+    /// The redacted event. Since room version 11 it is in the content, but older clients expect it
+    /// at the top level.
     package var redacts: EventID?
 
     package init(
@@ -37,7 +38,9 @@ package struct ClientEvent: Sendable {
         self.redacts = redacts
     }
 
-    /// - Parameter withRoomID: false inside `/sync`.
+    /// Creates the client form of a PDU.
+    ///
+    /// - Parameter withRoomID: False inside `/sync`.
     package init(
         _ pdu: PDU,
         withRoomID: Bool,

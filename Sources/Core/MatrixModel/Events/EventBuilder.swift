@@ -1,4 +1,4 @@
-/// Turns drafts into hashed, identified and signed events of one server.
+/// A builder that hashes and signs event drafts for one server and assigns their IDs.
 package struct EventBuilder: Sendable {
     package let server: ServerName
     package let signingKey: SigningKey
@@ -54,7 +54,7 @@ package struct EventBuilder: Sendable {
         )
     }
 
-    /// The IDs an event would get under different salts.
+    /// Returns a calculator for the IDs that the event would have with different salts.
     package static func trials(
         of draft: EventDraft,
         version: RoomVersion
@@ -79,8 +79,8 @@ package struct EventBuilder: Sendable {
     }
 
     private static func check(_ draft: EventDraft, _ version: RoomVersion) throws(EventError) {
-        let namesItsRoom = version.roomIDIsCreateHash && draft.type == "m.room.create"
-        guard (draft.roomID == nil) == namesItsRoom else { throw .roomIDMismatch }
+        let definesRoomID = version.roomIDIsCreateHash && draft.type == "m.room.create"
+        guard (draft.roomID == nil) == definesRoomID else { throw .roomIDMismatch }
         guard draft.type.utf8.count <= 255 else { throw .fieldTooLong(.type) }
         guard (draft.stateKey?.utf8.count ?? 0) <= 255 else { throw .fieldTooLong(.stateKey) }
         guard draft.sender.raw.utf8.count <= 255 else { throw .fieldTooLong(.sender) }
@@ -95,7 +95,7 @@ package struct EventBuilder: Sendable {
 }
 
 extension PDU {
-    /// Builds and signs in one call; `EventBuilder` when there are many.
+    /// Builds and signs one event. Use `EventBuilder` for many events.
     package static func build(
         _ draft: EventDraft,
         version: RoomVersion,

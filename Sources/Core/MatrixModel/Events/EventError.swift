@@ -1,4 +1,4 @@
-/// Why an event cannot be built, or a PDU cannot be accepted.
+/// An error in building or accepting a PDU.
 package enum EventError: Error, Hashable, Sendable {
     /// The canonical PDU with its signatures is longer than 65,536 bytes.
     case tooLarge(bytes: Int)
@@ -7,11 +7,13 @@ package enum EventError: Error, Hashable, Sendable {
     case tooManyEvents(Field)
     /// Timestamp or depth outside 0 … 2^53−1.
     case outOfRange(Field)
-    /// Only a create event of room version 12 on has no room ID, and it never has one.
+    /// The room ID is wrongly present or absent. It must be absent exactly for create events in
+    /// room version 12 and later.
     case roomIDMismatch
     case badContent(JSONError)
     case signingFailed
 
+    /// The PDU field that an error refers to.
     package enum Field: String, Hashable, Sendable {
         case type, sender, depth
         case roomID = "room_id"

@@ -1,12 +1,12 @@
 import Primitives
 
-/// Writes a PDU's fields straight into canonical JSON: the keys are known, so their order is.
+/// An encoder that writes a PDU directly as canonical JSON.
 ///
-///     auth_events content depth
-///     hashes io.warbler.salt
-///     origin_server_ts prev_events redacts room_id sender signatures state_key type
+/// The keys are fixed, so their order is too: `auth_events`, `content`, `depth`, `hashes`,
+/// `io.warbler.salt`, `origin_server_ts`, `prev_events`, `redacts`, `room_id`, `sender`,
+/// `signatures`, `state_key`, `type`.
 struct EventLayout {
-    /// Without a room ID for a create event that names its room.
+    /// The event's fields. A create event whose hash is the room ID has no room ID here.
     let draft: EventDraft
 
     init(_ draft: EventDraft, in version: RoomVersion) {
@@ -15,18 +15,19 @@ struct EventLayout {
         self.draft = draft
     }
 
-    /// Room for everything but the content.
+    /// The number of bytes to reserve for everything except the content.
     private var overhead: Int {
         640 + 50 * (draft.prevEvents.count + draft.authEvents.count) + draft.type.utf8.count
             + (draft.stateKey?.utf8.count ?? 0)
     }
 
-    /// What the content hash covers: all but `hashes` and `signatures`.
+    /// Returns the input of the content hash: everything except `hashes` and `signatures`.
     func hashed(salt: [UInt8]) -> [UInt8] {
         write(content: draft.content, contentHash: nil, salt: salt, signatures: [])
     }
 
-    /// What signatures and the reference hash cover: the redacted event with its hashes.
+    /// Returns the input of the signatures and the reference hash: the redacted event with its
+    /// hashes.
     func redacted(content: [UInt8], contentHash: [UInt8]) -> [UInt8] {
         var output: [UInt8] = []
         output.reserveCapacity(content.count + overhead)
@@ -50,7 +51,7 @@ struct EventLayout {
         return output
     }
 
-    /// What stands before hashes and salt.
+    /// Writes the fields that precede the hashes and the salt.
     func writeBeginning(content: [UInt8], to output: inout [UInt8]) {
         output.append(ascii: #"{"auth_events":["#)
         write(draft.authEvents, to: &output)
@@ -136,7 +137,7 @@ struct EventLayout {
         output.append(ascii: "}}")
     }
 
-    /// How many bytes `hashes` and one signature add to what `hashed` writes.
+    /// Returns the number of bytes that `hashes` and one signature add to the output of `hashed`.
     static func closingCount(server: ServerName, keyID: String) -> Int {
         #","hashes":{"sha256":""}"#.utf8.count + Base64.encodedCount(32)
             + #","signatures":{"":{"":""}}"#.utf8.count + server.raw.utf8.count

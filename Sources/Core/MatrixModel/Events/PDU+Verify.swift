@@ -2,10 +2,10 @@ import Primitives
 
 extension PDU {
     private func layout(_ version: RoomVersion) -> EventLayout {
-        let namesItsRoom = version.roomIDIsCreateHash && type == "m.room.create"
+        let definesRoomID = version.roomIDIsCreateHash && type == "m.room.create"
         return EventLayout(
             EventDraft(
-                roomID: namesItsRoom ? nil : roomID,
+                roomID: definesRoomID ? nil : roomID,
                 type: type,
                 stateKey: stateKey,
                 sender: sender,
@@ -30,7 +30,7 @@ extension PDU {
         )
     }
 
-    /// What signatures and the event ID cover.
+    /// Returns the bytes that the signatures and the event ID cover.
     package func redactedBytes(version: RoomVersion) throws(JSONError) -> [UInt8] {
         layout(version).redacted(
             content: try version.redactedContent(type: type, content: content),
@@ -38,24 +38,24 @@ extension PDU {
         )
     }
 
-    /// True when content, salt and the other fields are what the content hash was made of.
-    /// False for a redacted event: its ID and signatures still hold.
+    /// Returns whether the content, salt and other fields match the content hash. This is false for
+    /// a redacted event, although its ID and signatures remain valid.
     package func isContentIntact(version: RoomVersion) -> Bool {
         sha256(layout(version).hashed(salt: salt)) == contentHash
     }
 
     /// True when the event ID (and in version 12 a create event's room ID) is the reference hash.
-    package func isIdentifiedRightly(version: RoomVersion) -> Bool {
+    package func hasValidID(version: RoomVersion) -> Bool {
         guard let bytes = try? redactedBytes(version: version) else { return false }
         let expected = EventID(
             referenceHash: sha256(bytes),
             urlSafe: version.eventIDsAreURLSafe
         )
-        let namesItsRoom = version.roomIDIsCreateHash && type == "m.room.create"
-        return eventID == expected && (!namesItsRoom || roomID == RoomID(create: expected))
+        let definesRoomID = version.roomIDIsCreateHash && type == "m.room.create"
+        return eventID == expected && (!definesRoomID || roomID == RoomID(create: expected))
     }
 
-    /// True when `server` signed the event with `keyID` and `key` is its public half.
+    /// Returns whether the event has a signature from `server` and `keyID` that `key` verifies.
     package func isSigned(
         by server: ServerName,
         keyID: String,
@@ -71,8 +71,7 @@ extension PDU {
         return key.isValid(signature.bytes, of: bytes)
     }
 
-    /// The event as it stands after a redaction: stripped content, no salt, the same ID, hash
-    /// and signatures.
+    /// Returns the redacted event: stripped content, no salt, and the same ID, hash and signatures.
     package func redacted(version: RoomVersion) throws(JSONError) -> PDU {
         PDU(
             eventID: eventID,

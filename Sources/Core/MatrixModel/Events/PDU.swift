@@ -1,6 +1,7 @@
-/// An event as servers exchange it (server-server API, "PDUs"), decoded. `unsigned` is no part of
-/// it. The salt is a top-level key of its own, covered by the content hash and stripped by
-/// redaction, so that nobody can confirm a guess at an erased short text (architecture 2.6).
+/// A decoded event in the federation format, without `unsigned` (Server-Server API, "PDUs").
+///
+/// The salt is an extra top-level key that the content hash covers and redaction removes. It
+/// prevents an attacker from confirming a guess of a short erased text.
 package struct PDU: Hashable, Sendable {
     package let eventID: EventID
     package let roomID: RoomID
@@ -12,7 +13,7 @@ package struct PDU: Hashable, Sendable {
     package let depth: Int64
     package let prevEvents: [EventID]
     package let authEvents: [EventID]
-    /// The event this one redacts, where its room's version keeps that beside the content.
+    /// The event that this one redacts, in room versions that store it outside the content.
     package let redacts: EventID?
     /// Canonical JSON object.
     package let content: [UInt8]
@@ -80,7 +81,7 @@ package struct EventSignature: Hashable, Sendable {
 
 /// An event before it is hashed and signed.
 package struct EventDraft: Hashable, Sendable {
-    /// Nil only for a create event of a room named by its create event (room version 12 on).
+    /// Nil only for a create event in room version 12 or later, whose hash is the room ID.
     package var roomID: RoomID?
     package var type: String
     package var stateKey: String?
@@ -90,7 +91,7 @@ package struct EventDraft: Hashable, Sendable {
     package var depth: Int64
     package var prevEvents: [EventID]
     package var authEvents: [EventID]
-    /// The event this one redacts. The content names it too, where newer versions look.
+    /// The event that this one redacts. The content also contains it, for newer room versions.
     package var redacts: EventID?
     /// Must be a canonical JSON object: `JSONView.canonical()` of what the client sent.
     package var content: [UInt8]

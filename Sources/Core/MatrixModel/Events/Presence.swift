@@ -1,17 +1,18 @@
-/// Whether somebody is there (Client-Server API, "Presence"). The more active is the greater one.
+/// A user's presence state (Client-Server API, "Presence"). A more active state compares as
+/// greater.
 package enum Presence: UInt8, Hashable, Comparable, Sendable, CaseIterable {
     case offline = 0
-    /// There, and idle.
+    /// The user is connected but idle.
     case unavailable = 1
     case online = 2
 
-    /// The word in requests and events; nil for any other word.
-    package init?(_ word: String) {
-        guard let known = Self.allCases.first(where: { $0.word == word }) else { return nil }
+    /// Parses the name used in requests and events. Returns nil for an unknown name.
+    package init?(_ name: String) {
+        guard let known = Self.allCases.first(where: { $0.name == name }) else { return nil }
         self = known
     }
 
-    package var word: String {
+    package var name: String {
         switch self {
         case .offline: "offline"
         case .unavailable: "unavailable"
@@ -22,15 +23,15 @@ package enum Presence: UInt8, Hashable, Comparable, Sendable, CaseIterable {
     package static func < (a: Presence, b: Presence) -> Bool { a.rawValue < b.rawValue }
 }
 
-/// Up to where a device was told of others' presence, in the order in which one node's memory heard of it. It is
-/// never logged, and another node goes by the time.
-package struct PresenceMark: Hashable, Sendable {
-    /// Names the memory.
-    package let book: UInt32
-    /// Milliseconds since 1970, or just after.
-    package let stamp: UInt64
-    package init(book: UInt32, stamp: UInt64) {
-        self.book = book
-        self.stamp = stamp
+/// A device's position in the presence updates of one node's in-memory presence table. It is never
+/// written to the log, and other nodes use only its timestamp.
+package struct PresenceCursor: Hashable, Sendable {
+    /// The ID of the presence table that issued the cursor.
+    package let tableID: UInt32
+    /// The time in milliseconds since 1970, possibly slightly later than the real time.
+    package let timestamp: UInt64
+    package init(tableID: UInt32, timestamp: UInt64) {
+        self.tableID = tableID
+        self.timestamp = timestamp
     }
 }

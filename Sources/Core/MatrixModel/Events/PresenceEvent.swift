@@ -1,10 +1,10 @@
-/// `m.presence`, and what `GET /presence/{userId}/status` answers.
+/// An `m.presence` event. Its content is also the response to `GET /presence/{userId}/status`.
 package struct PresenceEvent: Hashable, Sendable {
     package var userID: String
     package var presence: Presence
-    /// Milliseconds since they last did something; nil for not known.
+    /// The milliseconds since the user's last activity, or nil if unknown.
     package var activeAgo: UInt64?
-    /// Empty for none.
+    /// The status message, or an empty string.
     package var status: String
 
     package init(_ userID: String, _ presence: Presence, activeAgo: UInt64?, status: String) {
@@ -16,10 +16,11 @@ package struct PresenceEvent: Hashable, Sendable {
 
     package func writeContent(into writer: inout JSONWriter) {
         writer.beginObject()
-        // Whoever is online did something in the last minutes: nothing more is told of it until that changes.
+        // An online user was active in the last few minutes. No further updates are sent until that
+        // changes.
         if presence == .online { writer.member("currently_active", true) }
         if let activeAgo { writer.member("last_active_ago", Int64(clamping: activeAgo)) }
-        writer.member("presence", presence.word)
+        writer.member("presence", presence.name)
         if !status.isEmpty { writer.member("status_msg", status) }
         writer.endObject()
     }

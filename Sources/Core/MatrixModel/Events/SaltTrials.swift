@@ -1,14 +1,16 @@
 import Crypto
 
-/// The IDs that one event gets under different salts: to find one for a create event whose hash,
-/// the room ID, falls into a wanted partition. What stands before the salt, the whole content
-/// included, is hashed once, so that a try costs the same however long the content is.
+/// A calculator for the IDs that one event has with different salts. It is used to find a create
+/// event whose room ID maps to a given partition.
+///
+/// The bytes before the salt, including the content, are hashed once, so the cost of an attempt
+/// does not depend on the content's length.
 package struct SaltTrials {
     private let whole: Text
     private let redacted: Text
     private let isURLSafe: Bool
 
-    /// A text whose middle varies.
+    /// A hash input with a fixed prefix and suffix and a variable middle.
     private struct Text {
         let beginning: SHA256
         let end: [UInt8]

@@ -1,16 +1,16 @@
 import Crypto
 import Primitives
 
-/// This server's Ed25519 key and the identifier others look it up by.
+/// This server's Ed25519 signing key and its key ID.
 package struct SigningKey: Sendable {
     /// `ed25519:version`.
     package let keyID: String
     private let key: Curve25519.Signing.PrivateKey
 
-    /// - Parameters:
-    ///   - version: what follows `ed25519:`; letters, digits and underscores.
-    ///   - seed: 32 bytes from a secure source.
-    /// - Returns: nil for another length or a version outside the grammar.
+    /// Creates a key, or returns nil if the seed's length or the version is invalid.
+    ///
+    /// - Parameter version: The part after `ed25519:`, made of letters, digits and underscores.
+    /// - Parameter seed: 32 bytes from a secure random source.
     package init?(version: String, seed: [UInt8]) {
         guard seed.count == 32, !version.isEmpty, version.utf8.allSatisfy(Self.isVersionByte),
             let key = try? Curve25519.Signing.PrivateKey(rawRepresentation: seed)
@@ -22,7 +22,8 @@ package struct SigningKey: Sendable {
     /// 32 bytes.
     package var publicKey: [UInt8] { Array(key.publicKey.rawRepresentation) }
 
-    /// 64 bytes. The same message gives the same signature (RFC 8032), but on Apple platforms.
+    /// Returns a 64-byte signature. Signatures are deterministic (RFC 8032), except on Apple
+    /// platforms.
     package func sign(_ message: [UInt8]) throws(EventError) -> [UInt8] {
         do {
             return Array(try key.signature(for: message))
@@ -42,16 +43,16 @@ package struct SigningKey: Sendable {
 }
 
 extension SigningKey: CustomStringConvertible, CustomReflectable {
-    /// The identifier only: the key must not reach a log by way of a description.
+    /// The key ID only, so that the key cannot reach a log.
     package var description: String { keyID }
     package var customMirror: Mirror { Mirror(self, children: ["keyID": keyID]) }
 }
 
-/// The public half of somebody's Ed25519 key.
+/// An Ed25519 public key.
 package struct VerifyKey: Sendable {
     private let key: Curve25519.Signing.PublicKey
 
-    /// - Returns: nil when the bytes are not 32.
+    /// Returns nil unless `bytes` is a 32-byte key.
     package init?(_ bytes: [UInt8]) {
         guard bytes.count == 32,
             let key = try? Curve25519.Signing.PublicKey(rawRepresentation: bytes)
@@ -64,7 +65,7 @@ package struct VerifyKey: Sendable {
     }
 }
 
-/// SHA-256 of bytes, 32 bytes.
+/// Returns the 32-byte SHA-256 digest.
 package func sha256(_ bytes: [UInt8]) -> [UInt8] {
     var hash = SHA256()
     bytes.withUnsafeBytes { hash.update(bufferPointer: $0) }
@@ -78,7 +79,7 @@ package enum JSONSigning {
         try object.canonical(omitting: ["signatures", "unsigned"])
     }
 
-    /// True when the object carries a signature of `name` with `keyID` that `key` made.
+    /// Returns whether the object has a signature from `name` and `keyID` that `key` verifies.
     package static func isSigned(
         _ object: JSONView,
         by name: String,

@@ -1,7 +1,7 @@
 import Primitives
 
-/// The place a state event fills: its type and state key, compared byte by byte. A dictionary
-/// keyed by `String`s would take two spellings of one character for the same key.
+/// The type and state key that identify a piece of room state. They are compared byte by byte,
+/// because `String` treats canonically equivalent Unicode as equal.
 package struct StateSlot: Hashable, Comparable, Sendable, CustomStringConvertible {
     package let type: String
     package let key: String
@@ -30,6 +30,6 @@ package struct StateSlot: Hashable, Comparable, Sendable, CustomStringConvertibl
 }
 
 extension PDU {
-    /// Nil for an event that is no state.
+    /// The event's type and state key, or nil if it is not a state event.
     package var stateSlot: StateSlot? { stateKey.map { StateSlot(type, $0) } }
 }

@@ -1,7 +1,7 @@
 import Primitives
 
-/// Names one device of one user. Opaque: 1 to 255 bytes without control characters, because
-/// devices are listed to people and to logs.
+/// The opaque ID of one of a user's devices. It has 1 to 255 bytes and no control characters,
+/// because it is displayed and logged.
 package struct DeviceID: MatrixIdentifier {
     package let raw: String
 

@@ -1,7 +1,7 @@
 import Primitives
 
-/// `$` and the reference hash in base64, from room version 4 on in the URL-safe alphabet. Other texts
-/// that begin with `$` are accepted too: they name events nobody has.
+/// An event ID: `$` and the reference hash in Base64, which is URL-safe since room version 4. Other
+/// strings that begin with `$` are accepted but match no event.
 package struct EventID: MatrixIdentifier {
     package let raw: String
 
@@ -14,9 +14,10 @@ package struct EventID: MatrixIdentifier {
 
     package init(trusted text: String) { raw = text }
 
-    /// - Parameters:
-    ///   - referenceHash: 32 bytes.
-    ///   - isURLSafe: as the room's version has it.
+    /// Creates the ID from a reference hash.
+    ///
+    /// - Parameter referenceHash: The 32-byte hash.
+    /// - Parameter isURLSafe: Whether the room version uses URL-safe Base64.
     package init(referenceHash: [UInt8], urlSafe isURLSafe: Bool = true) {
         precondition(referenceHash.count == 32, "a reference hash is a SHA-256")
         var text: [UInt8] = [UInt8(ascii: "$")]
@@ -25,7 +26,7 @@ package struct EventID: MatrixIdentifier {
         raw = String(decoding: text, as: UTF8.self)
     }
 
-    /// The 32 bytes of the hash; nil when the ID is not one.
+    /// The 32-byte reference hash, or nil if the ID is not a hash.
     package var referenceHash: [UInt8]? {
         let text = raw.utf8.dropFirst()
         guard text.count == Base64.encodedCount(32) else { return nil }

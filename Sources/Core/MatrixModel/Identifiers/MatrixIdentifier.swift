@@ -1,7 +1,7 @@
 package import Primitives
 
 extension String {
-    /// What follows the first byte, which is an ASCII sigil.
+    /// The text after the first byte, which is an ASCII sigil.
     var withoutSigil: Substring { self[utf8.index(after: startIndex)...] }
 }
 
@@ -17,8 +17,8 @@ package protocol MatrixIdentifier: ByteStringRepresentable {
 package let identifierBytesMax = 255
 
 extension UnsafeBufferPointer<UInt8> {
-    /// Where the colon of `&localpart:domain` stands; nil when the text is too long, begins with
-    /// another sigil, has a NUL in the localpart or no server name after the colon.
+    /// Returns the index of the colon in `&localpart:domain`. Returns nil if the text is too long,
+    /// has another sigil, has a NUL in the localpart or lacks a valid server name.
     func colonOfIdentifier(sigil: UInt8) -> Int? {
         guard count <= identifierBytesMax, first == sigil,
             let colon = firstIndex(of: UInt8(ascii: ":")), !self[..<colon].contains(0),
@@ -31,6 +31,6 @@ extension UnsafeBufferPointer<UInt8> {
 /// The two parts of a checked `&localpart:domain`; nil when there is no colon.
 func splitIdentifier(_ text: String) -> (localpart: Substring, server: Substring)? {
     guard let colon = text.utf8.firstIndex(of: UInt8(ascii: ":")) else { return nil }
-    // Not `dropFirst`: a combining mark after the sigil would go with it.
+    // `dropFirst` would also remove a combining mark that follows the sigil.
     return (text.withoutSigil[..<colon], text[text.utf8.index(after: colon)...])
 }

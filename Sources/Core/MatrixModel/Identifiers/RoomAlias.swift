@@ -1,6 +1,7 @@
 import Primitives
 
-/// `#localpart:server`: any code point in the localpart but `:` and NUL, at least one.
+/// A room alias, `#localpart:server`. The localpart is not empty and may contain any code point
+/// except `:` and NUL.
 package struct RoomAlias: MatrixIdentifier {
     package let raw: String
 

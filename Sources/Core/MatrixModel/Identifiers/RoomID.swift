@@ -1,7 +1,7 @@
 import Primitives
 
-/// `!opaque:server` (room versions up to 11) or `!hash` (12 on: the create event's reference
-/// hash in URL-safe base64, 43 characters, no domain).
+/// A room ID. It is `!opaque:server` up to room version 11. Since version 12 it is `!` and the
+/// create event's reference hash in 43 characters of URL-safe Base64.
 package struct RoomID: MatrixIdentifier {
     package let raw: String
 
@@ -22,12 +22,12 @@ package struct RoomID: MatrixIdentifier {
     /// The ID of a room whose create event has this ID (room version 12 on).
     package init(create event: EventID) { raw = "!" + event.raw.withoutSigil }
 
-    /// Nil for a room named by its create event.
+    /// The server name, or nil if the ID is a hash.
     package var serverName: Substring? { splitIdentifier(raw)?.server }
 
     package var server: ServerName? { serverName.map { ServerName(trusted: String($0)) } }
 
-    /// What follows the sigil, up to the domain if there is one.
+    /// The text between the sigil and the server name, if any.
     package var opaque: Substring { splitIdentifier(raw)?.localpart ?? raw.withoutSigil }
 
     /// True when the ID is a hash (room version 12 on).

@@ -1,6 +1,7 @@
 import Primitives
 
-/// `hostname [":" port]`, case-sensitive (appendices, "Server Name").
+/// A case-sensitive server name of the form `hostname [":" port]` (Matrix appendices, "Server
+/// Name").
 package struct ServerName: MatrixIdentifier {
     package let raw: String
 
@@ -12,7 +13,7 @@ package struct ServerName: MatrixIdentifier {
 
     package init(trusted text: String) { raw = text }
 
-    /// Without the port; an IPv6 address keeps its brackets.
+    /// The host without the port. An IPv6 address keeps its brackets.
     package var hostname: Substring { raw.prefix(hostCount) }
 
     package var port: UInt16? { UInt16(raw.dropFirst(hostCount + 1)) }
@@ -22,7 +23,7 @@ package struct ServerName: MatrixIdentifier {
         return text.withUTF8 { Self.hostCount($0) }
     }
 
-    /// How many bytes come before the port's colon.
+    /// Returns the length of the host in bytes.
     private static func hostCount(_ text: UnsafeBufferPointer<UInt8>) -> Int {
         if text.first == UInt8(ascii: "["), let bracket = text.firstIndex(of: UInt8(ascii: "]")) {
             return bracket + 1
@@ -56,7 +57,7 @@ package struct ServerName: MatrixIdentifier {
         }
     }
 
-    /// Nothing, or a colon and one to five digits.
+    /// Returns whether `text` is empty, or is a colon followed by one to five digits.
     private static func isPort(_ text: Slice<UnsafeBufferPointer<UInt8>>) -> Bool {
         if text.isEmpty { return true }
         let digits = text.dropFirst()

@@ -1,7 +1,9 @@
 import Primitives
 
-/// `@localpart:server`. Any historical localpart is accepted (every code point but `:` and NUL,
-/// also none); `isCompliant` and `isHistorical` tell them apart (appendices, "User Identifiers").
+/// A user ID, `@localpart:server` (Matrix appendices, "User Identifiers").
+///
+/// Historical localparts are accepted: they may be empty and may contain any code point except `:`
+/// and NUL. `isCompliant` and `isHistorical` classify them.
 package struct UserID: MatrixIdentifier {
     package let raw: String
 
@@ -15,7 +17,8 @@ package struct UserID: MatrixIdentifier {
 
     package init(trusted text: String) { raw = text }
 
-    /// An ID for a new account: only the characters of today's grammar, at least one.
+    /// Creates the ID of a new account. Returns nil unless the localpart follows the current
+    /// grammar.
     package init?(new localpart: String, on server: ServerName) {
         let text = "@\(localpart):\(server.raw)"
         guard Self.isNewLocalpart(localpart[...]), text.utf8.count <= identifierBytesMax else {
@@ -30,10 +33,11 @@ package struct UserID: MatrixIdentifier {
 
     package var server: ServerName { ServerName(trusted: String(serverName)) }
 
-    /// Within today's grammar: `a-z 0-9 . _ = - / +`, not empty.
+    /// Whether the localpart follows the current grammar: one or more of `a-z 0-9 . _ = - / +`.
     package var isCompliant: Bool { Self.isNewLocalpart(localpart) }
 
-    /// Outside today's grammar but of visible ASCII, so still shown to clients everywhere.
+    /// Whether the localpart violates the current grammar but is visible ASCII. Clients still see
+    /// such IDs everywhere.
     package var isHistorical: Bool {
         !isCompliant && !localpart.isEmpty && localpart.utf8.allSatisfy { (0x21...0x7E) ~= $0 }
     }

@@ -1,28 +1,30 @@
 import Primitives
 
-/// Tests on eight bytes at once. Bit 7 of a byte in the result marks that byte; marks above the
-/// lowest one may be wrong, the lowest never is.
+/// SWAR (SIMD within a register) tests on eight bytes at once.
+///
+/// Bit 7 of each result byte flags a match. The lowest flag is always correct, but higher ones can
+/// be false positives.
 enum ByteMask {
     @inline(__always)
-    private static func spread(_ byte: UInt8) -> UInt64 { UInt64(byte) &* 0x0101_0101_0101_0101 }
+    private static func broadcast(_ byte: UInt8) -> UInt64 { UInt64(byte) &* 0x0101_0101_0101_0101 }
 
     @inline(__always)
     private static func below(_ word: UInt64, _ byte: UInt8) -> UInt64 {
-        (word &- spread(byte)) & ~word
+        (word &- broadcast(byte)) & ~word
     }
 
     @inline(__always)
     private static func escapes(_ word: UInt64) -> UInt64 {
-        below(word ^ spread(0x22), 1) | below(word ^ spread(0x5C), 1) | below(word, 0x20)
+        below(word ^ broadcast(0x22), 1) | below(word ^ broadcast(0x5C), 1) | below(word, 0x20)
     }
 
-    /// Quotes, backslashes, control characters and bytes outside ASCII.
+    /// Flags quotes, backslashes, control characters and non-ASCII bytes.
     @inline(__always)
-    static func notPlainText(_ word: UInt64) -> UInt64 { (escapes(word) | word) & spread(0x80) }
+    static func notPlainText(_ word: UInt64) -> UInt64 { (escapes(word) | word) & broadcast(0x80) }
 
-    /// Quotes, backslashes and control characters.
+    /// Flags quotes, backslashes and control characters.
     @inline(__always)
-    static func mustEscape(_ word: UInt64) -> UInt64 { escapes(word) & spread(0x80) }
+    static func mustEscape(_ word: UInt64) -> UInt64 { escapes(word) & broadcast(0x80) }
 }
 
 extension RawSpan {
@@ -65,7 +67,7 @@ extension RawSpan {
         return true
     }
 
-    /// Appends what a string's checked bytes say, escapes resolved.
+    /// Appends the bytes of a validated string with its escapes resolved.
     func unescape(_ range: Range<Int>, into output: inout [UInt8]) {
         var cursor = range.lowerBound
         while cursor < range.upperBound {
@@ -98,7 +100,7 @@ extension RawSpan {
         (0..<4).reduce(0) { $0 << 4 | UInt32(hexDigit(byte(start + $1)) ?? 0) }
     }
 
-    /// The value of a number's checked bytes; infinite when it is too large for a `Double`.
+    /// Returns the value of a validated number, or infinity if it is too large for a `Double`.
     func double(_ range: Range<Int>) -> Double {
         let text = String(unsafeUninitializedCapacity: range.count) { buffer in
             for offset in 0..<range.count { buffer[offset] = byte(range.lowerBound + offset) }
@@ -107,8 +109,8 @@ extension RawSpan {
         return Double(text) ?? .infinity
     }
 
-    /// The exact value of a number's checked bytes when it is an integer within ±(2^53−1)
-    /// written without a fraction. `1e10` is one (the specification's example), `1.0` is not.
+    /// Returns the exact value of a validated number if it is an integer within ±(2^53−1) written
+    /// without a fraction. `1e10` qualifies, as in the specification's example, but `1.0` does not.
     func integer(_ range: Range<Int>) -> Int64? {
         var cursor = range.lowerBound
         let negative = byte(cursor) == UInt8(ascii: "-")

@@ -1,10 +1,13 @@
 extension JSONView {
-    /// Canonical JSON (Matrix appendices, "Canonical JSON"): keys by code point, no white space,
-    /// shortest escapes, integers within ±(2^53−1) only. `-0` becomes 0 and `1e10` 10000000000,
-    /// as in the specification's examples.
-    /// - Parameter isStrict: false where a room's version lets any number stand. It is written so that
-    ///   other servers, who read and write it again, get the same bytes.
-    /// - Throws: `notCanonical` for any other number, if that matters.
+    /// Returns the value as canonical JSON (Matrix appendices, "Canonical JSON").
+    ///
+    /// Keys are sorted by code point, white space is removed, escapes are minimal and numbers are
+    /// integers within ±(2^53−1). `-0` becomes 0 and `1e10` becomes 10000000000, as in the
+    /// specification's examples.
+    ///
+    /// - Parameter isStrict: False if the room version allows any number. Such numbers are written
+    ///   so that other servers get the same bytes when they re-encode them.
+    /// - Throws: `notCanonical` for any other number in strict mode.
     package func canonical(strict isStrict: Bool = true) throws(JSONError) -> [UInt8] {
         var output: [UInt8] = []
         output.reserveCapacity(rawBytes.count)
@@ -20,8 +23,9 @@ extension JSONView {
         try writer.write(index, to: &output)
     }
 
-    /// The object in canonical form without some of its members: what is hashed and signed.
-    /// - Throws: `notAnObject`, or `notCanonical`.
+    /// Returns the object as canonical JSON without the given members, for hashing and signing.
+    ///
+    /// - Throws: `notAnObject` or `notCanonical`.
     package func canonical(omitting omitted: [StaticString]) throws(JSONError) -> [UInt8] {
         guard isObject else { throw .notAnObject }
         var output: [UInt8] = []
@@ -32,11 +36,12 @@ extension JSONView {
         return output
     }
 
-    /// True only when `rawBytes` is the canonical form. False does not prove the contrary: an
-    /// object with an escaped key is never taken for canonical.
+    /// Whether `rawBytes` is known to be canonical. An object with an escaped key gives false even
+    /// if it is canonical.
     package var isCanonical: Bool { node.flags.contains(.canonical) }
 }
 
+/// An encoder from a parsed tape to canonical JSON.
 private struct CanonicalWriter {
     let tape: JSONTape
     let isStrict: Bool
@@ -128,7 +133,8 @@ private struct CanonicalWriter {
         .map(\.key)
     }
 
-    /// Insertion sort while there are few: most objects have, and it allocates nothing.
+    /// Uses insertion sort for small objects, which are the common case, because it does not
+    /// allocate.
     private func sort(_ keys: inout [Int], by precedes: (Int, Int) -> Bool) {
         guard keys.count <= 12 else { return keys.sort(by: precedes) }
         for position in keys.indices.dropFirst() {

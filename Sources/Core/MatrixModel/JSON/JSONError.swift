@@ -1,6 +1,6 @@
 import Primitives
 
-/// Why bytes are not acceptable JSON. Offsets count bytes from the start of the input.
+/// An error in parsing or canonicalising JSON. Offsets are in bytes from the start of the input.
 package enum JSONError: Error, Hashable, Sendable {
     case tooLarge(limit: Int)
     case tooDeep(limit: Int)
@@ -16,9 +16,9 @@ package enum JSONError: Error, Hashable, Sendable {
     case invalidNumber(at: Int)
     case duplicateKey(at: Int)
     case trailingBytes(at: Int)
-    /// The number has a fraction or is outside ±(2^53−1): canonical JSON cannot hold it.
+    /// The number has a fraction or is outside ±(2^53−1), so canonical JSON cannot represent it.
     case notCanonical(at: Int)
-    /// A JSON object was needed here.
+    /// The value must be a JSON object.
     case notAnObject
 }
 
@@ -46,13 +46,14 @@ extension JSONError: CustomStringConvertible {
     }
 }
 
-/// What a parse may cost. Beyond a limit it throws and has spent time linear in the limit.
+/// The resource limits for parsing. Input that exceeds a limit is rejected in time linear in the
+/// limit.
 package struct JSONLimits: Hashable, Sendable {
-    /// Longest accepted input.
+    /// The maximum input length in bytes.
     package var bytes: Int
-    /// Most arrays and objects inside one another; `[]` is one level.
+    /// The maximum nesting depth. `[]` has depth 1.
     package var depth: Int
-    /// Most values, keys included.
+    /// The maximum number of values, including keys.
     package var values: Int
     /// Whether strings and keys must respect `CombiningMarks.runLimit`. Only `stored` disables this.
     private(set) var limitsCombiningMarks = true
@@ -63,17 +64,18 @@ package struct JSONLimits: Hashable, Sendable {
         self.values = values
     }
 
-    /// The deepest that anything of a client may be nested, whatever the configuration says.
+    /// The maximum nesting depth of client input, regardless of the configuration.
     package static let acceptedDepthMax = 128
 
-    /// For a text of a client: never so deep that it could not be read again once it is stored.
+    /// Returns limits for client input. The depth is capped so that the value can be parsed again
+    /// after it is stored.
     package static func accepted(bytes: Int, depth: Int) -> JSONLimits {
         JSONLimits(bytes: bytes, depth: min(depth, acceptedDepthMax))
     }
 
-    /// For what was checked when it came in. Twice as deep and far larger than what is accepted,
-    /// for what is stored wraps it (rules in rule sets, tags in lists, content in events): it must
-    /// always be read again.
+    /// The limits for JSON that was validated on input and must always be readable again. They are
+    /// much higher than the input limits, because storage nests values: rules in rule sets, tags in
+    /// lists and content in events.
     package static let stored: JSONLimits = {
         var limits = JSONLimits(bytes: 1 << 26, depth: 2 * acceptedDepthMax, values: 1 << 24)
         limits.limitsCombiningMarks = false

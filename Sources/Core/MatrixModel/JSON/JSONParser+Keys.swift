@@ -1,9 +1,9 @@
 extension JSONParser {
-    /// Keys up to this many are compared each with each; more are sorted.
+    /// The largest number of keys that are compared pairwise. More keys are sorted first.
     private static var fewKeys: Int { 12 }
 
-    /// Called for objects whose keys do not ascend; those that do cannot repeat a key.
-    func refuseDuplicates(in object: Int, _ bytes: Span<UInt8>) throws(JSONError) {
+    /// Throws if an object repeats a key. Only objects with unsorted keys need this check.
+    func rejectDuplicates(in object: Int, _ bytes: Span<UInt8>) throws(JSONError) {
         var keys: [JSONNode] = []
         var escaped = false
         var index = object + 1
@@ -14,7 +14,7 @@ extension JSONParser {
         }
         let raw = bytes.bytes
         if escaped {
-            try refuseDuplicates(unescaping: keys, raw)
+            try rejectDuplicates(unescaping: keys, raw)
         } else if keys.count <= Self.fewKeys {
             for later in 1..<max(keys.count, 1) {
                 for earlier in 0..<later where raw.equal(keys[earlier].range, keys[later].range) {
@@ -30,7 +30,7 @@ extension JSONParser {
         }
     }
 
-    private func refuseDuplicates(
+    private func rejectDuplicates(
         unescaping keys: [JSONNode],
         _ raw: RawSpan
     ) throws(JSONError) {

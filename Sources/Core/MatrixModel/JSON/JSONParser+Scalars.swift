@@ -1,7 +1,8 @@
 import Primitives
 
 extension JSONParser {
-    /// A string from its opening quote on. Eight bytes at a time until something needs a look.
+    /// Parses a string from its opening quote, scanning eight bytes at a time up to the next
+    /// special byte.
     mutating func string(_ bytes: Span<UInt8>) throws(JSONError) {
         let start = position + 1
         let count = bytes.count
@@ -83,7 +84,9 @@ extension JSONParser {
         return start + length
     }
 
-    /// - Parameter regular: becomes false when canonical JSON would not write this escape so.
+    /// Validates the escape at `start` and returns the offset after it.
+    ///
+    /// - Parameter regular: Set to false if canonical JSON would write the character differently.
     private func afterEscape(
         _ bytes: Span<UInt8>,
         at start: Int,
@@ -121,7 +124,7 @@ extension JSONParser {
         }
     }
 
-    /// The four hexadecimal digits of the `\u` at `start`.
+    /// Returns the UTF-16 code unit of the `\u` escape at `start`.
     private func codeUnit(_ bytes: Span<UInt8>, at start: Int) throws(JSONError) -> UInt32 {
         guard start + 6 <= bytes.count else { throw .truncated }
         var unit: UInt32 = 0
@@ -134,7 +137,7 @@ extension JSONParser {
         return unit
     }
 
-    /// Longest number: no float needs more, and nobody counts that far.
+    /// The maximum length of a number in bytes, which is enough for any practical value.
     private static var numberBytesMax: Int { 64 }
 
     mutating func number(_ bytes: Span<UInt8>) throws(JSONError) {

@@ -1,11 +1,12 @@
-/// One pass over the bytes into a flat tape of nodes. Everything is checked here, so that
-/// reading later cannot fail. Cost is linear in the input, but for sorting the keys of
-/// large unsorted objects.
+/// A single-pass JSON parser that produces a flat tape of nodes.
+///
+/// It validates everything, so later reads cannot fail. It takes linear time, except for sorting
+/// the keys of large unsorted objects.
 struct JSONParser {
     private(set) var nodes: [JSONNode] = []
     var position = 0
-    /// Grows with each thing that canonical JSON would write otherwise. A container at whose end
-    /// it stands where it stood at the start is canonical as it is.
+    /// The number of deviations from canonical JSON so far. A container is canonical if the count
+    /// does not change while it is parsed.
     var irregularities = 0
     let limits: JSONLimits
 
@@ -97,7 +98,7 @@ struct JSONParser {
                 skipWhitespace(bytes)
                 try value(bytes, depth: depth)
                 skipWhitespace(bytes)
-            } while try another(before: UInt8(ascii: "]"), bytes)
+            } while try consumeSeparator(before: UInt8(ascii: "]"), bytes)
         }
         close(index, irregularities == before ? .canonical : [])
     }
@@ -134,20 +135,20 @@ struct JSONParser {
                 skipWhitespace(bytes)
                 try value(bytes, depth: depth)
                 skipWhitespace(bytes)
-            } while try another(before: UInt8(ascii: "}"), bytes)
+            } while try consumeSeparator(before: UInt8(ascii: "}"), bytes)
         }
         if !sorted {
             irregularities += 1
-            try refuseDuplicates(in: index, bytes)
+            try rejectDuplicates(in: index, bytes)
         }
         var flags: JSONNode.Flags = sorted ? .sorted : []
         if irregularities == before { flags.insert(.canonical) }
         close(index, flags)
     }
 
-    /// Takes a comma (true) or the closing byte (false).
+    /// Consumes a comma and returns true, or consumes the closing byte and returns false.
     @inline(__always)
-    private mutating func another(
+    private mutating func consumeSeparator(
         before close: UInt8,
         _ bytes: Span<UInt8>
     ) throws(JSONError) -> Bool {
@@ -167,8 +168,8 @@ struct JSONParser {
         nodes[index].flags = flags
     }
 
-    /// True when the key's bytes come after the previous key's. An escaped key counts as out of
-    /// order: the slow path knows what it says.
+    /// Returns whether the key sorts after the previous key. An escaped key counts as unsorted, so
+    /// that the slow path decodes it.
     @inline(__always)
     private func ascends(from previous: Int?, to key: Int, _ bytes: Span<UInt8>) -> Bool {
         let node = nodes[key]

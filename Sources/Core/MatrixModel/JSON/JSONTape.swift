@@ -1,8 +1,8 @@
-/// One value or object key of a parsed text: where its bytes are and where the next sibling is.
+/// One value or object key on the tape, with its byte range and the index of its next sibling.
 struct JSONNode: Sendable {
-    /// First byte. For strings the one after the opening quote.
+    /// The offset of the first byte. For a string, this is the byte after the opening quote.
     var start: UInt32
-    /// One past the last byte. For strings the closing quote.
+    /// The offset after the last byte. For a string, this is the closing quote.
     var end: UInt32
     /// Index of the node after this one's subtree.
     var next: UInt32
@@ -22,12 +22,13 @@ struct JSONNode: Sendable {
     }
 }
 
+/// The type of a JSON value.
 package enum JSONKind: UInt8, Hashable, Sendable {
     case null, bool, number, string, array, object
 }
 
-/// The parsed text: its bytes and its nodes in document order. An object's children alternate
-/// key, value. Shared by every view into it, never changed.
+/// An immutable parsed JSON text, shared by all its views: the bytes and the nodes in document
+/// order. An object's children alternate between key and value.
 final class JSONTape: Sendable {
     let bytes: [UInt8]
     let nodes: [JSONNode]
@@ -39,7 +40,7 @@ final class JSONTape: Sendable {
 }
 
 extension JSONTape {
-    /// What a string or key says, escapes resolved.
+    /// Returns the bytes of a string or key with its escapes resolved.
     func text(of node: JSONNode) -> [UInt8] {
         let bytes = bytes
         var text: [UInt8] = []
@@ -63,12 +64,16 @@ extension JSONTape {
     }
 }
 
-/// A whole, validated JSON text (RFC 8259, stricter: no duplicate keys, no unpaired surrogates,
-/// no byte order mark, bounded). Keeps the bytes; values are read through `root`.
+/// A validated JSON text, whose values are read through `root`.
+///
+/// Parsing is stricter than RFC 8259: it rejects duplicate keys, unpaired surrogates, a byte order
+/// mark and input that exceeds the limits.
 package struct JSONDocument: Sendable {
     let tape: JSONTape
 
-    /// - Parameter limits: those for what is stored, unless the text comes from a client.
+    /// Parses and validates a JSON text.
+    ///
+    /// - Parameter limits: The default suits stored data. Pass stricter limits for client input.
     package init(parsing bytes: [UInt8], limits: JSONLimits = .stored) throws(JSONError) {
         guard bytes.count <= min(limits.bytes, Int(UInt32.max) - 1) else {
             throw .tooLarge(limit: limits.bytes)

@@ -21,8 +21,9 @@ extension [UInt8] {
         append(contentsOf: (text.hasSuffix(".0") ? text.dropLast(2) : text[...]).utf8)
     }
 
-    /// Appends a JSON string, quotes included, with the shortest escapes (the canonical form).
-    /// - Parameter text: valid UTF-8.
+    /// Appends a quoted JSON string with the shortest escapes, which is the canonical form.
+    ///
+    /// - Parameter text: Valid UTF-8.
     package mutating func appendJSONString(_ text: UnsafeBufferPointer<UInt8>) {
         append(UInt8(ascii: "\""))
         var done = 0

@@ -1,8 +1,9 @@
 import Primitives
 
-/// A small owned JSON tree, for configuration-like values such as push rules. Events and bodies
-/// of requests are read through `JSONView`, which copies nothing.
-/// Objects keep the order of their members, and equality heeds it.
+/// A mutable JSON tree for small values such as push rules.
+///
+/// Events and request bodies use `JSONView` instead, which does not copy. Objects preserve the
+/// order of their members, and equality depends on that order.
 package enum JSONValue: Hashable, Sendable {
     case null
     case bool(Bool)
@@ -12,6 +13,7 @@ package enum JSONValue: Hashable, Sendable {
     case array([JSONValue])
     case object([Member])
 
+    /// A key and its value in an object.
     package struct Member: Hashable, Sendable {
         package let key: String
         package var value: JSONValue
@@ -43,7 +45,7 @@ extension JSONValue {
         self.init(try JSONDocument(parsing: bytes, limits: limits).root)
     }
 
-    /// The text, without white space, members in their order.
+    /// Returns the JSON text without white space, preserving the order of members.
     package func serialized() -> [UInt8] {
         var writer = JSONWriter()
         write(into: &writer)
@@ -77,16 +79,18 @@ extension JSONValue {
     package var elements: [JSONValue]? { if case .array(let all) = self { all } else { nil } }
     package var members: [Member]? { if case .object(let all) = self { all } else { nil } }
 
-    /// The member's value, keys compared byte by byte. Setting replaces in place, appends, or
-    /// (with nil) removes; setting on anything but an object makes it one.
+    /// Accesses a member, comparing keys byte by byte.
+    ///
+    /// Setting a value replaces the member in place or appends it, and setting nil removes it. A
+    /// value that is not an object becomes one.
     package subscript(_ key: String) -> JSONValue? {
         get { members?.first { $0.key.sameBytes(as: key) }?.value }
         set {
             var all = members ?? []
-            let place = all.firstIndex { $0.key.sameBytes(as: key) }
-            switch (place, newValue) {
-            case (let place?, let value?): all[place].value = value
-            case (let place?, nil): all.remove(at: place)
+            let index = all.firstIndex { $0.key.sameBytes(as: key) }
+            switch (index, newValue) {
+            case (let index?, let value?): all[index].value = value
+            case (let index?, nil): all.remove(at: index)
             case (nil, let value?): all.append(Member(key, value))
             case (nil, nil): break
             }

@@ -1,5 +1,7 @@
-/// Reading fields of a request body. A field that is `null` counts as left out: clients send both.
-/// A wrong type is 400 M_BAD_JSON, a missing one that is needed 400 M_MISSING_PARAM.
+/// Accessors for the fields of a request body.
+///
+/// A `null` field counts as absent, because clients send both forms. A wrong type throws
+/// `M_BAD_JSON`, and a missing required field throws `M_MISSING_PARAM`.
 extension JSONView {
     package func field(_ name: StaticString) -> JSONView? {
         self[name].flatMap { $0.isNull ? nil : $0 }
@@ -11,7 +13,7 @@ extension JSONView {
         return text
     }
 
-    package func needText(_ name: StaticString) throws(MatrixError) -> String {
+    package func requiredText(_ name: StaticString) throws(MatrixError) -> String {
         guard let text = try text(name) else { throw .missingParam("\(name)") }
         return text
     }
@@ -34,7 +36,7 @@ extension JSONView {
         return field
     }
 
-    package func needObject(_ name: StaticString) throws(MatrixError) -> JSONView {
+    package func requiredObject(_ name: StaticString) throws(MatrixError) -> JSONView {
         guard let object = try object(name) else { throw .missingParam("\(name)") }
         return object
     }
@@ -57,8 +59,9 @@ extension JSONView {
         return texts
     }
 
-    /// This object as the content of an event.
-    /// - Parameter isStrict: as the room's version has it.
+    /// Returns this object as canonical event content.
+    ///
+    /// - Parameter isStrict: Whether the room version enforces canonical JSON.
     package func canonicalContent(strict isStrict: Bool = true) throws(MatrixError) -> [UInt8] {
         guard isObject else { throw .badJSON("The event content must be a JSON object") }
         do throws(JSONError) {

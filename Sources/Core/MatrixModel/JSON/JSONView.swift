@@ -1,5 +1,5 @@
-/// One value inside a `JSONDocument`: cheap to copy, keeps the document alive.
-/// An accessor answers nil when the value is of another kind.
+/// A reference to one value in a `JSONDocument`. It is cheap to copy and retains the document.
+/// Accessors return nil if the value has another type.
 package struct JSONView: Sendable {
     let tape: JSONTape
     let index: Int
@@ -50,13 +50,13 @@ package struct JSONView: Sendable {
         return text.withUTF8Buffer { matches(node, $0) }
     }
 
-    /// The bytes of this value as they came, quotes and brackets included.
+    /// The original bytes of the value, including quotes and brackets.
     package var rawBytes: ArraySlice<UInt8> {
         let quote = node.kind == .string ? 1 : 0
         return tape.bytes[Int(node.start) - quote..<Int(node.end) + quote]
     }
 
-    /// The member's value; nil when there is none or this is no object.
+    /// The member's value, or nil if it is absent or this is not an object.
     package subscript(_ key: StaticString) -> JSONView? {
         key.withUTF8Buffer { member($0) }
     }
@@ -95,7 +95,7 @@ package struct JSONView: Sendable {
     }
 
     private func matchesEscaped(_ node: JSONNode, _ text: UnsafeBufferPointer<UInt8>) -> Bool {
-        // An escape is longer than what it says, by six times at most.
+        // An escape is longer than the bytes it encodes, by a factor of at most six.
         guard node.range.count > text.count, node.range.count <= 6 * text.count else {
             return false
         }
@@ -118,7 +118,7 @@ extension JSONView {
     /// The members of an object, in the order of the text; empty for every other kind.
     package var members: Members { Members(tape: tape, of: self) }
 
-    /// The texts of an array of strings; nil when this is no array or holds anything else.
+    /// The elements of an array of strings, or nil for any other value.
     package var strings: [String]? {
         guard isArray else { return nil }
         var all: [String] = []
@@ -129,7 +129,7 @@ extension JSONView {
         return all
     }
 
-    /// How many elements or members: a walk over them.
+    /// The number of elements or members. This takes linear time.
     package var count: Int {
         switch kind {
         case .array: elements.reduce(0) { count, _ in count + 1 }
@@ -138,6 +138,7 @@ extension JSONView {
         }
     }
 
+    /// A sequence of the elements of an array.
     package struct Elements: Sequence, IteratorProtocol, Sendable {
         private let tape: JSONTape
         private var cursor: Int
@@ -156,6 +157,7 @@ extension JSONView {
         }
     }
 
+    /// A sequence of the members of an object.
     package struct Members: Sequence, IteratorProtocol, Sendable {
         private let tape: JSONTape
         private var cursor: Int

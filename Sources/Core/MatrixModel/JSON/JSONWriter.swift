@@ -1,5 +1,7 @@
-/// Builds one JSON text front to back. The caller keeps the order of calls right: inside an
-/// object a `key` before every value; `finish` checks that everything opened was closed.
+/// A streaming JSON encoder.
+///
+/// The caller must write a key before each value in an object. `finish` checks that all objects and
+/// arrays are closed.
 package struct JSONWriter: Sendable {
     package private(set) var bytes: [UInt8]
     /// The next key or element is not the first of its container.
@@ -44,7 +46,7 @@ package struct JSONWriter: Sendable {
     package mutating func beginArray() { open(UInt8(ascii: "[")) }
     package mutating func endArray() { close(UInt8(ascii: "]")) }
 
-    /// A key that needs no escape, as every literal key of the API.
+    /// Writes a literal key without escaping it. No key in the API needs an escape.
     package mutating func key(_ name: StaticString) {
         separate()
         bytes.append(UInt8(ascii: "\""))
@@ -97,7 +99,7 @@ package struct JSONWriter: Sendable {
         bytes.appendDouble(value)
     }
 
-    /// Splices a whole JSON value as it is.
+    /// Writes an already encoded JSON value verbatim.
     package mutating func raw(_ value: [UInt8]) {
         separate()
         bytes.append(contentsOf: value)

@@ -1,7 +1,7 @@
-/// What a redaction leaves of the content of one type of event.
+/// The part of an event type's content that redaction preserves.
 package enum KeptContent: Sendable {
     case everything
-    /// Ascending by key, so that what is written is canonical.
+    /// The preserved members, sorted by key so that the output is canonical.
     case members([KeptMember])
 
     static func keys(_ names: StaticString...) -> KeptContent {
@@ -9,9 +9,10 @@ package enum KeptContent: Sendable {
     }
 }
 
+/// A content member that redaction preserves.
 package struct KeptMember: Sendable {
     let key: StaticString
-    /// Of an object, keep these keys only; of any other value, nothing.
+    /// The nested keys to preserve. If this is set, a value that is not an object is removed.
     let within: [StaticString]?
 
     init(_ key: StaticString, within: [StaticString]? = nil) {
@@ -21,13 +22,14 @@ package struct KeptMember: Sendable {
 }
 
 extension RoomVersion {
-    /// Whether a redacted create event still says what kind of room it began.
+    /// Whether redaction preserves the whole content of a create event, including the room type.
     package var redactionSparesCreate: Bool {
         if case .everything = keptContent["m.room.create"] { true } else { false }
     }
 
-    /// What is left of an event's content when the event is redacted, in canonical JSON.
-    /// - Parameter content: a JSON object, usually canonical already (then parts are copied).
+    /// Returns the redacted form of an event's content as canonical JSON.
+    ///
+    /// - Parameter content: A JSON object. Parts that are already canonical are copied.
     package func redactedContent(type: String, content: [UInt8]) throws(JSONError) -> [UInt8] {
         switch keptContent[type] {
         case nil: return [UInt8(ascii: "{"), UInt8(ascii: "}")]

@@ -1,23 +1,27 @@
-/// A room version this server can create and serve. What a rule asks, it asks a property here,
-/// never the identifier: to the specification, versions have no order.
+/// A room version that this server supports, described by feature flags.
+///
+/// Rules must test these flags and never the identifier, because the specification does not order
+/// versions.
 package struct RoomVersion: RawRepresentable, Hashable, Sendable, CaseIterable {
     package private(set) var rawValue: String
 
-    // MARK: Events
+    // MARK: =
 
-    /// An event ID is the reference hash in URL-safe base64; before, `/` and `+` occur in it.
+    /// Whether event IDs use URL-safe Base64. Earlier versions use `/` and `+`.
     package private(set) var eventIDsAreURLSafe = false
-    /// Numbers are integers within ±(2^53−1). Before, any JSON number may stand in an event.
+    /// Whether numbers must be integers within ±(2^53−1). Earlier versions allow any JSON number.
     package private(set) var enforcesCanonicalJSON = false
-    /// A create event's content names who made the room; later, that is its sender.
+    /// Whether the create event's content names the creator. In later versions the creator is the
+    /// sender.
     package private(set) var createNamesCreator = true
-    /// A redaction names its target in the content; before, at the top of the event.
+    /// Whether a redaction names its target in the content instead of at the top level.
     package private(set) var redactsIsInContent = false
-    /// The room ID is the create event's ID with `!` for `$`, and a create event carries none.
+    /// Whether the room ID is the create event's ID with `!` in place of `$`. The create event then
+    /// has no room ID.
     package private(set) var roomIDIsCreateHash = false
-    /// `auth_events` name the create event; later the room ID implies it instead.
+    /// Whether `auth_events` includes the create event. In later versions the room ID implies it.
     package private(set) var authEventsNameCreate = true
-    /// What is left of the content of a redacted event, by its type; nothing for other types.
+    /// The content that redaction preserves, by event type. Other types lose all content.
     package private(set) var keptContent: [String: KeptContent] = [
         "m.room.aliases": .keys("aliases"),
         "m.room.create": .keys("creator"),
@@ -36,30 +40,31 @@ package struct RoomVersion: RawRepresentable, Hashable, Sendable, CaseIterable {
         ),
     ]
 
-    // MARK: Authorization
+    // MARK: =
 
-    /// Any user may state aliases in the name of their server, whatever their level in the room.
+    /// Whether any user may set `m.room.aliases` for their own server, regardless of power level.
     package private(set) var aliasesBelongToServers = true
-    /// Nobody moves a level of `notifications` that is above their own.
+    /// Whether users are forbidden to change a `notifications` level that is above their own.
     package private(set) var guardsNotificationLevels = false
-    /// Power levels may be written as texts, such as `"50"`.
-    package private(set) var levelsMayBeTexts = true
+    /// Whether power levels may be strings, such as `"50"`.
+    package private(set) var allowsStringPowerLevels = true
     package private(set) var hasKnocking = false
-    /// The join rule `restricted`, and joins that a member vouches for.
+    /// Whether the version has the join rule `restricted` and joins that a member authorises.
     package private(set) var hasRestrictedJoins = false
     /// The join rule `knock_restricted`.
     package private(set) var hasRestrictedKnocking = false
-    /// The create event's sender and its `additional_creators` stand above every power level and
-    /// must not appear in `users`.
+    /// Whether the create event's sender and `additional_creators` outrank every power level. They
+    /// must then not appear in `users`.
     package private(set) var creatorsAreAboveLevels = false
 
-    // MARK: State resolution
+    // MARK: =
 
-    /// It begins with nothing (v2.1); before, with the unconflicted state (v2).
+    /// Whether state resolution starts from the empty state (v2.1) instead of the unconflicted
+    /// state (v2).
     package private(set) var resolvesFromEmptyState = false
 }
 
-/// Each version as the specification describes it: what it changed against the one before it.
+/// The room versions, each defined by its changes from the previous one, as in the specification.
 extension RoomVersion {
     package static let v3 = RoomVersion(first: "3")
 
@@ -67,7 +72,7 @@ extension RoomVersion {
         $0.eventIDsAreURLSafe = true
     }
 
-    /// Asks more of the keys of other servers, and nothing of a room.
+    /// Changes only the validity rules for other servers' signing keys.
     package static let v5 = RoomVersion("5", after: v4) { _ in }
 
     package static let v6 = RoomVersion("6", after: v5) {
@@ -91,7 +96,7 @@ extension RoomVersion {
     }
 
     package static let v10 = RoomVersion("10", after: v9) {
-        $0.levelsMayBeTexts = false
+        $0.allowsStringPowerLevels = false
         $0.hasRestrictedKnocking = true
     }
 
@@ -141,18 +146,18 @@ extension RoomVersion {
         change(&self)
     }
 
-    /// Nil for a version this server does not know.
+    /// Returns nil for an unsupported version.
     package init?(rawValue: String) {
         guard let known = Self.byName[rawValue] else { return nil }
         self = known
     }
 
-    /// Asked for with each look at a room.
+    /// An index by identifier, because every read of a room looks up its version.
     private static let byName = Dictionary(
         uniqueKeysWithValues: allCases.map { ($0.rawValue, $0) }
     )
 
-    /// As written in `m.room.create`.
+    /// The identifier as it appears in `m.room.create`.
     package var identifier: String { rawValue }
 
     package static func == (a: RoomVersion, b: RoomVersion) -> Bool { a.rawValue == b.rawValue }

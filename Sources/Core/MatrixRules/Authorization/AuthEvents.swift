@@ -1,7 +1,7 @@
 package import MatrixModel
 
-/// The state whose events go into `auth_events` of `event`, as far as the room has them
-/// (Server-Server API, "Auth events selection"). No slot occurs twice.
+/// Returns the state slots whose events, if the room has them, form the `auth_events` of `event`
+/// (Server-Server API, "Auth events selection"). The result has no duplicates.
 package func authEventSlots(
     for event: AuthorizableEvent,
     in version: RoomVersion
@@ -9,7 +9,7 @@ package func authEventSlots(
     guard event.type != "m.room.create" else { return [] }
     var slots: [StateSlot] = []
     slots.reserveCapacity(6)
-    // From version 12 on the room ID names the create event, so it is not listed.
+    // From room version 12, the room ID identifies the create event, so it is not listed.
     if version.authEventsNameCreate { slots.append(StateSlot("m.room.create")) }
     slots.append(StateSlot("m.room.power_levels"))
     slots.append(StateSlot("m.room.member", event.sender.raw))
@@ -39,7 +39,8 @@ package func authEventSlots(
     return slots
 }
 
-/// What is known of one entry of an event's `auth_events` (rule 2; rule 3 of version 12).
+/// The properties of one entry of an event's `auth_events` that authorization checks (rule 2, or
+/// rule 3 in room version 12).
 package struct AuthEventReference: Sendable {
     package let slot: StateSlot
     package let isRejected: Bool
@@ -52,8 +53,8 @@ package struct AuthEventReference: Sendable {
     }
 }
 
-/// Checks the entries of `auth_events` of an event that came from elsewhere. An event this server
-/// builds takes its entries from `authEventSlots` and needs no check.
+/// Validates the `auth_events` of an event from another server. Events that this server builds use
+/// `authEventSlots` and need no validation.
 package func authorizeAuthEvents(
     _ references: [AuthEventReference],
     of event: AuthorizableEvent,

@@ -1,29 +1,30 @@
 package import MatrixModel
 
-/// An event as the authorization rules see it: a few clear fields and, only for the types that need
-/// it, the clear content.
+/// The input to the authorization rules: an event's unencrypted fields and, for the types that need
+/// it, its plaintext content.
 package struct AuthorizableEvent: Sendable {
-    /// What comes before an event in its room.
+    /// The events that precede an event in its room.
     package enum Ancestry: Hashable, Sendable {
-        /// Nothing: only a create event may stand here.
+        /// No event precedes it, which is valid only for a create event.
         case none
-        /// The create event alone: here its sender joins without an invitation.
+        /// Only the create event precedes it. The creator may join here without an invitation.
         case createOnly
         case more
     }
 
     package var type: String
-    /// nil for events that are no state.
+    /// The state key, or nil if this is not a state event.
     package var stateKey: String?
     package var sender: UserID
-    /// Needed for create, member and power-levels events, ignored otherwise. For a member event
-    /// `membership`, `join_authorised_via_users_server` and `third_party_invite` are enough.
+    /// The content, which is required for create, member and power levels events and otherwise
+    /// ignored. A member event needs only `membership`, `join_authorised_via_users_server` and
+    /// `third_party_invite`.
     package var content: JSONView?
     package var ancestry: Ancestry
-    /// `room_id` as the event carries it. Read for create events only.
+    /// The event's `room_id` field. It is read only for create events.
     package var roomID: String?
-    /// Whether the server of `join_authorised_via_users_server` signed the event. An event made
-    /// here is signed by the one server there is.
+    /// Whether the server of `join_authorised_via_users_server` signed the event. This is always
+    /// true for local events, because only one server is involved.
     package var isSignedByAuthoriser: Bool
 
     package init(
@@ -45,11 +46,11 @@ package struct AuthorizableEvent: Sendable {
     }
 }
 
-/// The parts of a member event's content that decide.
+/// The fields of a member event's content that affect authorization.
 package struct MemberContent: Sendable {
-    /// nil when absent or unknown.
+    /// The membership, or nil if it is absent or unknown.
     package let membership: Membership?
-    /// `join_authorised_via_users_server`, as it stands there.
+    /// The unvalidated value of `join_authorised_via_users_server`.
     package let joinAuthoriser: String?
     package let thirdPartyInvite: JSONView?
 

@@ -1,103 +1,105 @@
 package import MatrixModel
 
-/// What the authorization rules say of one event.
+/// The result of applying the authorization rules to one event.
 package enum AuthorizationResult: Equatable, Sendable {
     case allowed
     case denied(AuthorizationDenial)
 
     package var isAllowed: Bool { self == .allowed }
 
-    /// The reason of a denial.
+    /// The reason for the denial, or nil if the event is allowed.
     package var denial: AuthorizationDenial? {
         if case .denied(let denial) = self { denial } else { nil }
     }
 }
 
-/// Why an event is refused. Each case is one rule, or several that refuse for the same reason;
-/// numbers in comments are those of room version 11, unless they say otherwise.
+/// The reason why the authorization rules reject an event. Each case covers one rule, or several
+/// with the same reason. Rule numbers refer to room version 11 unless stated otherwise.
 package enum AuthorizationDenial: Error, Hashable, Sendable {
-    /// 1.1: a create event is the first of its room.
+    /// Rule 1.1: the create event is not the first event of its room.
     case createHasPreviousEvents
-    /// 1.2: the room ID of a create event does not fit its sender (11) or is present (12).
+    /// Rule 1.2: the create event's room ID does not match its sender's server (version 11) or is
+    /// present (version 12).
     case createRoomID
-    /// 1.3: the room version is unknown, or not the one the rules are asked for.
+    /// Rule 1.3: the room version is unknown or differs from the version being checked.
     case createRoomVersion
-    /// Up to version 10, 1.4: `creator` is missing.
+    /// Rule 1.4 up to version 10: `creator` is missing.
     case createCreator
-    /// Version 12, 1.4: `additional_creators` is not a list of user IDs.
+    /// Rule 1.4 of version 12: `additional_creators` is not a list of user IDs.
     case createAdditionalCreators
-    /// 2.4, and version 12, 2: there is no room to authorize against.
+    /// Rule 2.4, or rule 2 of version 12: there is no create event to authorize against.
     case noCreateEvent
-    /// 2.1: two auth events for one type and state key.
+    /// Rule 2.1: two auth events have the same type and state key.
     case duplicateAuthEvent(StateSlot)
-    /// 2.2: an auth event the selection does not ask for.
+    /// Rule 2.2: an auth event is not part of the auth events selection.
     case unexpectedAuthEvent(StateSlot)
-    /// 2.3: an auth event that was itself refused.
+    /// Rule 2.3: an auth event was itself rejected.
     case rejectedAuthEvent(StateSlot)
-    /// 2.5: an auth event of another room.
+    /// Rule 2.5: an auth event belongs to another room.
     case foreignAuthEvent(StateSlot)
-    /// 3: `m.federate` keeps other servers out.
+    /// Rule 3: `m.federate` excludes other servers.
     case notFederated
 
-    /// Up to version 5, 4: the state key of `m.room.aliases` is not the sender's server.
+    /// Rule 4 up to version 5: the state key of `m.room.aliases` is not the sender's server.
     case foreignAliases
 
-    /// 4.1: no state key, or one that is no user ID.
+    /// Rule 4.1: the state key is missing or is not a valid user ID.
     case memberStateKey
-    /// 4.1 and 4.8: `membership` is absent or unknown.
+    /// Rules 4.1 and 4.8: `membership` is absent or unknown.
     case unknownMembership
-    /// 4.2: not signed by the server of `join_authorised_via_users_server`.
+    /// Rule 4.2: the server of `join_authorised_via_users_server` did not sign the event.
     case missingAuthoriserSignature
-    /// 4.3.2 and 4.7.2: only the user themself may join or knock.
-    case notOneself
-    /// 4.3.3: the user is banned.
+    /// Rules 4.3.2 and 4.7.2: the sender tried to join or knock on behalf of another user.
+    case senderIsNotTarget
+    /// Rule 4.3.3: the user is banned.
     case banned
-    /// 4.3.4 to 4.3.7: the join rule asks for an invitation.
+    /// Rules 4.3.4 to 4.3.7: the join rule requires an invitation.
     case notInvited
-    /// 4.3.5.2: the vouching user is not a member who may invite.
+    /// Rule 4.3.5.2: the authorising user is not a member with permission to invite.
     case authoriserLacksPower
-    /// 4.4.1.1 and 4.4.3: the user to invite is banned.
+    /// Rules 4.4.1.1 and 4.4.3: the invitee is banned.
     case targetBanned
-    /// 4.4.3: the user to invite is a member already.
+    /// Rule 4.4.3: the invitee has already joined.
     case targetAlreadyJoined
-    /// 4.4.1: the third-party invitation is malformed.
+    /// Rule 4.4.1: the third-party invitation is malformed.
     case thirdPartyInviteMalformed
-    /// 4.4.1.4: it was issued for somebody else.
+    /// Rule 4.4.1.4: the third-party invitation was issued for another user.
     case thirdPartyInviteMismatch
-    /// 4.4.1.5: the room holds no such invitation.
+    /// Rule 4.4.1.5: the room has no such third-party invitation.
     case thirdPartyInviteUnknown
-    /// 4.4.1.6: somebody else issued it.
+    /// Rule 4.4.1.6: another user issued the third-party invitation.
     case thirdPartyInviteSender
-    /// 4.4.1.7: no signature fits a key of the invitation.
+    /// Rule 4.4.1.7: no signature matches a key of the third-party invitation.
     case thirdPartyInviteSignature
-    /// 4.5.1: nothing to leave.
+    /// Rule 4.5.1: the user has no membership to leave.
     case notInRoom
-    /// 4.5.4 and 4.6.2: the target's level is not below the sender's.
+    /// Rules 4.5.4 and 4.6.2: the target's power level is not below the sender's.
     case targetPowerTooHigh(PowerLevel, PowerLevel)
-    /// 4.7.1: the join rule does not let people knock.
+    /// Rule 4.7.1: the join rule does not allow knocking.
     case knockingNotAllowed
-    /// 4.7.3: banned, invited or joined users do not knock.
+    /// Rule 4.7.3: banned, invited and joined users cannot knock.
     case cannotKnock(Membership)
 
-    /// 4.4.2, 4.5.2, 4.6.1 and 5: the sender is not joined.
+    /// Rules 4.4.2, 4.5.2, 4.6.1 and 5: the sender is not joined.
     case senderNotJoined
-    /// 4.4.5, 4.5.3, 4.5.5, 4.6.3, 6 and 7: the sender's level is below what this needs.
+    /// Rules 4.4.5, 4.5.3, 4.5.5, 4.6.3, 6 and 7: the sender's power level is below the required
+    /// level.
     case insufficientPower(needed: PowerLevel, has: PowerLevel)
-    /// 8: state keys that begin with `@` belong to that user.
+    /// Rule 8: a state key that begins with `@` is reserved for that user.
     case foreignStateKey
 
-    /// 9.1 to 9.3: a property is not an integer, or not an object of integers, or holds a key
-    /// that is no user ID. The property's name.
+    /// Rules 9.1 to 9.3: the named property is not an integer, is not an object of integers, or has
+    /// a key that is not a valid user ID.
     case malformedPowerLevels(String)
-    /// Version 12, 10.4: a creator is listed.
+    /// Rule 10.4 of version 12: the power levels list a creator.
     case creatorInPowerLevels
-    /// 9.5 to 9.9: the sender would move a level that is, or would become, higher than theirs.
-    /// The property, with its inner key where it has one.
+    /// Rules 9.5 to 9.9: the sender tried to change a level that is, or would become, higher than
+    /// their own. The value is the property, with its inner key if it has one.
     case powerLevelChange(String)
 }
 
 extension AuthorizationDenial: CustomStringConvertible {
-    /// One short sentence for people, safe to send to a client.
+    /// A short, human-readable sentence that is safe to send to a client.
     package var description: String {
         switch self {
         case .createHasPreviousEvents: "The create event must be the first event in the room"
@@ -115,7 +117,7 @@ extension AuthorizationDenial: CustomStringConvertible {
         case .memberStateKey: "The state key of a member event must be a user ID"
         case .unknownMembership: "The membership is missing or unknown"
         case .missingAuthoriserSignature: "The join is not signed by the authorising server"
-        case .notOneself: "You cannot join or knock on behalf of another user"
+        case .senderIsNotTarget: "You cannot join or knock on behalf of another user"
         case .banned: "You are banned from this room"
         case .notInvited: "You are not invited to this room"
         case .authoriserLacksPower:

@@ -1,16 +1,16 @@
 package import MatrixModel
 package import Primitives
 
-/// The room state the rules ask about: the state before the event. Everything comes decoded, so
-/// that an ordinary message costs a few look-ups.
+/// The room state before an event, as the authorization rules query it. All values are already
+/// decoded, so an ordinary message costs only a few lookups.
 package protocol AuthorizationState {
-    /// nil before the create event.
+    /// The room's creators and power levels, or nil before the create event.
     var power: RoomPower? { get }
-    /// `JoinRules.absent` while the room has none.
+    /// The join rules, or `JoinRules.absent` if the room has none.
     var joinRules: JoinRules { get }
-    /// `leave` for somebody without a member event.
+    /// Returns the user's membership, which is `leave` if the user has no member event.
     func membership(of user: UserID) -> Membership
-    /// The `m.room.third_party_invite` with this state key.
+    /// Returns the `m.room.third_party_invite` whose state key is `token`.
     func thirdPartyInvite(token: String) -> ThirdPartyInvite?
 }
 
@@ -18,11 +18,11 @@ extension AuthorizationState {
     package func thirdPartyInvite(token: String) -> ThirdPartyInvite? { nil }
 }
 
-/// An open invitation to somebody known only by an address, from `m.room.third_party_invite`.
+/// A pending invitation to a third-party address, decoded from `m.room.third_party_invite`.
 package struct ThirdPartyInvite: Equatable, Sendable {
-    /// Who issued it.
+    /// The user who issued the invitation.
     package let sender: UserID
-    /// `public_key` and those of `public_keys`.
+    /// The keys from `public_key` and `public_keys`.
     package let publicKeys: [String]
 
     package init(sender: UserID, publicKeys: [String]) {
@@ -36,13 +36,13 @@ package struct ThirdPartyInvite: Equatable, Sendable {
         if let entries = content["public_keys"]?.elements {
             keys.append(contentsOf: entries.compactMap { $0["public_key"]?.string })
         }
-        // No more of them are tried, and none that is longer is a key.
+        // Further keys would never be tried, and a longer string cannot be a valid key.
         let tried = keys.prefix(Self.triesMax).filter { $0.utf8.count <= Self.keyBytesMax }
         self.init(sender: sender, publicKeys: Array(tried))
     }
 
-    /// Whether any signature in `signed` fits any of the keys. Tries at most `triesMax` of each:
-    /// both come from clients.
+    /// Returns whether any signature in `signed` matches any of the keys. Clients control both
+    /// lists, so at most `triesMax` of each are tried.
     package func isSigned(_ signed: JSONView) -> Bool {
         guard let signatures = signed["signatures"] else { return false }
         let keys = publicKeys.prefix(Self.triesMax).compactMap { text in
@@ -67,7 +67,7 @@ package struct ThirdPartyInvite: Equatable, Sendable {
     private static let keyBytesMax = 64
 }
 
-/// Room state as a plain value, for a room that is being created and for tests.
+/// An in-memory `AuthorizationState`, used during room creation and in tests.
 package struct AuthorizationSnapshot: AuthorizationState, Sendable {
     package var power: RoomPower?
     package var joinRules: JoinRules

@@ -1,6 +1,6 @@
 import MatrixModel
 
-/// Rule 4 (rule 5 of version 12): changes of membership.
+/// Authorizes a membership change (rule 4, or rule 5 in room version 12).
 func authorizeMember(
     _ event: AuthorizableEvent,
     power: RoomPower,
@@ -32,20 +32,20 @@ func authorizeMember(
     }
 }
 
-/// Who does it to whom, and the levels of the room.
+/// The sender and target of a membership change, with the room's power levels.
 private struct MembershipChange {
     let sender: UserID
     let target: UserID
     let power: RoomPower
 
-    /// 4.3
+    /// Authorizes a join (rule 4.3).
     func join(
         _ event: AuthorizableEvent,
         _ content: MemberContent,
         _ state: some AuthorizationState
     ) -> AuthorizationResult {
         if event.ancestry == .createOnly, target == power.create.creator { return .allowed }
-        guard sender == target else { return .denied(.notOneself) }
+        guard sender == target else { return .denied(.senderIsNotTarget) }
         let current = state.membership(of: sender)
         if current == .ban { return .denied(.banned) }
         let isExpected = current == .join || current == .invite
@@ -66,7 +66,7 @@ private struct MembershipChange {
         }
     }
 
-    /// 4.4
+    /// Authorizes an invitation (rule 4.4).
     func invite(
         _ content: MemberContent,
         _ state: some AuthorizationState
@@ -81,7 +81,8 @@ private struct MembershipChange {
         return require(power.level(for: .invite), power.level(of: sender))
     }
 
-    /// 4.4.1: an invitation to an address becomes one to the user who proved to own it.
+    /// Authorizes the conversion of a third-party invitation into an invitation for the user who
+    /// proved ownership of the address (rule 4.4.1).
     private func redeem(
         _ invite: JSONView,
         _ state: some AuthorizationState
@@ -99,7 +100,7 @@ private struct MembershipChange {
         return issued.isSigned(signed) ? .allowed : .denied(.thirdPartyInviteSignature)
     }
 
-    /// 4.5: leaving, declining, kicking, taking an invitation back, unbanning.
+    /// Authorizes leaving, declining or revoking an invitation, kicking and unbanning (rule 4.5).
     func leave(_ state: some AuthorizationState) -> AuthorizationResult {
         if sender == target {
             return switch state.membership(of: sender) {
@@ -114,21 +115,21 @@ private struct MembershipChange {
         if state.membership(of: target) == .ban, own < toBan {
             return .denied(.insufficientPower(needed: toBan, has: own))
         }
-        return overpower(own, needed: power.level(for: .kick))
+        return requirePowerOverTarget(own, needed: power.level(for: .kick))
     }
 
-    /// 4.6
+    /// Authorizes a ban (rule 4.6).
     func ban(_ state: some AuthorizationState) -> AuthorizationResult {
         guard state.membership(of: sender) == .join else { return .denied(.senderNotJoined) }
-        return overpower(power.level(of: sender), needed: power.level(for: .ban))
+        return requirePowerOverTarget(power.level(of: sender), needed: power.level(for: .ban))
     }
 
-    /// 4.7
+    /// Authorizes a knock (rule 4.7).
     func knock(_ state: some AuthorizationState) -> AuthorizationResult {
         guard state.joinRules.rule(in: power.create.version)?.allowsKnocking == true else {
             return .denied(.knockingNotAllowed)
         }
-        guard sender == target else { return .denied(.notOneself) }
+        guard sender == target else { return .denied(.senderIsNotTarget) }
         return switch state.membership(of: sender) {
         case .ban: .denied(.banned)
         case .invite: .denied(.cannotKnock(.invite))
@@ -137,7 +138,10 @@ private struct MembershipChange {
         }
     }
 
-    private func overpower(_ own: PowerLevel, needed: PowerLevel) -> AuthorizationResult {
+    private func requirePowerOverTarget(
+        _ own: PowerLevel,
+        needed: PowerLevel
+    ) -> AuthorizationResult {
         guard own >= needed else { return .denied(.insufficientPower(needed: needed, has: own)) }
         let theirs = power.level(of: target)
         return theirs < own ? .allowed : .denied(.targetPowerTooHigh(theirs, own))

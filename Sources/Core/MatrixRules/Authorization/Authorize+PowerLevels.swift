@@ -1,6 +1,6 @@
 import MatrixModel
 
-/// Rule 9 (rule 10 of version 12): a new `m.room.power_levels`.
+/// Authorizes a new `m.room.power_levels` event (rule 9, or rule 10 in room version 12).
 func authorizePowerLevels(
     _ event: AuthorizableEvent,
     power: RoomPower,
@@ -30,7 +30,8 @@ func authorizePowerLevels(
     return .allowed
 }
 
-/// 9.5 to 9.9, notifications apart. The first property the sender may not change so, or nil.
+/// Returns the first property that the sender may not change in this way, or nil (rules 9.5 to 9.9,
+/// except notifications).
 private func forbiddenChange(
     from old: PowerLevels,
     to new: PowerLevels,
@@ -38,7 +39,7 @@ private func forbiddenChange(
     own: PowerLevel
 ) -> String? {
     for field in PowerLevels.Field.allCases where old[field] != new[field] {
-        // An absent value is none: the rule compares what is written.
+        // The rule compares only explicit values, so defaults do not apply here.
         if let was = old[field], was > own { return field.rawValue }
         if let becomes = new[field], becomes > own { return field.rawValue }
     }
@@ -46,7 +47,8 @@ private func forbiddenChange(
         return "events.\(key)"
     }
     for (user, was) in old.users where new.users[user] != was {
-        // Oneself may step down from any level; others only from below one's own.
+        // Senders may always lower their own level, but may change another user's only if it is
+        // below their own.
         if user != sender, was >= own { return "users.\(user)" }
     }
     for (user, becomes) in new.users where old.users[user] != becomes {

@@ -1,12 +1,11 @@
 package import MatrixModel
 
-/// The authorization rules of all room versions for one event against the state before it (room
-/// version 11, "Authorisation rules"). Rule 2, on the entries of `auth_events`, is
+/// Applies the authorization rules of any room version to one event (room version 11,
+/// "Authorisation rules"). Rule 2, which covers `auth_events`, is implemented by
 /// `authorizeAuthEvents`.
 ///
-/// - Parameters:
-///   - version: of the room; a create event must ask for the same.
-///   - state: the room's state before the event.
+/// - Parameter version: The room's version. A create event must specify the same version.
+/// - Parameter state: The room state before the event.
 package func authorize(
     _ event: AuthorizableEvent,
     in version: RoomVersion,
@@ -43,12 +42,12 @@ package func authorize(
     return .allowed
 }
 
-/// Allowed if `own` reaches `needed`.
+/// Allows the event if the power level `own` is at least `needed`.
 func require(_ needed: PowerLevel, _ own: PowerLevel) -> AuthorizationResult {
     own >= needed ? .allowed : .denied(.insufficientPower(needed: needed, has: own))
 }
 
-/// Rule 1.
+/// Authorizes a create event (rule 1).
 private func authorizeCreate(
     _ event: AuthorizableEvent,
     in version: RoomVersion,
@@ -58,7 +57,7 @@ private func authorizeCreate(
         return .denied(.createHasPreviousEvents)
     }
     if !version.roomIDIsCreateHash {
-        // An ID without a server cannot have the sender's.
+        // A room ID without a server name cannot match the sender's server.
         guard let id = event.roomID, let colon = id.utf8.firstIndex(of: UInt8(ascii: ":")),
             id[id.index(after: colon)...] == event.sender.serverName
         else { return .denied(.createRoomID) }

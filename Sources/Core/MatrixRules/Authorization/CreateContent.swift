@@ -1,17 +1,20 @@
 package import MatrixModel
 
-/// What the rules need of a room's `m.room.create` event. Decoded once: it never changes.
+/// The fields of a room's `m.room.create` event that the rules need. They never change, so they are
+/// decoded once.
 package struct CreateContent: Equatable, Sendable {
     package let version: RoomVersion
     package let sender: UserID
-    /// Who made the room: the sender, but that up to room version 10 the content says so.
+    /// The room's creator. Up to room version 10 it is taken from the content, and later it is the
+    /// sender.
     package let creator: UserID
-    /// Creators beside the sender. Empty before room version 12, where the key means nothing.
+    /// The creators other than the sender. Empty before room version 12, where the key has no
+    /// meaning.
     package let additionalCreators: [UserID]
     private let additionalCreatorSet: Set<UserID>
-    /// `m.federate`. When false, only users of the creator's server may take part.
+    /// The value of `m.federate`. If false, only users of the creator's server may participate.
     package let isFederated: Bool
-    /// `type`, such as `m.space`.
+    /// The room's `type`, such as `m.space`.
     package let roomType: String?
     /// The room this one replaces.
     package let predecessor: RoomID?
@@ -35,7 +38,7 @@ package struct CreateContent: Equatable, Sendable {
         self.predecessor = predecessor
     }
 
-    /// Whether the user created the room or was named beside its creator.
+    /// Returns whether the user is the creator or an additional creator.
     package func isCreator(_ user: UserID) -> Bool {
         user == creator || additionalCreatorSet.contains(user)
     }
@@ -46,11 +49,12 @@ package struct CreateContent: Equatable, Sendable {
 }
 
 extension CreateContent {
-    /// Decodes the content of a create event by rules 1.3 and 1.4. The latter asks for a `creator` up
-    /// to version 10, and for a good list of `additional_creators` from 12 on.
+    /// Decodes the content of a create event according to rules 1.3 and 1.4. Rule 1.4 requires
+    /// `creator` up to room version 10, and a valid `additional_creators` list from version 12.
     package init(_ content: JSONView?, sender: UserID) throws(AuthorizationDenial) {
-        // Without the key a room has version 1, which this server does not know.
-        guard let word = content?["room_version"]?.string, let version = RoomVersion(rawValue: word)
+        // A missing key means room version 1, which this server does not support.
+        guard let versionString = content?["room_version"]?.string,
+            let version = RoomVersion(rawValue: versionString)
         else {
             throw .createRoomVersion
         }

@@ -1,6 +1,6 @@
 package import MatrixModel
 
-/// How users get into a room: the word of `join_rule`.
+/// The value of `join_rule`, which determines how users can join a room.
 package enum JoinRule: String, Hashable, Sendable, CaseIterable {
     case `public`
     case knock
@@ -9,7 +9,7 @@ package enum JoinRule: String, Hashable, Sendable, CaseIterable {
     case restricted
     case knockRestricted = "knock_restricted"
 
-    /// Whether `membership: knock` is open to anybody.
+    /// Whether users may knock.
     package var allowsKnocking: Bool { self == .knock || self == .knockRestricted }
     /// Whether members of certain rooms may join without an invitation.
     package var isRestricted: Bool { self == .restricted || self == .knockRestricted }
@@ -26,10 +26,10 @@ package enum JoinRule: String, Hashable, Sendable, CaseIterable {
 
 /// The content of `m.room.join_rules`, decoded once when the event becomes current.
 package struct JoinRules: Equatable, Sendable {
-    /// nil for a word this server does not know: nobody joins or knocks by it.
+    /// The join rule, or nil if it is unknown. An unknown rule allows no joins or knocks.
     package let rule: JoinRule?
-    /// Rooms whose members may join by a restricted rule; from `allow` entries of type
-    /// `m.room_membership`. Other and malformed entries are left out.
+    /// The rooms whose members may join under a restricted rule, from `allow` entries of type
+    /// `m.room_membership`. Malformed entries and other types are ignored.
     package let allowedRooms: [RoomID]
 
     package init(_ rule: JoinRule?, allowedRooms: [RoomID] = []) {
@@ -37,17 +37,18 @@ package struct JoinRules: Equatable, Sendable {
         self.allowedRooms = allowedRooms
     }
 
-    /// The rule that holds in a room of this version: nil for one that came later.
+    /// Returns the rule, or nil if `version` does not support it.
     func rule(in version: RoomVersion) -> JoinRule? {
         rule.flatMap { $0.exists(in: version) ? $0 : nil }
     }
 
-    /// What holds while a room has no `m.room.join_rules`.
+    /// The join rules of a room without an `m.room.join_rules` event.
     package static let absent = JoinRules(.invite)
 }
 
 extension JoinRules {
-    /// Lenient: the authorization rules do not look at this content before it becomes current.
+    /// Decodes the content leniently, because the authorization rules do not validate it before it
+    /// becomes current state.
     package init(_ content: JSONView?) {
         let rule = content?["join_rule"]?.string.flatMap { JoinRule(rawValue: $0) }
         var rooms: [RoomID] = []

@@ -1,8 +1,8 @@
 package import MatrixModel
 
-/// A user's standing in a room, from `membership` of the `m.room.member` event whose state key is
-/// that user. A user without such an event stands as `leave`: no rule of any room version tells
-/// the two apart.
+/// A user's membership in a room, from the `m.room.member` event whose state key is that user. A
+/// user without such an event counts as `leave`, because no rule of any room version distinguishes
+/// the two.
 package enum Membership: UInt8, Hashable, Sendable, CaseIterable {
     case leave = 0
     case join = 1
@@ -10,9 +10,9 @@ package enum Membership: UInt8, Hashable, Sendable, CaseIterable {
     case ban = 3
     case knock = 4
 
-    /// The word in event content; nil for any other word.
-    @inlinable package init?(_ word: some StringProtocol) {
-        switch word {
+    /// Parses the `membership` string of event content. Returns nil for an unknown value.
+    @inlinable package init?(_ name: some StringProtocol) {
+        switch name {
         case "join": self = .join
         case "leave": self = .leave
         case "invite": self = .invite
@@ -22,8 +22,8 @@ package enum Membership: UInt8, Hashable, Sendable, CaseIterable {
         }
     }
 
-    /// The word in event content.
-    @inlinable package var word: String {
+    /// The string used in event content.
+    @inlinable package var name: String {
         switch self {
         case .join: "join"
         case .leave: "leave"
@@ -35,18 +35,18 @@ package enum Membership: UInt8, Hashable, Sendable, CaseIterable {
 }
 
 extension Membership {
-    /// What the content of a member event says of its subject: `leave` where it says nothing that is
-    /// known.
+    /// Reads the membership from a member event's content. A missing or unknown value counts as
+    /// `leave`.
     package init(of content: JSONView?) {
         self = content?["membership"]?.string.flatMap { Membership($0) } ?? .leave
     }
 
-    /// - Parameter content: a JSON object, or its clear part.
+    /// - Parameter content: A JSON object, or its unencrypted part.
     package init(ofContent content: ArraySlice<UInt8>) {
         self.init(of: try? JSONDocument(parsing: content).root)
     }
 }
 
 extension Membership: CustomStringConvertible {
-    package var description: String { word }
+    package var description: String { name }
 }

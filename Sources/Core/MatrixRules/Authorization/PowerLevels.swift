@@ -1,8 +1,8 @@
 package import MatrixModel
 import Primitives
 
-/// An event type or a kind of notification, compared byte by byte: Swift's own comparison of texts
-/// takes different spellings of one character for equal.
+/// An event type or notification key in power levels. It is compared byte by byte, because Swift's
+/// `String` treats canonically equivalent Unicode sequences as equal.
 package struct PowerLevelKey: MatrixIdentifier, ExpressibleByStringLiteral {
     package let raw: String
 
@@ -11,11 +11,12 @@ package struct PowerLevelKey: MatrixIdentifier, ExpressibleByStringLiteral {
     package init(stringLiteral text: String) { raw = text }
 }
 
-/// The content of `m.room.power_levels`, decoded once when the event becomes current. A nil
-/// property is absent: its default applies, and the rules for changes tell it from a value equal
-/// to the default.
+/// The content of `m.room.power_levels`, decoded once when the event becomes current.
+///
+/// A nil property is absent, so its default applies. The rules for changes distinguish an absent
+/// value from one that equals the default.
 package struct PowerLevels: Equatable, Sendable {
-    /// The single levels, by their key in the content.
+    /// The top-level power level properties. The raw value is the key in the content.
     package enum Field: String, CaseIterable, Sendable {
         case ban
         case eventsDefault = "events_default"
@@ -25,7 +26,7 @@ package struct PowerLevels: Equatable, Sendable {
         case stateDefault = "state_default"
         case usersDefault = "users_default"
 
-        /// The level that holds while the key, or the whole event, is absent.
+        /// The level that applies if the key or the whole event is absent.
         package var defaultLevel: PowerLevel {
             switch self {
             case .ban, .kick, .redact, .stateDefault: 50
@@ -45,7 +46,7 @@ package struct PowerLevels: Equatable, Sendable {
     package var notifications: [PowerLevelKey: PowerLevel] = [:]
     package var users: [UserID: PowerLevel] = [:]
 
-    /// No key at all: every default applies.
+    /// Creates empty power levels, in which every default applies.
     package init() {}
 
     package subscript(_ field: Field) -> PowerLevel? {
@@ -75,8 +76,8 @@ package struct PowerLevels: Equatable, Sendable {
 }
 
 extension PowerLevels {
-    /// Decodes content by rules 9.1 to 9.3: whatever is there must be levels, and the keys of `users`
-    /// user IDs. Unknown properties are skipped.
+    /// Decodes content according to rules 9.1 to 9.3: every value must be a valid level, and every
+    /// key of `users` a valid user ID. Unknown properties are ignored.
     package init(_ content: JSONView?, in version: RoomVersion) throws(AuthorizationDenial) {
         self.init()
         guard let content, content.isObject else { throw .malformedPowerLevels("content") }
@@ -95,8 +96,8 @@ extension PowerLevels {
         }
     }
 
-    /// What a client writes must be integers in a room of any version: that older ones read texts and
-    /// fractions as well is for what was written long ago.
+    /// Validates content that a client submits. Levels must be integers in every room version,
+    /// because older versions accept strings and fractions only for historical events.
     package static func check(written content: JSONView) throws(AuthorizationDenial) {
         _ = try PowerLevels(content, in: .v12)
     }
@@ -108,7 +109,7 @@ extension RoomVersion {
         of property: String
     ) throws(AuthorizationDenial) -> PowerLevel {
         if let raw = value.integer { return PowerLevel(Int(raw)) }
-        if levelsMayBeTexts, let text = value.string, let raw = integer(in: text) {
+        if allowsStringPowerLevels, let text = value.string, let raw = integer(in: text) {
             return PowerLevel(raw)
         }
         if !enforcesCanonicalJSON, let number = value.double, abs(number) < 0x1p62 {
@@ -117,7 +118,7 @@ extension RoomVersion {
         throw .malformedPowerLevels(property)
     }
 
-    /// An integer with a sign, leading zeros and white space around it, or without.
+    /// Parses an integer with an optional sign, leading zeros and surrounding whitespace.
     private func integer(in text: String) -> Int? {
         let words = text.split(whereSeparator: \.isWhitespace)
         guard words.count == 1, let value = Int64(words[0]),

@@ -1,9 +1,12 @@
 package import MatrixModel
 
-/// Who may do how much in a room right now: its creators and its current power levels together.
-/// Keep one per room and make a new one when either event changes; asking costs a dictionary look-up.
+/// The effective power levels of a room, which combine its creators and its current
+/// `m.room.power_levels`.
+///
+/// Keep one value for each room and replace it when either event changes. A query costs one
+/// dictionary lookup.
 package struct RoomPower: Sendable {
-    /// Shared, so that handing it out costs one reference and not a dozen.
+    /// Shared storage, so that a copy retains one reference instead of a dozen.
     private final class Storage: Sendable {
         let create: CreateContent
         let levels: PowerLevels?
@@ -20,8 +23,8 @@ package struct RoomPower: Sendable {
         storage = Storage(create, levels)
     }
 
-    /// From the contents of a room's create event and of its power levels, if it has some. Nil for a
-    /// room that this server could not serve.
+    /// Decodes the contents of a room's create event and of its power levels event, if any. Returns
+    /// nil if this server cannot support the room.
     package init?(create: JSONView?, by creator: String, levels: JSONView?) {
         guard let create = try? CreateContent(create, sender: UserID(trusted: creator)) else {
             return nil
@@ -33,57 +36,60 @@ package struct RoomPower: Sendable {
     }
 
     package var create: CreateContent { storage.create }
-    /// nil while the room has no `m.room.power_levels`.
+    /// The power levels, or nil if the room has no `m.room.power_levels` event.
     package var levels: PowerLevels? { storage.levels }
 
-    /// The level of a user, member or not.
+    /// Returns a user's power level, whether or not the user is a member.
     package func level(of user: UserID) -> PowerLevel {
         if create.hasInfinitePower(user) { return .infinite }
         guard let levels else {
-            // Up to version 11 a room without power levels belongs to whoever created it.
+            // Up to room version 11, the creator has level 100 in a room without power levels.
             return !create.version.creatorsAreAboveLevels && user == create.creator ? 100 : 0
         }
         return levels.users[user] ?? level(for: .usersDefault)
     }
 
-    /// The level an action asks for.
+    /// Returns the level that `field` specifies, or its default.
     package func level(for field: PowerLevels.Field) -> PowerLevel {
         levels?[field] ?? field.defaultLevel
     }
 
-    /// The level needed to send an event of this type. Not for `m.room.member`, which has rules
-    /// of its own.
+    /// Returns the level required to send an event of this type. Does not apply to `m.room.member`,
+    /// which has its own rules.
     package func levelToSend(_ type: String, isState: Bool) -> PowerLevel {
         levels?.events[PowerLevelKey(trusted: type)]
             ?? level(for: isState ? .stateDefault : .eventsDefault)
     }
 
-    /// The level needed to notify by `key` of `notifications`, such as `room`.
+    /// Returns the level required for a key of `notifications`, such as `room`.
     package func levelToNotify(_ key: String) -> PowerLevel {
         levels?.notifications[PowerLevelKey(trusted: key)] ?? 50
     }
 
-    /// Whether `user` is allowed to do what `field` guards.
+    /// Returns whether `user` has the level that `field` requires.
     package func permits(_ user: UserID, _ field: PowerLevels.Field) -> Bool {
         level(of: user) >= level(for: field)
     }
 
-    /// Whether `user` may send an event of this type, membership aside.
+    /// Returns whether `user` has the level to send an event of this type. Membership is not
+    /// checked.
     package func permits(_ user: UserID, sending type: String, isState: Bool) -> Bool {
         level(of: user) >= levelToSend(type, isState: isState)
     }
 
-    /// Whether a redaction by `redactor` takes effect on an event of `author`. The authorization
-    /// rules let any redaction event pass; this is the check at the moment it would be applied.
+    /// Returns whether a redaction by `redactor` takes effect on an event sent by `author`. The
+    /// authorization rules accept any redaction event, so this is checked when the redaction is
+    /// applied.
     ///
-    /// The Client-Server API's reading: one's own events, or anybody's from the redact level on.
-    /// The specification of room versions lets two users of one *server* redact each other, which
-    /// is a rule for servers that trust their own users' requests to have been checked like this.
+    /// This follows the Client-Server API: users may redact their own events, and need the redact
+    /// level for other users' events. The room version specification lets users of the same
+    /// *server* redact each other's events, but it assumes that the server has already made this
+    /// check.
     package func permitsRedaction(by redactor: UserID, of author: UserID) -> Bool {
         redactor == author || permits(redactor, .redact)
     }
 
-    /// Whether `user`, being joined, may vouch for joins under `restricted` join rules by
+    /// Returns whether `user`, who must be joined, may authorise restricted joins through
     /// `join_authorised_via_users_server`.
     package func permitsAuthorisingJoins(_ user: UserID) -> Bool { permits(user, .invite) }
 }

@@ -1,26 +1,29 @@
 package import MatrixModel
 
-/// The presets of `createRoom`: what state a new room starts with. Contents are JSON texts, ready
-/// to become events.
+/// A `createRoom` preset, which determines a new room's initial state. Contents are returned as
+/// serialised JSON.
 package enum RoomPreset: String, Hashable, Sendable, CaseIterable {
     case privateChat = "private_chat"
     case trustedPrivateChat = "trusted_private_chat"
     case publicChat = "public_chat"
 
-    /// The preset of a request that names none.
+    /// Selects the default preset for a request that specifies none.
     package init(isPublic: Bool) { self = isPublic ? .publicChat : .privateChat }
 
     package var joinRule: JoinRule { self == .publicChat ? .public : .invite }
     package var historyVisibility: HistoryVisibility { .shared }
     package var allowsGuests: Bool { self != .publicChat }
 
-    /// Whether those invited at creation get the creator's power: listed at its level up to room
-    /// version 11, named in `additional_creators` from 12 on.
+    /// Whether users invited at creation get the creator's power. Up to room version 11 they are
+    /// listed with the creator's level, and from version 12 they are added to
+    /// `additional_creators`.
     package var trustsInvitees: Bool { self == .trustedPrivateChat }
 
-    /// Who goes into `additional_creators` of the create event: those the request names and, where
-    /// the preset trusts them, the invitees; each once, without the creator. Empty before room
-    /// version 12, where invitees are listed in the power levels instead.
+    /// Returns the `additional_creators` of the create event: the requested users and, if the
+    /// preset trusts them, the invitees, without duplicates or the creator.
+    ///
+    /// The result is empty before room version 12, where invitees are listed in the power levels
+    /// instead.
     package func additionalCreators(
         version: RoomVersion,
         creator: UserID,
@@ -36,18 +39,18 @@ package enum RoomPreset: String, Hashable, Sendable, CaseIterable {
     package var joinRulesContent: [UInt8] { object("join_rule", joinRule.rawValue) }
     /// Content of `m.room.history_visibility`.
     package var historyVisibilityContent: [UInt8] {
-        object("history_visibility", historyVisibility.word)
+        object("history_visibility", historyVisibility.name)
     }
     /// Content of `m.room.guest_access`.
     package var guestAccessContent: [UInt8] {
         object("guest_access", allowsGuests ? "can_join" : "forbidden")
     }
 
-    /// Content of the first `m.room.power_levels`.
-    /// - Parameters:
-    ///   - invitees: those invited at creation; heeded where `trustsInvitees` says so.
-    ///   - override: `power_level_content_override`; each of its properties replaces the default
-    ///     one whole.
+    /// Returns the content of the first `m.room.power_levels` event.
+    ///
+    /// - Parameter invitees: The users invited at creation. Used only if `trustsInvitees` is true.
+    /// - Parameter override: The `power_level_content_override`. Each of its properties completely
+    ///   replaces the default one.
     package func powerLevelsContent(
         version: RoomVersion,
         creator: UserID,
@@ -74,7 +77,8 @@ package enum RoomPreset: String, Hashable, Sendable, CaseIterable {
                 "m.room.name": 50,
                 "m.room.power_levels": 100,
                 "m.room.server_acl": 100,
-                // Above every listed level from version 12 on: only creators replace the room.
+                // From room version 12, this exceeds every listed level, so that only creators can
+                // upgrade the room.
                 "m.room.tombstone": creatorsAreListed ? 100 : 150,
             ],
             "events_default": 0,

@@ -1,27 +1,29 @@
-/// A pattern of push rules: `*` stands for any number of characters, `?` for exactly one, the rest
-/// for itself, whatever its case. Characters are Unicode scalars.
+/// A case-insensitive glob pattern for push rules. `*` matches any number of Unicode scalars and
+/// `?` matches exactly one.
 ///
-/// Matching takes time linear in the text, whatever the pattern: the states of the pattern's
-/// automaton are bits of a few words, all advanced together by each character. A backtracking
-/// matcher would let one user slow down every room they share with others.
+/// Matching takes linear time in the text for every pattern. It simulates the pattern's automaton
+/// bit-parallel, with one bit for each state. A backtracking matcher would let one user slow down
+/// every room that they share with others.
 package struct Glob: Sendable {
-    /// Longer patterns are refused when a rule is added, unless told otherwise.
+    /// The default maximum length of a pattern in a new rule.
     package static let lengthMax = 256
-    /// Longer patterns match nothing, whatever is told.
+    /// The hard limit on the length of a pattern, regardless of configuration.
     package static let lengthEnd = 4_096
 
-    /// Number of characters that must be read; the accepting state.
+    /// The number of characters that the pattern must consume, which is also the accepting state.
     private let length: Int
-    /// Machine words that hold one bit for each state.
+    /// The number of 64-bit words needed to hold one bit for each state.
     private let words: Int
-    /// Bit i: after i characters of the pattern, any character may be skipped.
+    /// Bit i is set if a `*` follows the first i characters of the pattern.
     private let loops: [UInt64]
-    /// For each ASCII character, `words` words; bit i: character i of the pattern accepts it.
+    /// A row of `words` words for each ASCII character. Bit i is set if character i of the pattern
+    /// accepts that character.
     private let ascii: [UInt64]
-    /// As `ascii`: first for every character not mentioned, then for those of `others`.
-    private let beyond: [UInt64]
-    /// Where the words of a character beyond ASCII begin in `beyond`.
-    private let others: [Unicode.Scalar: Int]
+    /// Rows like those of `ascii` for other characters. The first row is for characters that are
+    /// not in the pattern.
+    private let nonASCII: [UInt64]
+    /// The offset in `nonASCII` of the row for each non-ASCII character in the pattern.
+    private let nonASCIIOffsets: [Unicode.Scalar: Int]
 
     package init(_ pattern: String) {
         var tokens: [Unicode.Scalar?] = []
@@ -30,24 +32,23 @@ package struct Glob: Sendable {
             switch scalar {
             case "*": loopsAt.insert(tokens.count)
             case "?": tokens.append(nil)
-            default: tokens.append(folded(scalar))
+            default: tokens.append(caseFolded(scalar))
             }
         }
         self.init(tokens, loopsAt)
     }
 
-    /// A text in which `*` and `?` stand for themselves.
+    /// Creates a pattern in which `*` and `?` match only themselves.
     package init(literal text: String) {
-        self.init(text.unicodeScalars.map { folded($0) }, [])
+        self.init(text.unicodeScalars.map { caseFolded($0) }, [])
     }
 
     package static func hasWildcards(_ pattern: String) -> Bool {
         pattern.utf8.contains { $0 == UInt8(ascii: "*") || $0 == UInt8(ascii: "?") }
     }
 
-    /// - Parameters:
-    ///   - tokens: the characters to read, nil for any.
-    ///   - loopsAt: after how many of them others may be skipped.
+    /// - Parameter tokens: The characters to match, with nil for `?`.
+    /// - Parameter loopsAt: The positions in `tokens` at which a `*` occurs.
     private init(_ tokens: [Unicode.Scalar?], _ loopsAt: Set<Int>) {
         length = tokens.count
         words = tokens.count / 64 + 1
@@ -55,21 +56,24 @@ package struct Glob: Sendable {
         for state in loopsAt { setBit(state, of: &loops, at: 0) }
         self.loops = loops
 
-        // Rows of `beyond`: one for whatever is not named, then one for each character that is.
-        var others: [Unicode.Scalar: Int] = [:]
-        for case let token? in tokens where !token.isASCII && others[token] == nil {
-            others[token] = (others.count + 1) * words
+        // `nonASCII` has one row for all characters outside the pattern, and then one for each
+        // character in it.
+        var nonASCIIOffsets: [Unicode.Scalar: Int] = [:]
+        for case let token? in tokens where !token.isASCII && nonASCIIOffsets[token] == nil {
+            nonASCIIOffsets[token] = (nonASCIIOffsets.count + 1) * words
         }
         var ascii = [UInt64](repeating: 0, count: 128 * words)
-        var beyond = [UInt64](repeating: 0, count: (others.count + 1) * words)
+        var nonASCII = [UInt64](repeating: 0, count: (nonASCIIOffsets.count + 1) * words)
         for (state, token) in tokens.enumerated() {
             guard let token else {
                 for row in 0..<128 { setBit(state, of: &ascii, at: row * words) }
-                for row in 0...others.count { setBit(state, of: &beyond, at: row * words) }
+                for row in 0...nonASCIIOffsets.count {
+                    setBit(state, of: &nonASCII, at: row * words)
+                }
                 continue
             }
-            if let row = others[token] {
-                setBit(state, of: &beyond, at: row)
+            if let row = nonASCIIOffsets[token] {
+                setBit(state, of: &nonASCII, at: row)
             } else {
                 setBit(state, of: &ascii, at: Int(token.value) * words)
                 if token.properties.isLowercase {
@@ -78,21 +82,22 @@ package struct Glob: Sendable {
             }
         }
         self.ascii = ascii
-        self.beyond = beyond
-        self.others = others
+        self.nonASCII = nonASCII
+        self.nonASCIIOffsets = nonASCIIOffsets
     }
 
     /// The worst-case cost of matching one byte, relative to a short ASCII pattern.
-    var costFactor: Int { words > 1 ? 8 : others.isEmpty ? 1 : 4 }
+    var costFactor: Int { words > 1 ? 8 : nonASCIIOffsets.isEmpty ? 1 : 4 }
 
-    /// Whether the pattern covers the whole text.
+    /// Returns whether the pattern matches the whole text.
     package func matches(_ text: String) -> Bool {
         var text = text
         return text.withUTF8 { run(over: $0, wholeText: true) }
     }
 
-    /// Whether the pattern covers some part of the text that starts and ends at a word boundary:
-    /// the start or end of the text, or any character other than an ASCII letter, digit or `_`.
+    /// Returns whether the pattern matches a substring that starts and ends at word boundaries. A
+    /// boundary is the start or end of the text, or any character other than an ASCII letter, digit
+    /// or `_`.
     package func matchesWord(in text: String) -> Bool {
         guard length > 0 || loops[0] != 0 else { return text.isEmpty }
         var text = text
@@ -115,7 +120,7 @@ package struct Glob: Sendable {
         _ states: inout some GlobStates
     ) -> Bool {
         ascii.withUnsafeBufferPointer { ascii in
-            beyond.withUnsafeBufferPointer { beyond in
+            nonASCII.withUnsafeBufferPointer { nonASCII in
                 if wholeText || text.isEmpty { states.start() }
                 var previousIsWord = false
                 var position = 0
@@ -134,10 +139,10 @@ package struct Glob: Sendable {
                     } else {
                         let (scalar, width) = decode(text, at: position)
                         let row = self.row(of: scalar)
-                        states.advance(row < 0 ? ascii : beyond, at: row < 0 ? ~row : row)
+                        states.advance(row < 0 ? ascii : nonASCII, at: row < 0 ? ~row : row)
                         position += width
                     }
-                    // A match that ends on a character outside words ends at a boundary.
+                    // A match that ends on a non-word character ends at a boundary.
                     if !wholeText, !isWord, states.isAccepting { return true }
                     previousIsWord = isWord
                 }
@@ -146,26 +151,26 @@ package struct Glob: Sendable {
         }
     }
 
-    /// Where the words of a character beyond ASCII begin, in `beyond`; or, complemented, in `ascii`
-    /// for the few whose lower case is ASCII.
+    /// Returns the offset of a non-ASCII character's row in `nonASCII`. For the few characters
+    /// whose lower case is ASCII, returns the bitwise complement of the offset in `ascii`.
     @inline(never)
     private func row(of scalar: Unicode.Scalar) -> Int {
-        let scalar = folded(scalar)
-        return scalar.isASCII ? ~(Int(scalar.value) * words) : others[scalar] ?? 0
+        let scalar = caseFolded(scalar)
+        return scalar.isASCII ? ~(Int(scalar.value) * words) : nonASCIIOffsets[scalar] ?? 0
     }
 }
 
-/// The states a pattern may be in, as a set.
+/// The set of active states of a pattern's automaton.
 private protocol GlobStates {
     var isDead: Bool { get }
     var isAccepting: Bool { get }
-    /// Adds the state before the first character.
+    /// Activates the initial state.
     mutating func start()
-    /// Reads a character, whose row in `accepts` begins at `offset`.
+    /// Consumes a character whose row in `accepts` begins at `offset`.
     mutating func advance(_ accepts: UnsafeBufferPointer<UInt64>, at offset: Int)
 }
 
-/// Patterns of up to 63 characters.
+/// A single-word state set for patterns of up to 63 characters.
 private struct OneWord: GlobStates {
     let loops: UInt64
     let accepting: UInt64
@@ -209,14 +214,14 @@ private struct ManyWords: GlobStates {
     }
 }
 
-/// Whether `text` in lower case is `lowercased`.
+/// Returns whether the lower case of `text` equals `lowercased`.
 func equalsIgnoringCase(_ text: String, lowercased: String) -> Bool {
     text.utf8.count == lowercased.utf8.count && text == lowercased
-        // No text shrinks by more than that, and a long one takes long.
+        // No matching text can be longer than this, and converting a long text is slow.
         || text.utf8.count <= 12 * lowercased.utf8.count && text.lowercased() == lowercased
 }
 
-/// ASCII letters, digits and `_`.
+/// Returns whether `byte` is an ASCII letter, a digit or `_`.
 @inline(__always)
 private func isWordCharacter(_ byte: UInt8) -> Bool {
     let digits: UInt64 = 0x03FF_0000_0000_0000
@@ -225,9 +230,9 @@ private func isWordCharacter(_ byte: UInt8) -> Bool {
     return (byte < 64 ? digits >> UInt64(byte) : letters >> UInt64(byte & 63)) & 1 == 1
 }
 
-/// Lower case of one character. Letters whose lower case is several characters stand for themselves,
-/// so that `?` always takes exactly one.
-private func folded(_ scalar: Unicode.Scalar) -> Unicode.Scalar {
+/// Returns the lower case of one character. A letter whose lower case has several characters is
+/// unchanged, so that `?` always matches exactly one.
+private func caseFolded(_ scalar: Unicode.Scalar) -> Unicode.Scalar {
     switch scalar.value {
     case 0x41...0x5A: return Unicode.Scalar(UInt8(scalar.value | 0x20))
     case 0..<0x80: return scalar
@@ -235,17 +240,18 @@ private func folded(_ scalar: Unicode.Scalar) -> Unicode.Scalar {
     }
 }
 
-/// No script from here on has case.
+/// No scalar at or above this value has case.
 private let casedEnd: UInt32 = 0x1F000
 
-/// Made once, for the first character beyond ASCII: to look one up takes many times as long as to match it.
+/// A table of lower-case mappings, built on the first non-ASCII character. A Unicode property
+/// lookup is many times slower than a matching step.
 private let lowerCases: [Unicode.Scalar] = (0..<casedEnd).map { (value: UInt32) -> Unicode.Scalar in
     guard let scalar = Unicode.Scalar(value) else { return "\u{FFFD}" }
     let lower = scalar.properties.lowercaseMapping.unicodeScalars
     return lower.count == 1 ? lower[lower.startIndex] : scalar
 }
 
-/// Decodes a character beyond ASCII. The text is valid UTF-8, coming from a `String`.
+/// Decodes a non-ASCII character. The text comes from a `String`, so it is valid UTF-8.
 @inline(__always)
 private func decode(
     _ text: UnsafeBufferPointer<UInt8>,

@@ -1,12 +1,13 @@
 import MatrixModel
 
-/// One condition of a push rule, made ready for judging many events. Anything unknown or malformed
-/// is `never`: such a rule must not match.
+/// A push rule condition, compiled for evaluating many events. An unknown or malformed condition
+/// becomes `never`, because its rule must not match.
 enum PushCondition: Sendable {
     case matches(PushPath, Glob)
-    /// `event_match` without wildcards, in lower case: most conditions there are.
+    /// An `event_match` without wildcards, with the pattern in lower case. This is the most common
+    /// condition.
     case equals(PushPath, String)
-    /// `event_match` on `content.body`: some words of it.
+    /// An `event_match` on `content.body`, which matches at word boundaries.
     case bodyMatches(Glob)
     case stateKeyIsOwner
     case mentionsOwner
@@ -18,7 +19,7 @@ enum PushCondition: Sendable {
     case senderMayNotify(String)
     case isInRoom(RoomID)
     case isFrom(UserID)
-    /// The event does not name its mentions, so a rule that guesses them may look.
+    /// The event has no `m.mentions`, so legacy mention rules apply.
     case mentionsAreUnknown
     case never
 
@@ -36,8 +37,8 @@ enum PushCondition: Sendable {
         }
     }
 
-    /// - Parameter owner: whose rule it is. Conditions on the owner's ID become conditions on
-    ///   "the owner", so that all users share one compiled copy of the defaults.
+    /// - Parameter owner: The user who owns the rule. Conditions on this user's ID are compiled
+    ///   without the ID, so that all users can share one compiled copy of the default rules.
     init(_ condition: JSONValue, owner: UserID) {
         let key = condition["key"]?.string
         switch condition["kind"]?.string {
@@ -86,7 +87,7 @@ enum PushCondition: Sendable {
         self = .never
     }
 
-    /// Whether it may read a text that is as long as the sender likes.
+    /// Whether the condition may read a string whose length the sender controls.
     var readsText: Bool {
         switch self {
         case .matches, .equals, .bodyMatches, .has, .contains, .containsDisplayName: true
@@ -96,7 +97,7 @@ enum PushCondition: Sendable {
         }
     }
 
-    /// Whether it may go through all of an event's content.
+    /// Whether the condition may scan all of an event's content.
     var readsContent: Bool {
         switch self {
         case .matches(let path, _), .equals(let path, _), .has(let path, _), .contains(let path, _):
@@ -162,7 +163,8 @@ enum PushCondition: Sendable {
     }
 }
 
-/// Reads `is` of `room_member_count`: a decimal with an optional `==`, `<`, `>`, `<=` or `>=`.
+/// Parses the `is` field of `room_member_count`: a decimal number with an optional prefix of `==`,
+/// `<`, `>`, `<=` or `>=`.
 private func parseCount(_ text: String) -> (PushCondition.Comparison, Int)? {
     let forms: [(String, PushCondition.Comparison)] = [
         ("==", .equal), ("<=", .atMost), (">=", .atLeast), ("<", .less), (">", .more),

@@ -1,6 +1,6 @@
 package import MatrixModel
 
-/// An event as push rules see it, prepared once and then judged for every user of the room.
+/// An event prepared once for evaluating the push rules of every user in its room.
 package struct PushEvent: Sendable {
     package let type: String
     package let sender: UserID
@@ -9,18 +9,18 @@ package struct PushEvent: Sendable {
     package let eventID: EventID?
     package let content: JSONView?
 
-    /// In lower case, as conditions compare them.
-    let foldedType: String
+    /// The event type in lower case, which is how conditions compare it.
+    let lowercasedType: String
     let contentBytes: Int
     /// The size of the longest field outside the content that a condition can read.
     let longestFieldBytes: Int
     let body: String?
     let messageType: String?
     let membership: String?
-    /// Users of `m.mentions`, or nil without that property.
+    /// The users in `m.mentions`, or nil if that property is absent.
     package let mentionedUsers: Set<UserID>?
     let mentionsRoom: Bool
-    /// `m.relates_to.rel_type`
+    /// The value of `m.relates_to.rel_type`.
     let relationType: String?
 
     package init(
@@ -37,7 +37,7 @@ package struct PushEvent: Sendable {
         self.stateKey = stateKey
         self.eventID = eventID
         self.content = content
-        foldedType = type.lowercased()
+        lowercasedType = type.lowercased()
         contentBytes = content?.rawBytes.count ?? 0
         longestFieldBytes = max(
             type.utf8.count,
@@ -51,7 +51,7 @@ package struct PushEvent: Sendable {
         messageType = content?["msgtype"]?.string
         relationType = content?["m.relates_to"]?["rel_type"]?.string
         let mentions = content?["m.mentions"]
-        // A set: the list may be long, and every member of the room is looked for in it.
+        // Use a set, because the list may be long and is searched for every member of the room.
         mentionedUsers = mentions.map { mentions in
             let ids = mentions["user_ids"]?.elements.compactMap { $0.string }
                 // A longer string is not a user ID, and is costly to hash.
@@ -61,7 +61,7 @@ package struct PushEvent: Sendable {
         mentionsRoom = mentions?["room"]?.bool ?? false
     }
 
-    /// The text at a path; nil when there is none or it is something else.
+    /// Returns the string at `path`, or nil if the value is absent or is not a string.
     func text(at path: PushPath) -> String? {
         switch path {
         case .type: type
@@ -78,10 +78,11 @@ package struct PushEvent: Sendable {
         }
     }
 
-    /// The value at a path, where it is neither an array nor an object.
+    /// Returns the value at `path`, unless it is an array or an object.
     func scalar(at path: PushPath) -> PushScalar? {
         if case .content(let keys) = path { return view(at: keys).flatMap(PushScalar.init) }
-        // The rest of the prepared paths count only as texts, except where content lies otherwise.
+        // The precomputed fields hold only strings, so read content paths again in case they have
+        // another type.
         switch path {
         case .body: return content?["body"].flatMap(PushScalar.init)
         case .messageType: return content?["msgtype"].flatMap(PushScalar.init)
@@ -92,7 +93,7 @@ package struct PushEvent: Sendable {
         }
     }
 
-    /// The elements of the array at a path.
+    /// Returns the elements of the array at `path`.
     func elements(at path: PushPath) -> JSONView.Elements? {
         guard case .content(let keys) = path, let view = view(at: keys), view.isArray else {
             return nil
@@ -111,13 +112,13 @@ package struct PushEvent: Sendable {
     }
 }
 
-/// A dot-separated property path, resolved as far as can be done ahead (appendices, "Dot-separated
-/// property paths").
+/// A property path of an event, with common paths resolved in advance (Matrix appendices,
+/// "Dot-separated property paths").
 enum PushPath: Hashable, Sendable {
     case type, sender, roomID, stateKey, eventID, body, messageType, membership, relationType
     /// Keys inside `content`.
     case content([String])
-    /// Nothing an event here has.
+    /// A path that no event has.
     case unknown
 
     init(_ path: String) {
@@ -141,8 +142,8 @@ enum PushPath: Hashable, Sendable {
     }
 }
 
-/// Splits at dots. `\.` and `\\` stand for a dot and a backslash inside a name; before any other
-/// character a backslash is one.
+/// Splits a path at dots. Within a name, `\.` is a dot and `\\` is a backslash. A backslash before
+/// any other character is literal.
 func splitPropertyPath(_ path: String) -> [String] {
     var keys: [String] = []
     var key = String.UnicodeScalarView()
@@ -166,7 +167,7 @@ func splitPropertyPath(_ path: String) -> [String] {
     return keys
 }
 
-/// A JSON value that conditions may compare: no array, no object, no fraction.
+/// A JSON value that conditions can compare: null, a boolean, an integer or a string.
 enum PushScalar: Hashable, Sendable {
     case null
     case bool(Bool)
@@ -200,7 +201,7 @@ enum PushScalar: Hashable, Sendable {
         case (.null, .null): true
         case (.bool(let a), .bool(let b)): a == b
         case (.integer(let a), .integer(let b)): a == b
-        // Exactly means byte by byte.
+        // An exact match compares bytes, not Unicode equivalence.
         case (.text(let a), .text(let b)): a.utf8.elementsEqual(b.utf8)
         default: false
         }

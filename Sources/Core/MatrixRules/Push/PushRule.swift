@@ -15,14 +15,16 @@ package enum PushRuleKind: String, Hashable, Sendable, CaseIterable {
 /// One push rule as clients see and edit it.
 package struct PushRule: Hashable, Sendable {
     package let id: String
-    /// One of the server's own rules: it can be switched off and given other actions, no more.
+    /// Whether this is a server-default rule. A user can change only its actions and whether it is
+    /// enabled.
     package let isDefault: Bool
     package var isEnabled: Bool
-    /// Only "notify" and tweaks: the historical "dont_notify" and "coalesce" are dropped.
+    /// The actions, which are "notify" and tweaks. The historical "dont_notify" and "coalesce" are
+    /// dropped.
     package var actions: [JSONValue]
-    /// For override and underride rules.
+    /// The conditions of an override or underride rule.
     package var conditions: [JSONValue]
-    /// For content rules.
+    /// The pattern of a content rule.
     package var pattern: String?
 
     package init(
@@ -41,7 +43,7 @@ package struct PushRule: Hashable, Sendable {
         self.pattern = pattern
     }
 
-    /// The rule as the endpoints and `m.push_rules` show it.
+    /// Returns the rule in the format of the endpoints and of `m.push_rules`.
     package func json(as kind: PushRuleKind) -> JSONValue {
         var members: [JSONValue.Member] = [
             .init("rule_id", .string(id)),
@@ -55,17 +57,17 @@ package struct PushRule: Hashable, Sendable {
     }
 }
 
-/// Why a change of push rules is refused.
+/// An error from editing push rules.
 package enum PushRuleError: Error, Hashable, Sendable {
-    /// No such rule: 404 `M_NOT_FOUND`.
+    /// The rule does not exist: 404 `M_NOT_FOUND`.
     case notFound
     /// The rule named by `before` or `after` does not exist: 400 `M_UNKNOWN`.
     case relativeRuleNotFound(String)
-    /// The ID is empty, too long, or begins with a dot or holds a slash: 400 `M_INVALID_PARAM`.
+    /// The ID is empty, is too long, begins with a dot or contains a slash: 400 `M_INVALID_PARAM`.
     case invalidRuleID
-    /// A part of the body that is missing or of the wrong shape: 400 `M_BAD_JSON`.
+    /// The named part of the body is missing or malformed: 400 `M_BAD_JSON`.
     case malformed(String)
-    /// The user has as many rules as the server keeps: 400 `M_LIMIT_EXCEEDED`.
+    /// The user has reached the maximum number of rules: 400 `M_LIMIT_EXCEEDED`.
     case tooManyRules(limit: Int)
 }
 

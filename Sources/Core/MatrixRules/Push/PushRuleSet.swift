@@ -1,10 +1,10 @@
 package import MatrixModel
 
-/// The room an event was sent to, as push rules see it. Prepare it once for all its members.
+/// The properties of an event's room that push rules evaluate. Create it once for all members.
 package struct PushRoom: Sendable {
-    /// Joined members.
+    /// The number of joined members.
     package var memberCount: Int
-    /// nil where unknown; then nobody may notify the whole room.
+    /// The room's power levels. If nil, no user may notify the whole room.
     package var power: RoomPower?
 
     package init(memberCount: Int, power: RoomPower?) {
@@ -13,35 +13,36 @@ package struct PushRoom: Sendable {
     }
 }
 
-/// Whom an event may notify.
+/// A user for whom push rules are evaluated.
 package struct PushRecipient: Sendable {
     package let user: UserID
-    /// The user's name in the room as what to look for; nil without one, or with one that is
-    /// longer than any pattern may be. Built once for all events: a name is up to the user.
+    /// A matcher for the user's display name in the room, or nil if there is no name or it exceeds
+    /// the pattern limit. It is built once for all events, because the user controls the name.
     private let name: Glob?
 
     package init(_ user: UserID, displayName: String? = nil) {
         self.user = user
         name = displayName.flatMap { name in
-            // Bytes first: they are counted without looking at them.
+            // Check the byte count first, because it needs no scan.
             let isFit = name.utf8.count <= 4 * Glob.lengthMax && !name.isEmpty
             guard isFit, name.unicodeScalars.count <= Glob.lengthMax else { return nil }
             return Glob(literal: name)
         }
     }
 
-    /// Whether the name occurs in a text as words of its own. A name is no pattern.
+    /// Returns whether `text` contains the display name at word boundaries. The name is matched
+    /// literally.
     func containsName(_ text: String?) -> Bool {
         guard let text, let name else { return false }
         return name.matchesWord(in: text)
     }
 }
 
-/// What an event does to one user.
+/// The result of evaluating one user's push rules for an event.
 package struct PushOutcome: Equatable, Sendable {
-    /// Counts as unread and goes to the pushers.
+    /// Whether the event counts as unread and is sent to pushers.
     package let notifies: Bool
-    /// Draws particular attention. Never set without `notifies`.
+    /// Whether the event is highlighted. This implies `notifies`.
     package let highlights: Bool
     /// The rule's tweaks, `highlight` and `sound` included, in the rule's order.
     package let tweaks: [JSONValue.Member]
@@ -68,17 +69,17 @@ package struct PushOutcome: Equatable, Sendable {
     package var sound: String? { tweaks.last { $0.key == "sound" }?.value.string }
 }
 
-/// One user's rules, ready to judge events. Make it when the rules change, keep it, and share
-/// `defaults` between all users who changed nothing.
+/// One user's push rules, compiled for evaluation. Rebuild it only when the rules change, and share
+/// `defaults` among all users without changes.
 package struct PushRuleSet: Sendable {
     private struct Rule: Sendable {
-        /// The event type, in lower case, that the rule asks for; nil when any will do. It comes
-        /// first, for it settles most rules.
+        /// The lower-case event type that the rule requires, or nil for any type. It is checked
+        /// first, because it excludes most rules.
         let type: String?
         let conditions: [PushCondition]
         let outcome: PushOutcome
-        /// How often it may go through an event's content.
-        let readings: Int
+        /// The number of conditions that may scan the event's content.
+        let contentScans: Int
 
         init(_ conditions: [PushCondition], _ outcome: PushOutcome) {
             var type: String?
@@ -89,23 +90,27 @@ package struct PushRuleSet: Sendable {
             }
             self.type = type
             self.outcome = outcome
-            readings = conditions.count { $0.readsContent }
+            contentScans = conditions.count { $0.readsContent }
         }
 
-        private var takesMembers: Bool { type == nil || type == "m.room.member" }
-        var silencesMembers: Bool { takesMembers && conditions.isEmpty && !outcome.notifies }
-        /// Whoever is in has nobody else change their own member event.
+        private var appliesToMemberEvents: Bool { type == nil || type == "m.room.member" }
+        var silencesMembers: Bool {
+            appliesToMemberEvents && conditions.isEmpty && !outcome.notifies
+        }
+        /// Whether the rule can notify a joined user of a member event. Rules about the user's own
+        /// member event are excluded, because no other user changes it while the user is joined.
         var mayNotifyOfMembers: Bool {
-            takesMembers && outcome.notifies
+            appliesToMemberEvents && outcome.notifies
                 && !conditions.contains { if case .stateKeyIsOwner = $0 { true } else { false } }
         }
     }
 
-    /// Bytes of content that are read for one event and one user: 32 times the largest event, 500 times one of 4 KiB.
-    /// Rules that would read more do not match. Those about rooms, senders, types and mentions read none.
+    /// The maximum bytes of content read for one event and one user: 32 scans of the largest event,
+    /// or 500 scans of a 4 KiB event. A rule that would exceed it does not match. Rules about
+    /// rooms, senders, types and mentions read no content.
     private static let workMax = 2 << 20
 
-    /// Enabled rules that could match, most important first.
+    /// The enabled rules that can match, in order of priority.
     private let rules: [Rule]
 
     /// The sum of the cost factors of the conditions that may read all of an event's content.
@@ -115,12 +120,13 @@ package struct PushRuleSet: Sendable {
     /// The work of all conditions that does not depend on the event.
     private let fixedWork: Int
 
-    /// No member event notifies somebody who is in the room: most rules that people make leave that as it is.
-    package let passesOverMembers: Bool
+    /// Whether no member event can notify a joined user. Most custom rules leave this true.
+    package let ignoresMemberEvents: Bool
 
-    /// The server's rules for any user who changed nothing, without those that guess at mentions.
+    /// The server-default rules without the legacy mention rules, for users who have changed
+    /// nothing.
     package static let defaults = PushRuleSet(
-        // Conditions on the owner's ID are kept as such, so whose ID it was makes no difference.
+        // Conditions on the owner are compiled without the ID, so any user ID works here.
         PushRules(defaultsFor: UserID(trusted: "@anybody:localhost"))
     )
 
@@ -146,9 +152,10 @@ package struct PushRuleSet: Sendable {
             $0 + $1.costFactor
         }
         fixedWork = conditions.reduce(0) { $0 + $1.fixedWork }
-        // What comes first settles it: a rule that may notify, or one that takes all member events and does not.
+        // The first relevant rule decides: either one that may notify, or one that matches all
+        // member events and does not notify.
         let decisive = compiled.first { $0.mayNotifyOfMembers || $0.silencesMembers }
-        passesOverMembers = decisive?.mayNotifyOfMembers != true
+        ignoresMemberEvents = decisive?.mayNotifyOfMembers != true
     }
 
     private static func conditions(
@@ -176,7 +183,8 @@ package struct PushRuleSet: Sendable {
             + fieldWorkPerByte * event.longestFieldBytes
     }
 
-    /// What the event does to the recipient. Nobody is notified of their own events.
+    /// Returns the outcome of the first rule that matches. Users are never notified of their own
+    /// events.
     package func evaluate(
         _ event: PushEvent,
         in room: PushRoom,
@@ -184,10 +192,10 @@ package struct PushRuleSet: Sendable {
     ) -> PushOutcome {
         guard event.sender != recipient.user else { return .nothing }
         var workLeft = Self.workMax
-        // By index: taking a rule out of the array would count references for nothing.
+        // Use indexes, because copying a rule out of the array would add reference counting.
         rules: for index in rules.indices {
-            if let type = rules[index].type, type != event.foldedType { continue }
-            let work = rules[index].readings * event.contentBytes
+            if let type = rules[index].type, type != event.lowercasedType { continue }
+            let work = rules[index].contentScans * event.contentBytes
             if work > workLeft { continue }
             workLeft -= work
             for condition in rules[index].conditions

@@ -1,10 +1,11 @@
 package import MatrixModel
 
-/// The server's own rules (Client-Server API v1.19, "Predefined Rules").
+/// The server-default rules (Client-Server API v1.19, "Predefined Rules").
 extension PushRules {
-    /// The rules of somebody who changed nothing.
-    /// - Parameter legacyMentions: also search texts for names and `@room`, as the specification
-    ///   asked for until v1.16. Such rules skip every event that has `m.mentions`.
+    /// Creates the rules of a user who has changed nothing.
+    ///
+    /// - Parameter legacyMentions: Whether to also search message bodies for names and `@room`, as
+    ///   the specification required until v1.16. These rules skip events that have `m.mentions`.
     package init(defaultsFor user: UserID, legacyMentions: Bool = false) {
         self.init(
             user: user,
@@ -136,7 +137,8 @@ private let defaultUnderrides: [PushRule] = {
     ]
 }()
 
-/// Rules that guess at mentions and so leave events alone that name theirs.
+/// The IDs of the rules that infer mentions from the body. They do not apply to events with
+/// `m.mentions`.
 let legacyMentionRules: Set<String> = [
     ".m.rule.contains_display_name", ".m.rule.roomnotif", ".m.rule.contains_user_name",
 ]

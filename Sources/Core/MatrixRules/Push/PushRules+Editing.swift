@@ -1,23 +1,26 @@
 package import MatrixModel
 
-/// What the pushrules endpoints do.
+/// The operations of the `/pushrules` endpoints.
 extension PushRules {
-    /// Most rules a user may add, unless told otherwise.
+    /// The default maximum number of rules that a user may add.
     package static let ownRulesMax = 500
-    /// Longest rule ID in bytes: IDs of rooms and users fit.
+    /// The maximum length of a rule ID in bytes, which is enough for room and user IDs.
     package static let ruleIDBytesMax = 255
-    /// Most conditions, and most actions, of one rule.
+    /// The maximum number of conditions, and of actions, in one rule.
     package static let partsMax = 32
 
-    /// Adds a rule of the user, or replaces its conditions, pattern and actions. A new rule is
-    /// enabled and, unless told otherwise, the user's most important of its kind. A replaced one
-    /// keeps its place and its switch.
-    /// - Parameters:
-    ///   - body: of the request.
-    ///   - before: the user's rule to stand right before. Wins over `after`.
-    ///   - after: the user's rule to stand right after.
-    ///   - rulesMax: rules a user may add.
-    ///   - patternMax: characters of a pattern, `Glob.lengthEnd` at most.
+    /// Adds a user-defined rule, or replaces its conditions, pattern and actions.
+    ///
+    /// A new rule is enabled and by default has the highest priority among the user's rules of its
+    /// kind. A replaced rule keeps its enabled state and, by default, its position.
+    ///
+    /// - Parameter body: The request body.
+    /// - Parameter before: The user-defined rule that this rule directly precedes. Takes precedence
+    ///   over `after`.
+    /// - Parameter after: The user-defined rule that this rule directly follows.
+    /// - Parameter rulesMax: The maximum number of user-defined rules.
+    /// - Parameter patternMax: The maximum number of characters in a pattern, at most
+    ///   `Glob.lengthEnd`.
     package mutating func put(
         _ kind: PushRuleKind,
         _ id: String,
@@ -46,19 +49,21 @@ extension PushRules {
         }
         update(kind) { rules in
             if let existing { rules.remove(at: existing) }
-            let place = rules.firstIndex { $0.id == neighbour }.map { before != nil ? $0 : $0 + 1 }
-            rules.insert(rule, at: place ?? firstOwnIndex(kind))
+            let position = rules.firstIndex { $0.id == neighbour }.map {
+                before != nil ? $0 : $0 + 1
+            }
+            rules.insert(rule, at: position ?? firstOwnIndex(kind))
         }
     }
 
-    /// Removes a rule of the user.
+    /// Removes a user-defined rule.
     package mutating func remove(_ kind: PushRuleKind, _ id: String) throws(PushRuleError) {
         if id.hasPrefix(".") { throw .invalidRuleID }
         guard let index = index(kind, id) else { throw .notFound }
         update(kind) { $0.remove(at: index) }
     }
 
-    /// Switches a rule, the server's own included.
+    /// Enables or disables a rule, which may be a server-default rule.
     package mutating func setEnabled(
         _ kind: PushRuleKind,
         _ id: String,
@@ -68,8 +73,9 @@ extension PushRules {
         update(kind) { $0[index].isEnabled = isEnabled }
     }
 
-    /// Replaces the actions of a rule, the server's own included.
-    /// - Parameter actions: the array `actions` of the request's body.
+    /// Replaces the actions of a rule, which may be a server-default rule.
+    ///
+    /// - Parameter actions: The `actions` array of the request body.
     package mutating func setActions(
         _ kind: PushRuleKind,
         _ id: String,
@@ -81,7 +87,7 @@ extension PushRules {
     }
 }
 
-/// What a body says of a rule, checked.
+/// The validated actions, conditions and pattern from the JSON body of a rule.
 struct PushRuleParts {
     var actions: [JSONValue]
     var conditions: [JSONValue] = []
@@ -128,8 +134,8 @@ struct PushRuleParts {
     }
 }
 
-/// The actions of a rule: "notify" and tweaks. What older specifications knew beside them does
-/// nothing and is dropped.
+/// Parses the actions of a rule, which are "notify" and tweaks. Actions from older specifications
+/// have no effect and are dropped.
 func parseActions(_ view: JSONView) throws(PushRuleError) -> [JSONValue] {
     guard view.isArray, view.count <= PushRules.partsMax else { throw .malformed("actions") }
     var actions: [JSONValue] = []

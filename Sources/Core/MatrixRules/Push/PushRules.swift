@@ -1,10 +1,10 @@
 package import MatrixModel
 
-/// All push rules of one user, for reading and editing by the endpoints. Evaluate events with the
-/// `PushRuleSet` made of it.
+/// All push rules of one user, in the form that the endpoints read and edit. To evaluate events,
+/// compile them into a `PushRuleSet`.
 ///
-/// Within a kind the rules stand in order of importance: `.m.rule.master`, the user's own, then the
-/// server's.
+/// Within a kind, rules are ordered by priority: `.m.rule.master`, then user-defined rules, then
+/// server-default rules.
 package struct PushRules: Hashable, Sendable {
     package let user: UserID
     let legacyMentions: Bool
@@ -19,20 +19,20 @@ package struct PushRules: Hashable, Sendable {
     ) {
         self.user = user
         self.legacyMentions = legacyMentions
-        // Every kind has its list, so that equal rules make equal values.
+        // Every kind has a list, even an empty one, so that equal rules compare as equal.
         byKind = [
             .override: override, .content: content, .room: [], .sender: [], .underride: underride,
         ]
     }
 
-    /// The rules of a kind, most important first.
+    /// The rules of a kind, in order of priority.
     package subscript(_ kind: PushRuleKind) -> [PushRule] { byKind[kind] ?? [] }
 
     package func rule(_ kind: PushRuleKind, _ id: String) -> PushRule? {
         self[kind].first { $0.id == id }
     }
 
-    /// How many rules the user added.
+    /// The number of user-defined rules.
     package var ownRuleCount: Int {
         byKind.values.reduce(0) { $0 + $1.count { !$0.isDefault } }
     }
@@ -46,7 +46,7 @@ package struct PushRules: Hashable, Sendable {
     }
 }
 
-// MARK: - JSON
+// MARK: =
 
 extension PushRules {
     /// The ruleset: the value of `global`.
@@ -61,8 +61,8 @@ extension PushRules {
     /// Content of `m.push_rules`, and the body of `GET /pushrules/`.
     package var content: JSONValue { ["global": global] }
 
-    /// What to keep: the user's own rules and what they changed of the server's. Short, and a later
-    /// release may change a default without each user's copy standing in its way.
+    /// The stored form: the user-defined rules and the user's changes to server-default rules. It
+    /// is compact, and lets a later release change a default for existing users.
     package var stored: JSONValue {
         let defaults = PushRules(defaultsFor: user, legacyMentions: legacyMentions)
         return .object(
@@ -86,9 +86,10 @@ extension PushRules {
         )
     }
 
-    /// The defaults with the user's changes laid over them. Entries that make no sense are skipped:
-    /// stored rules must never keep somebody from reading their messages.
-    /// - Parameter stored: what `stored` gave, or a whole `m.push_rules` content.
+    /// Creates the default rules and applies the user's stored changes. Invalid entries are
+    /// skipped, because stored rules must never prevent a user from reading messages.
+    ///
+    /// - Parameter stored: The value of the `stored` property, or complete `m.push_rules` content.
     package init(user: UserID, stored: JSONView?, legacyMentions: Bool = false) {
         self.init(defaultsFor: user, legacyMentions: legacyMentions)
         guard let stored, let ruleset = stored["global"] ?? Optional(stored) else { return }
@@ -124,5 +125,6 @@ extension PushRules {
     }
 }
 
-/// The user's rules come right after the master switch.
+/// Returns the index of the first user-defined rule of a kind. Override rules start after
+/// `.m.rule.master`.
 func firstOwnIndex(_ kind: PushRuleKind) -> Int { kind == .override ? 1 : 0 }

@@ -1,19 +1,20 @@
-/// Who may read events sent while this setting was in force (Client-Server API, "Room History
-/// Visibility"). It is judged at the event, so a later change hides or shows nothing that came
-/// before it.
+/// The setting that determines which users may read the events sent while it applies (Client-Server
+/// API, "Room History Visibility"). It is evaluated at each event, so a later change does not
+/// affect earlier events.
 package enum HistoryVisibility: UInt8, Hashable, Sendable, CaseIterable {
-    /// Members at the event, and everybody who joins at any later time. The default.
+    /// Visible to members at the time of the event, and to users who join later. This is the
+    /// default.
     case shared = 0
-    /// Anybody with an account, member or not.
+    /// Visible to every user with an account, whether or not they are a member.
     case worldReadable = 1
-    /// Members at the event, and those who held an invitation then.
+    /// Visible to users who were joined or invited at the time of the event.
     case invited = 2
-    /// Members at the event only.
+    /// Visible only to users who were joined at the time of the event.
     case joined = 3
 
-    /// The word in event content; nil for any other word.
-    package init?(_ word: some StringProtocol) {
-        switch word {
+    /// Parses the `history_visibility` string of event content. Returns nil for an unknown value.
+    package init?(_ name: some StringProtocol) {
+        switch name {
         case "shared": self = .shared
         case "world_readable": self = .worldReadable
         case "invited": self = .invited
@@ -22,12 +23,12 @@ package enum HistoryVisibility: UInt8, Hashable, Sendable, CaseIterable {
         }
     }
 
-    /// The setting that content means: an absent or unknown word counts as `shared`.
-    package init(orShared word: String?) {
-        self = word.flatMap { HistoryVisibility($0) } ?? .shared
+    /// Parses the string from event content, treating an absent or unknown value as `shared`.
+    package init(orShared name: String?) {
+        self = name.flatMap { HistoryVisibility($0) } ?? .shared
     }
 
-    package var word: String {
+    package var name: String {
         switch self {
         case .shared: "shared"
         case .worldReadable: "world_readable"
@@ -36,10 +37,10 @@ package enum HistoryVisibility: UInt8, Hashable, Sendable, CaseIterable {
         }
     }
 
-    /// Whether an event may be read by a user, given the state of the room at that event.
-    /// - Parameters:
-    ///   - membership: the user's membership at the event.
-    ///   - joinsLater: whether the user joined at any point after the event.
+    /// Returns whether a user may read an event that was sent under this setting.
+    ///
+    /// - Parameter membership: The user's membership at the event.
+    /// - Parameter joinsLater: Whether the user joined at any point after the event.
     @inlinable package func permits(membership: Membership, joinsLater: Bool) -> Bool {
         if membership == .join { return true }
         return switch self {
@@ -52,5 +53,5 @@ package enum HistoryVisibility: UInt8, Hashable, Sendable, CaseIterable {
 }
 
 extension HistoryVisibility: CustomStringConvertible {
-    package var description: String { word }
+    package var description: String { name }
 }

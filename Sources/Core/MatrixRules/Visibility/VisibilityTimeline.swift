@@ -1,17 +1,18 @@
-/// What one user may read of one room, for every position of its timeline at once.
+/// The ranges of a room's timeline that one user may read.
 ///
-/// Built from two short histories: how the room's `m.room.history_visibility` changed and how the
-/// user's own membership changed. A position is any number that grows along the timeline and
-/// belongs to one event. The timeline folds both histories into ranges of readable positions, so
-/// that judging an event is one binary search and pagination can jump over what is hidden.
+/// It is built from two short histories: the changes to the room's `m.room.history_visibility` and
+/// to the user's membership. A position is any number that identifies one event and increases along
+/// the timeline. Both histories are merged into ranges of readable positions, so checking an event
+/// is one binary search and pagination can skip hidden events.
 ///
-/// The two special cases of the specification need no help from the caller: an event at a position
-/// where a history changes *is* the visibility event or the user's own member event, and is readable
-/// if the state before it or the state after it would allow that.
+/// The two special cases of the specification are handled automatically. The event at the position
+/// of a change *is* the visibility event or the user's own member event, and it is readable if the
+/// state before or after it allows that.
 ///
-/// This answers "which events", not "may this user ask at all": see `mayEnter`.
+/// The ranges determine only which events are readable. Use `mayEnter` to check whether the user
+/// may access the room at all.
 package struct VisibilityTimeline: Equatable, Sendable {
-    /// One change in either history: `value` holds after the event at `position`.
+    /// A change in either history. `value` applies after the event at `position`.
     package struct Change<Value: Equatable & Sendable>: Equatable, Sendable {
         package let position: UInt64
         package let value: Value
@@ -22,7 +23,7 @@ package struct VisibilityTimeline: Equatable, Sendable {
         }
     }
 
-    /// Readable positions: ascending, not touching one another.
+    /// The readable positions, as ascending and non-adjacent ranges.
     package let readable: [ClosedRange<UInt64>]
     /// Whether the user ever joined.
     package let hasEverJoined: Bool
@@ -31,10 +32,10 @@ package struct VisibilityTimeline: Equatable, Sendable {
     /// The room's setting after the last change.
     package let visibility: HistoryVisibility
 
-    /// - Parameters:
-    ///   - visibility: the room's settings in ascending order of position. Before the first, `shared`.
-    ///   - membership: the user's memberships in ascending order of position. Before the first,
-    ///     `leave`. Empty for somebody who was never there.
+    /// - Parameter visibility: The room's settings in ascending order of position. `shared` applies
+    ///   before the first.
+    /// - Parameter membership: The user's memberships in ascending order of position. `leave`
+    ///   applies before the first. Empty if the user never had a membership.
     package init(
         visibility: [Change<HistoryVisibility>],
         membership: [Change<Membership>]
@@ -42,34 +43,44 @@ package struct VisibilityTimeline: Equatable, Sendable {
         precondition(isAscending(visibility) && isAscending(membership), "histories must ascend")
         self.visibility = visibility.last?.value ?? .shared
         self.membership = membership.last?.value ?? .leave
-        // The last join decides rule 3: whatever was sent before it counts as "joined later".
+        // The last join decides rule 3, because the user "joined later" for every event before it.
         let lastJoin = membership.last { $0.value == .join }?.position
         hasEverJoined = lastJoin != nil
 
         var ranges = RangeCollector()
         var setting = HistoryVisibility.shared
-        var standing = Membership.leave
+        var currentMembership = Membership.leave
         var settings = visibility[...]
-        var standings = membership[...]
+        var membershipChanges = membership[...]
         var cursor: UInt64 = 0
-        func permits(_ setting: HistoryVisibility, _ standing: Membership, _ at: UInt64) -> Bool {
-            setting.permits(membership: standing, joinsLater: lastJoin.map { $0 > at } ?? false)
+        func permits(
+            _ setting: HistoryVisibility,
+            _ currentMembership: Membership,
+            _ at: UInt64
+        ) -> Bool {
+            setting.permits(
+                membership: currentMembership,
+                joinsLater: lastJoin.map { $0 > at } ?? false
+            )
         }
-        // Between two changes the answer is constant, for `joinsLater` only turns at a change too.
-        while let next = minimum(settings.first?.position, standings.first?.position) {
-            if cursor < next, permits(setting, standing, cursor) {
+        // The result is constant between two changes, because `joinsLater` also changes only at one
+        // of them.
+        while let next = minimum(settings.first?.position, membershipChanges.first?.position) {
+            if cursor < next, permits(setting, currentMembership, cursor) {
                 ranges.add(cursor...next - 1)
             }
-            let (settingBefore, standingBefore) = (setting, standing)
+            let (settingBefore, membershipBefore) = (setting, currentMembership)
             if let change = settings.first, change.position == next {
                 setting = change.value
                 settings.removeFirst()
             }
-            if let change = standings.first, change.position == next {
-                standing = change.value
-                standings.removeFirst()
+            if let change = membershipChanges.first, change.position == next {
+                currentMembership = change.value
+                membershipChanges.removeFirst()
             }
-            if permits(settingBefore, standingBefore, next) || permits(setting, standing, next) {
+            if permits(settingBefore, membershipBefore, next)
+                || permits(setting, currentMembership, next)
+            {
                 ranges.add(next...next)
             }
             guard next < .max else {
@@ -78,12 +89,13 @@ package struct VisibilityTimeline: Equatable, Sendable {
             }
             cursor = next + 1
         }
-        if permits(setting, standing, cursor) { ranges.add(cursor...UInt64.max) }
+        if permits(setting, currentMembership, cursor) { ranges.add(cursor...UInt64.max) }
         readable = ranges.ranges
     }
 
-    /// Whether the user may ask for events of this room: a member now or once, or anybody while
-    /// the room is world-readable. An invitation alone opens no timeline.
+    /// Whether the user may request events of this room. This is true for current and former
+    /// members, and for all users while the room is world-readable. An invitation alone gives no
+    /// access.
     package var mayEnter: Bool { hasEverJoined || visibility == .worldReadable }
 
     /// Whether the event at `position` may be read.
@@ -92,14 +104,14 @@ package struct VisibilityTimeline: Equatable, Sendable {
         return index < readable.count && readable[index].lowerBound <= position
     }
 
-    /// The readable position closest to `position` from above, itself included.
+    /// Returns the lowest readable position at or after `position`.
     package func firstReadable(atOrAfter position: UInt64) -> UInt64? {
         let index = firstRange(endingAtOrAfter: position)
         guard index < readable.count else { return nil }
         return max(position, readable[index].lowerBound)
     }
 
-    /// The readable position closest to `position` from below, itself included.
+    /// Returns the highest readable position at or before `position`.
     package func lastReadable(atOrBefore position: UInt64) -> UInt64? {
         let index = firstRange(endingAtOrAfter: position)
         if index < readable.count, readable[index].lowerBound <= position { return position }
@@ -117,7 +129,7 @@ package struct VisibilityTimeline: Equatable, Sendable {
     }
 }
 
-/// Joins ranges that touch. Ranges arrive in ascending order.
+/// A collector that merges adjacent ranges. Ranges must be added in ascending order.
 private struct RangeCollector {
     var ranges: [ClosedRange<UInt64>] = []
 

@@ -1,51 +1,53 @@
 package import Primitives
 
-/// What a log can say about one index.
+/// The result of looking up the term at a log index.
 package enum TermLookup: Hashable, Sendable {
     case term(Term)
-    /// Trimmed away.
+    /// The entry was removed by log compaction.
     case compacted
-    /// Not there yet.
+    /// The index is beyond the end of the log.
     case unavailable
-    /// There, but damaged.
+    /// The entry exists but is corrupt.
     case faulty
 }
 
-/// Why a range of entries could not be read.
+/// An error from reading a range of log entries.
 package enum LogReadError: Error, Hashable, Sendable {
     case compacted
     case faulty(LogIndex)
 }
 
-/// The stored log of one replica, read synchronously. Used as a generic parameter only.
+/// Synchronous read access to the stored log of one replica. Used only as a generic constraint.
 ///
-/// It shows what append tasks wrote, in the order they were done; the replica itself remembers
-/// what is still under way.
+/// A reader shows the results of completed append tasks, in order. The replica itself holds the
+/// entries that are still being written.
 package protocol LogReader {
-    /// The first index that can be read: one above what was trimmed or came by snapshot.
+    /// The first readable index, which follows the compacted prefix or the installed snapshot.
     var firstIndex: LogIndex { get }
-    /// The last index written; `firstIndex - 1` if there is none.
+    /// The last index written, or `firstIndex - 1` if the log is empty.
     var lastIndex: LogIndex { get }
-    /// Answers for `firstIndex - 1 ... lastIndex`.
+    /// Returns the term of an entry. Terms are available for `firstIndex - 1 ... lastIndex`.
     func term(at index: LogIndex) -> TermLookup
-    /// Entries in `range`, as many as fit in `maxBytes` (by `Entry.byteSize`) but at least one.
+    /// Returns as many entries of `range` as fit in `maxBytes` (measured by `Entry.byteSize`), but
+    /// at least one.
     func entries(_ range: Range<LogIndex>, maxBytes: Int) throws(LogReadError) -> [Entry]
-    /// The newest snapshot a follower could be given, or nil if none is ready yet. To help a
-    /// newcomer it must be taken at or after the index at which the newcomer was added.
+    /// Returns the newest snapshot that can be sent to a follower, or nil if none is ready. A
+    /// joining replica can only use a snapshot taken at or after the index at which it was added.
     func snapshot() -> SnapshotMetadata?
-    /// Whether some entry that others may need, or that is not applied yet, cannot be read. Such a
-    /// replica votes and acknowledges but does not campaign. The default is false.
-    var isDamaged: Bool { get }
-    /// Whether an entry and all behind it can be read without waiting for a disk. The default is false.
+    /// Whether an entry is unreadable that other replicas may need or that is not yet applied. Such
+    /// a replica votes and acknowledges but does not campaign. The default is false.
+    var isCorrupt: Bool { get }
+    /// Returns whether the entry at `index` and all later entries can be read without disk I/O. The
+    /// default is false.
     func isInMemory(_ index: LogIndex) -> Bool
 }
 
 extension LogReader {
-    package var isDamaged: Bool { false }
+    package var isCorrupt: Bool { false }
     package func isInMemory(_ index: LogIndex) -> Bool { false }
 }
 
-/// The longest prefix of at most `maxBytes`, but at least one entry.
+/// Returns the longest prefix of `entries` that fits in `maxBytes`, but at least one entry.
 package func prefix(of entries: ArraySlice<Entry>, maxBytes: Int) -> ArraySlice<Entry> {
     guard var end = entries.indices.first else { return entries }
     var size = entries[end].byteSize

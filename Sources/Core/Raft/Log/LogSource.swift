@@ -1,7 +1,7 @@
 import Primitives
 
-/// A log reader whose type is forgotten: one virtual call instead of code that is generic all
-/// the way down, which other modules could not specialise.
+/// A type-erased `LogReader`. It costs one virtual call, and avoids generic code throughout the
+/// core, which other modules could not specialise.
 class LogSource {
     var firstIndex: LogIndex { preconditionFailure("abstract") }
     var lastIndex: LogIndex { preconditionFailure("abstract") }
@@ -11,11 +11,12 @@ class LogSource {
         maxBytes: Int
     ) throws(LogReadError) -> [Entry] { preconditionFailure("abstract") }
     func snapshot() -> SnapshotMetadata? { preconditionFailure("abstract") }
-    var isDamaged: Bool { preconditionFailure("abstract") }
+    var isCorrupt: Bool { preconditionFailure("abstract") }
     func isInMemory(_ index: LogIndex) -> Bool { preconditionFailure("abstract") }
 }
 
-/// Holds a reader. Shared by copies of a replica until one of them changes it.
+/// A `LogSource` that wraps a concrete reader. Copies of a replica share it until one of them
+/// mutates it.
 final class LogBox<Log: LogReader>: LogSource {
     var log: Log
 
@@ -29,6 +30,6 @@ final class LogBox<Log: LogReader>: LogSource {
         maxBytes: Int
     ) throws(LogReadError) -> [Entry] { try log.entries(range, maxBytes: maxBytes) }
     override func snapshot() -> SnapshotMetadata? { log.snapshot() }
-    override var isDamaged: Bool { log.isDamaged }
+    override var isCorrupt: Bool { log.isCorrupt }
     override func isInMemory(_ index: LogIndex) -> Bool { log.isInMemory(index) }
 }

@@ -1,13 +1,15 @@
 package import Primitives
 
-/// A log in memory, for tests and simulations: a value, so that a copy is what a crash leaves.
+/// An in-memory log for tests and simulations. It is a value type, so a copy represents the state
+/// that survives a crash.
 package struct MemoryLog: LogReader, Sendable {
     package private(set) var stored: [Entry] = []
-    /// The entry before the first: the end of what was trimmed or came by snapshot.
+    /// The entry before the first one, which is the end of the compacted prefix or of the installed
+    /// snapshot.
     package private(set) var base: EntryID
     package private(set) var hardState: HardState?
     package var newestSnapshot: SnapshotMetadata?
-    /// Entries that cannot be read.
+    /// The indexes of entries that are simulated as corrupt.
     package var faults: Set<LogIndex> = []
 
     package init(base: EntryID = .zero) { self.base = base }
@@ -39,11 +41,11 @@ package struct MemoryLog: LogReader, Sendable {
 
     package func snapshot() -> SnapshotMetadata? { newestSnapshot }
 
-    package var isDamaged: Bool { !faults.isEmpty }
+    package var isCorrupt: Bool { !faults.isEmpty }
 
-    // MARK: The disk's side
+    // MARK: Writing
 
-    /// Does what an append task asks for. A snapshot that is not newer is ignored.
+    /// Performs an append task. A snapshot that is not newer than `base` is ignored.
     package mutating func write(_ task: AppendTask) {
         if let hardState = task.hardState { self.hardState = hardState }
         if let snapshot = task.snapshot, snapshot.index > base.index {
@@ -54,7 +56,8 @@ package struct MemoryLog: LogReader, Sendable {
         append(task.entries)
     }
 
-    /// Replaces what is stored at and after the first index. Entries already trimmed are left out.
+    /// Appends `entries`, replacing everything at and after their first index. Entries that were
+    /// already compacted are skipped.
     package mutating func append(_ entries: [Entry]) {
         let kept = entries.drop { $0.index <= base.index }
         guard let first = kept.first else { return }
@@ -65,7 +68,7 @@ package struct MemoryLog: LogReader, Sendable {
         stored.append(contentsOf: kept)
     }
 
-    /// Trims everything up to and including `index`.
+    /// Removes all entries up to and including `index`.
     package mutating func compact(to index: LogIndex) {
         guard index > base.index, index <= lastIndex else { return }
         let count = position(of: index) + 1

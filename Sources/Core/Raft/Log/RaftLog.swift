@@ -1,24 +1,25 @@
 import Primitives
 
-/// The whole log of one replica: the stored part behind `source`, the rest in memory.
+/// The complete log of one replica: the stored part, read through `source`, and the unstable part
+/// in memory.
 ///
 /// Invariant: applied ≤ applying ≤ committed ≤ last.
 struct RaftLog {
     private(set) var unstable: UnstableLog
     private(set) var lastIndex: LogIndex
     private(set) var committed: LogIndex
-    /// Handed out to be applied.
+    /// The last index that was handed out to be applied.
     private(set) var applying: LogIndex
     private(set) var applied: LogIndex
-    /// Entries `lastRun.start ... lastIndex` all have the term `lastRun.term`: answers most
-    /// questions about terms without touching the store.
+    /// All entries in `lastRun.start ... lastIndex` have the term `lastRun.term`. This serves most
+    /// term lookups without reading the store.
     private var lastRun: (term: Term, start: LogIndex)?
     private let maxApplyingBytes: Int
     private var applyingBytes = 0
     private var isApplyingPaused = false
-    /// A damaged entry that must be repaired before anything after it can be applied.
+    /// The index of a corrupt entry that must be repaired before any later entry can be applied.
     private(set) var faultAt: LogIndex?
-    /// A damaged entry that a follower needs.
+    /// The index of a corrupt entry that a follower needs.
     private(set) var missedAt: LogIndex?
     var source: LogSource
 
@@ -35,11 +36,11 @@ struct RaftLog {
         if case .term(let term) = source.term(at: lastIndex) { lastRun = (term, lastIndex) }
     }
 
-    // MARK: Reading
+    // MARK: =
 
     var firstIndex: LogIndex { unstable.snapshot.map { $0.index.next } ?? source.firstIndex }
 
-    /// Whether the entry at `index`, or the end of the log, is not trimmed away.
+    /// Returns whether `index`, which may be the end of the log, has not been compacted.
     func reaches(_ index: LogIndex) -> Bool { index >= unstable.offset || index >= firstIndex }
 
     var hasPendingSnapshot: Bool { unstable.snapshot != nil }
@@ -59,7 +60,7 @@ struct RaftLog {
         return source.term(at: index)
     }
 
-    /// The term at an index, or zero where it cannot be known.
+    /// Returns the term at `index`, or zero if it is unknown.
     func knownTerm(at index: LogIndex) -> Term {
         if case .term(let term) = term(at: index) { return term }
         return .zero
@@ -67,13 +68,14 @@ struct RaftLog {
 
     func matches(_ id: EntryID) -> Bool { term(at: id.index) == .term(id.term) }
 
-    /// Whether a candidate whose log ends with `other` may be voted for by one whose log ends with `own` (paper
-    /// 5.4.1).
-    static func isUpToDate(_ other: EntryID, beside own: EntryID) -> Bool {
+    /// Returns whether a log that ends with `other` is at least as up to date as one that ends with
+    /// `own`, as a vote requires (Raft paper, section 5.4.1).
+    static func isUpToDate(_ other: EntryID, comparedTo own: EntryID) -> Bool {
         other.term > own.term || (other.term == own.term && other.index >= own.index)
     }
 
-    /// Entries from `index` to the end, bounded by `maxBytes` but at least one.
+    /// Returns the entries from `index` onwards that fit in `maxBytes`, but at least one if any
+    /// exists.
     func entries(from index: LogIndex, maxBytes: Int) throws(LogReadError) -> [Entry] {
         if index > lastIndex { return [] }
         return try entries(index..<lastIndex.next, maxBytes: maxBytes)
@@ -84,7 +86,7 @@ struct RaftLog {
         precondition(range.upperBound <= lastIndex.next, "the log is shorter than that")
         if range.lowerBound >= unstable.offset {
             let fitting = prefix(of: unstable.slice(range), maxBytes: maxBytes)
-            // All of it: share the buffer with the other messages and with the disk.
+            // Return the whole array, so that messages and the disk write share one buffer.
             return fitting.count == unstable.entries.count ? unstable.entries : Array(fitting)
         }
         if range.lowerBound < firstIndex { throw .compacted }
@@ -92,16 +94,17 @@ struct RaftLog {
         var found = try source.entries(range.lowerBound..<cut, maxBytes: maxBytes)
         precondition(found.first?.index == range.lowerBound, "the store answered another range")
         guard cut < range.upperBound, found.last?.index.next == cut else { return found }
-        let room = maxBytes - found.reduce(0) { $0 + $1.byteSize }
-        if room <= 0 { return found }
-        let rest = prefix(of: unstable.slice(cut..<range.upperBound), maxBytes: room)
-        if rest.count == 1, rest[rest.startIndex].byteSize > room { return found }
+        let remainingBytes = maxBytes - found.reduce(0) { $0 + $1.byteSize }
+        if remainingBytes <= 0 { return found }
+        let rest = prefix(of: unstable.slice(cut..<range.upperBound), maxBytes: remainingBytes)
+        if rest.count == 1, rest[rest.startIndex].byteSize > remainingBytes { return found }
         found.append(contentsOf: rest)
         return found
     }
 
-    /// The highest index up to `index` whose term may be at most `term`: where another log, known
-    /// by one entry only, can agree with this one at best. Zero term: not known there.
+    /// Returns the last entry at or before `index` whose term may be at most `term`. This is the
+    /// best possible match with another log of which only one entry is known. The returned term is
+    /// zero if it is unknown.
     func possibleMatch(upTo index: LogIndex, term: Term) -> EntryID {
         var index = index
         while index > .zero {
@@ -114,9 +117,9 @@ struct RaftLog {
         return .zero
     }
 
-    // MARK: Appending
+    // MARK: =
 
-    /// Appends one entry at the end, as leaders do.
+    /// Appends one entry at the end of a leader's log.
     mutating func append(_ entry: Entry) {
         precondition(entry.index == lastIndex.next, "the log has no holes")
         unstable.append(entry)
@@ -124,28 +127,31 @@ struct RaftLog {
         lastIndex = entry.index
     }
 
-    /// Appends entries after `previous` if this log holds it, replacing what conflicts.
-    /// Nil if it does not; else the index of the last entry the sender is now known to share.
-    /// The entries must follow `previous` without a hole.
+    /// Appends `entries` after `previous`, replacing conflicting entries. The entries must follow
+    /// `previous` without a gap.
+    ///
+    /// - Returns: The last index that is now known to match the sender's log, or nil if this log
+    ///   does not contain `previous`.
     mutating func append(
         _ entries: [Entry],
         after previous: EntryID
     ) -> LogIndex? {
         precondition(previous.index >= committed, "what is committed is never replaced")
         guard matches(previous) else { return nil }
-        // Logs that agree on an entry agree on all before it. So one that cannot be read here is the
-        // leader's where any behind it is, and what others rely on behind it stays.
-        var unread: Int?
-        for (place, entry) in entries.enumerated() {
+        // Logs that agree on an entry agree on all earlier entries. A corrupt entry therefore
+        // matches the leader's if any later entry does, and the later entries, on which other
+        // replicas rely, are kept.
+        var firstUnreadable: Int?
+        for (offset, entry) in entries.enumerated() {
             switch term(at: entry.index) {
-            case .term(entry.term): unread = nil
-            case .faulty: unread = unread ?? place
+            case .term(entry.term): firstUnreadable = nil
+            case .faulty: firstUnreadable = firstUnreadable ?? offset
             case .term, .unavailable, .compacted:
-                replace(with: entries[(unread ?? place)...])
+                replace(with: entries[(firstUnreadable ?? offset)...])
                 return lastIndex
             }
         }
-        return previous.index.advanced(by: unread ?? entries.count)
+        return previous.index.advanced(by: firstUnreadable ?? entries.count)
     }
 
     private mutating func replace(with entries: ArraySlice<Entry>) {
@@ -174,16 +180,16 @@ struct RaftLog {
     mutating func stable(to id: EntryID) { unstable.stable(to: id) }
     mutating func stableSnapshot(at index: LogIndex) { unstable.stableSnapshot(at: index) }
 
-    // MARK: Committing and applying
+    // MARK: =
 
-    /// Never moves back.
+    /// Advances the commit index. It never decreases.
     mutating func commit(to index: LogIndex) {
         guard index > committed else { return }
         precondition(index <= lastIndex, "committed beyond the end of the log")
         committed = index
     }
 
-    /// Sets what a restart remembers.
+    /// Restores the commit index and the applied index after a restart.
     mutating func recover(committed index: LogIndex, applied appliedIndex: LogIndex) {
         precondition(committed <= index && index <= lastIndex, "commit index out of the log")
         committed = index
@@ -194,7 +200,7 @@ struct RaftLog {
         }
     }
 
-    /// The last index that may be applied now.
+    /// Returns the last index that may be applied now.
     private func appliableEnd(allowUnstable: Bool) -> LogIndex {
         allowUnstable ? committed : min(committed, unstable.offset.previous)
     }
@@ -204,13 +210,14 @@ struct RaftLog {
             && applying < appliableEnd(allowUnstable: allowUnstable)
     }
 
-    /// Hands out the next committed entries. A damaged one stops it and is remembered.
+    /// Returns the next committed entries and marks them as being applied. Stops at a corrupt entry
+    /// and stores its index in `faultAt`.
     mutating func takeCommitted(allowUnstable: Bool) -> [Entry] {
         guard hasNextCommitted(allowUnstable: allowUnstable) else { return [] }
         let end = appliableEnd(allowUnstable: allowUnstable)
-        let room = maxApplyingBytes - applyingBytes
-        precondition(room > 0, "applying should have been paused")
-        let found = readable(applying.next..<end.next, maxBytes: room)
+        let remainingBytes = maxApplyingBytes - applyingBytes
+        precondition(remainingBytes > 0, "applying should have been paused")
+        let found = readable(applying.next..<end.next, maxBytes: remainingBytes)
         guard let last = found.last?.index else { return [] }
         applying = last
         applyingBytes += found.reduce(0) { $0 + $1.byteSize }
@@ -218,7 +225,7 @@ struct RaftLog {
         return found
     }
 
-    /// Reads up to the first damaged entry, which is remembered.
+    /// Returns the entries before the first corrupt one, whose index is stored in `faultAt`.
     private mutating func readable(_ range: Range<LogIndex>, maxBytes: Int) -> [Entry] {
         do {
             return try entries(range, maxBytes: maxBytes)
@@ -227,13 +234,14 @@ struct RaftLog {
             guard index > range.lowerBound else { return [] }
             return (try? entries(range.lowerBound..<index, maxBytes: maxBytes)) ?? []
         } catch {
-            // What is not applied must not be trimmed.
+            // Unapplied entries must never be compacted, so treat this as corruption.
             faultAt = range.lowerBound
             return []
         }
     }
 
-    /// Entries up to `index`, of so many payload bytes together, are in the state machine.
+    /// Records that the entries up to `index`, with `payloadBytes` of payload in total, were
+    /// applied.
     mutating func applied(to index: LogIndex, payloadBytes: Int) {
         precondition(applied <= index && index <= committed, "applied out of order")
         let count = Int(index.raw - applied.raw)
@@ -243,8 +251,8 @@ struct RaftLog {
         isApplyingPaused = applyingBytes >= maxApplyingBytes
     }
 
-    /// A snapshot moved the applied index past everything that was handed out before: whether
-    /// that is still reported or was dropped, it no longer counts as under way.
+    /// Records that a snapshot moved the applied index past all entries handed out earlier. Those
+    /// entries no longer count as in flight, whether they are reported later or were dropped.
     mutating func applied(snapshot index: LogIndex) {
         guard index > applied else { return }
         applied = index
@@ -255,10 +263,10 @@ struct RaftLog {
 
     mutating func stopApplying(at index: LogIndex) { faultAt = index }
 
-    /// Takes note that an entry could not be handed out.
+    /// Records that an entry which a follower needs could not be read.
     mutating func miss(_ index: LogIndex) { missedAt = index }
 
-    /// The damaged entry was repaired.
+    /// Records that the corrupt entry was repaired.
     mutating func clearFault() {
         faultAt = nil
         missedAt = nil

@@ -1,14 +1,14 @@
 import Primitives
 
-/// The end of the log that is not yet known to be durable: entries from `offset` on, and perhaps
-/// a snapshot just below them. Part of it may be on its way to the disk.
+/// The tail of the log that is not yet known to be durable: the entries from `offset` onwards, and
+/// optionally a snapshot directly before them. Part of it may currently be being written.
 struct UnstableLog: Sendable {
     private(set) var snapshot: SnapshotMetadata?
     private(set) var isSnapshotInProgress = false
     private(set) var entries: [Entry] = []
-    /// Index of `entries[0]`. The stored log may reach further and will be overwritten.
+    /// The index of `entries[0]`. Stored entries at or after this index will be overwritten.
     private(set) var offset: LogIndex
-    /// Entries below this have been handed out to be written.
+    /// Entries before this index have been handed out to be written.
     private(set) var inProgressEnd: LogIndex
 
     init(offset: LogIndex) {
@@ -23,7 +23,7 @@ struct UnstableLog: Sendable {
 
     func position(of index: LogIndex) -> Int { Int(index.raw - offset.raw) }
 
-    /// The term at an index held here.
+    /// Returns the term at `index`, or nil if the unstable log does not hold it.
     func term(at index: LogIndex) -> Term? {
         if index < offset {
             guard let snapshot, snapshot.index == index else { return nil }
@@ -32,7 +32,7 @@ struct UnstableLog: Sendable {
         return index < end ? entries[position(of: index)].term : nil
     }
 
-    /// Entries not handed out yet.
+    /// Returns the entries that have not yet been handed out to be written.
     func nextEntries() -> [Entry] {
         let start = position(of: inProgressEnd)
         return start == 0 ? entries : Array(entries[start...])
@@ -48,13 +48,15 @@ struct UnstableLog: Sendable {
         if snapshot != nil { isSnapshotInProgress = true }
     }
 
-    /// Forgets what is durable. The caller attests that no write under way can overwrite it.
+    /// Drops the entries up to `id`, which are now durable. The caller guarantees that no write in
+    /// flight can overwrite them.
     mutating func stable(to id: EntryID) {
         guard id.index >= offset, id.index < end else { return }
         let count = position(of: id.index) + 1
         guard entries[count - 1].term == id.term else { return }
         if count == entries.count {
-            // Most likely shared with what was sent: to keep the buffer would mean to copy it.
+            // The buffer is probably shared with sent messages, so keeping its capacity would copy
+            // it.
             entries = []
         } else {
             entries.removeSubrange(0..<count)
@@ -77,7 +79,7 @@ struct UnstableLog: Sendable {
         inProgressEnd = offset
     }
 
-    /// Appends, dropping whatever is at or after the first new index.
+    /// Appends `new`, replacing everything at or after its first index.
     mutating func replace(with new: ArraySlice<Entry>) {
         guard let from = new.first?.index else { return }
         if from == end {

@@ -1,24 +1,29 @@
 package import Primitives
 
-/// A wish for other members, as it stands in the log.
+/// A membership change, as stored in a log entry.
 package struct ConfigurationChange: Hashable, Sendable {
+    /// An operation on one member.
     package enum Action: UInt8, Sendable {
         case addVoter = 0
         case remove = 1
-        /// Changes nothing here: tells the application that something about a member changed.
+        /// Leaves the configuration unchanged and notifies the application that a member's details
+        /// changed.
         case update = 2
         case addLearner = 3
     }
 
+    /// The policy for entering and leaving a joint configuration.
     package enum Transition: UInt8, Sendable {
-        /// In one step if only one member changes, else joint and left automatically.
+        /// Applies the change directly if only one member changes. Otherwise uses a joint
+        /// configuration and leaves it automatically.
         case auto = 0
-        /// Joint, left automatically.
+        /// Uses a joint configuration and leaves it automatically.
         case implicit = 1
-        /// Joint until a change without steps is proposed.
+        /// Uses a joint configuration until a change without steps is proposed.
         case explicit = 2
     }
 
+    /// One action and the member to which it applies.
     package struct Step: Hashable, Sendable {
         package var action: Action
         package var id: ReplicaID
@@ -31,9 +36,10 @@ package struct ConfigurationChange: Hashable, Sendable {
 
     package var transition: Transition
     package var steps: [Step]
-    /// For the application: where the new members live, for instance. At most 64 KiB.
+    /// Opaque application data, such as the addresses of new members. At most 64 KiB.
     package var context: [UInt8]
-    /// Written as the older kind of entry, which never becomes joint. Needs exactly one step.
+    /// Whether the change is written as `EntryKind.change`, which never enters a joint
+    /// configuration. Requires exactly one step.
     package var isSingleStep: Bool
 
     package init(
@@ -49,26 +55,26 @@ package struct ConfigurationChange: Hashable, Sendable {
         self.isSingleStep = isSingleStep
     }
 
-    /// Ends a joint configuration.
+    /// The change that leaves a joint configuration.
     package static let leaveJoint = ConfigurationChange([])
 
     var leavesJoint: Bool { transition == .auto && steps.isEmpty }
-    /// More than one step may need more than one majority; that can only be told when the change
-    /// is applied, so such a change is always joint.
+    /// Whether the change enters a joint configuration. Several steps may require two majorities,
+    /// which is only known when the change is applied, so such a change is always joint.
     var entersJoint: Bool { !isSingleStep && (transition != .auto || steps.count > 1) }
     var autoLeaves: Bool { transition != .explicit }
 
     package var entryKind: EntryKind { isSingleStep ? .change : .changeV2 }
 }
 
-// MARK: - Format
+// MARK: - Encoding
 
 extension ConfigurationChange {
     private static let version: UInt8 = 1
     private static let maxSteps = 1024
 
-    /// Version, transition, steps, context; nothing at all for a plain `leaveJoint`, which can
-    /// therefore never be refused for its size.
+    /// Encodes the version, transition, steps and context. A plain `leaveJoint` has an empty
+    /// encoding, so it can never be rejected for its size.
     package func encoded() -> [UInt8] {
         if leavesJoint, context.isEmpty { return [] }
         var writer = ByteWriter()
@@ -83,7 +89,7 @@ extension ConfigurationChange {
         return writer.bytes
     }
 
-    /// Reads the payload of an entry of kind `change` or `changeV2`.
+    /// Decodes the payload of an entry of kind `change` or `changeV2`.
     package init(_ entry: Entry) throws(DecodeError) {
         try self.init(decoding: entry.payload, kind: entry.kind)
     }

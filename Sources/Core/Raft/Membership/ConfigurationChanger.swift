@@ -1,6 +1,7 @@
 package import Primitives
 
-/// Why a change cannot be applied to a configuration. Every replica comes to the same answer.
+/// An error from applying a membership change to a configuration. It is deterministic, so every
+/// replica gets the same result.
 package enum ChangeError: Error, Hashable, Sendable, CustomStringConvertible {
     case alreadyJoint
     case joint
@@ -22,7 +23,8 @@ package enum ChangeError: Error, Hashable, Sendable, CustomStringConvertible {
 }
 
 extension VoterConfiguration {
-    /// What a change makes of these members, on every replica alike.
+    /// Returns the configuration that results from `change`. The result is the same on every
+    /// replica.
     package func applying(_ change: ConfigurationChange) throws(ChangeError) -> VoterConfiguration {
         let window = InflightWindow(maxCount: 1, maxBytes: 0)
         var changer = ConfigurationChanger(
@@ -36,15 +38,15 @@ extension VoterConfiguration {
     }
 }
 
-/// Works out the configuration and the members that follow from a change. A value: on an error
-/// the caller throws it away.
+/// A calculator for the configuration and member progress that result from a membership change.
+/// After an error, the caller must discard the value.
 package struct ConfigurationChanger: Sendable {
     package private(set) var configuration: VoterConfiguration
     package private(set) var members: [Progress]
     private let lastIndex: LogIndex
     private let emptyWindow: InflightWindow
 
-    /// - Parameter lastIndex: where probing a new member begins.
+    /// - Parameter lastIndex: The index at which probing a new member starts.
     package init(
         _ configuration: VoterConfiguration,
         members: [Progress],
@@ -57,7 +59,8 @@ package struct ConfigurationChanger: Sendable {
         self.emptyWindow = emptyWindow
     }
 
-    /// Members for a configuration that was stored or came with a snapshot.
+    /// Returns initial progress for the members of a configuration that was stored or received with
+    /// a snapshot.
     static func members(
         of configuration: VoterConfiguration,
         lastIndex: LogIndex,
@@ -86,7 +89,7 @@ package struct ConfigurationChanger: Sendable {
         precondition(configuration.inconsistency == nil, "a change broke the configuration")
     }
 
-    /// Steps that change at most one voter, so that old and new majorities overlap.
+    /// Applies steps that change at most one voter, so that the old and new majorities overlap.
     package mutating func simple(
         _ steps: [ConfigurationChange.Step]
     ) throws(ChangeError) {
@@ -99,7 +102,8 @@ package struct ConfigurationChanger: Sendable {
         guard changed <= 1 else { throw .changesTooManyVoters }
     }
 
-    /// Keeps the present voters as outgoing ones and performs the steps on the incoming.
+    /// Enters a joint configuration. The current voters become the outgoing voters, and the steps
+    /// apply to the incoming voters.
     package mutating func enterJoint(
         _ steps: [ConfigurationChange.Step],
         autoLeave: Bool
@@ -111,7 +115,8 @@ package struct ConfigurationChanger: Sendable {
         configuration.autoLeave = autoLeave
     }
 
-    /// Forgets the outgoing voters; those that were to become learners do.
+    /// Leaves the joint configuration. Removes the outgoing voters and turns `nextLearners` into
+    /// learners.
     package mutating func leaveJoint() throws(ChangeError) {
         guard configuration.isJoint else { throw .notJoint }
         for id in configuration.nextLearners {
@@ -127,10 +132,10 @@ package struct ConfigurationChanger: Sendable {
         configuration.autoLeave = false
     }
 
-    // MARK: Steps
+    // MARK: =
 
     private mutating func perform(_ steps: [ConfigurationChange.Step]) throws(ChangeError) {
-        // ID zero: the application took the step back after it was proposed.
+        // An ID of zero means that the application cancelled the step after it was proposed.
         for step in steps where step.id != .none {
             switch step.action {
             case .addVoter: makeVoter(step.id)
@@ -165,7 +170,7 @@ package struct ConfigurationChanger: Sendable {
         configuration.voters.removeID(id)
         configuration.learners.removeID(id)
         configuration.nextLearners.removeID(id)
-        // As long as it votes in the outgoing half it cannot be a learner too.
+        // An outgoing voter cannot also be a learner.
         if configuration.outgoingVoters.contains(id) {
             configuration.nextLearners.insertSorted(id)
         } else {
@@ -188,8 +193,8 @@ package struct ConfigurationChanger: Sendable {
             isLearner: isLearner,
             limits: emptyWindow
         )
-        // Counts as heard from, or the next check for a quorum might depose the leader before
-        // the newcomer had a chance to speak.
+        // Mark the new member as active. Otherwise the next quorum check could depose the leader
+        // before the member has had time to respond.
         fresh.isRecentlyActive = true
         members.insert(fresh, at: members.firstIndex { $0.id > id } ?? members.endIndex)
     }

@@ -1,15 +1,16 @@
 package import Primitives
 
-/// Who belongs to a group and who decides. All lists ascend and hold no ID twice.
+/// The voters and learners of a Raft group. Every list is sorted in ascending order and has no
+/// duplicates.
 package struct VoterConfiguration: Hashable, Sendable, CustomStringConvertible {
     package var voters: [ReplicaID]
-    /// The old voters while a change is under way (joint configuration), else empty.
+    /// The old voters during a joint configuration. Otherwise empty.
     package var outgoingVoters: [ReplicaID]
-    /// Receive the log, decide nothing.
+    /// Members that receive the log but do not vote.
     package var learners: [ReplicaID]
     /// Outgoing voters that become learners when the joint configuration ends.
     package var nextLearners: [ReplicaID]
-    /// The leader ends the joint configuration by itself.
+    /// Whether the leader leaves the joint configuration automatically.
     package var autoLeave: Bool
 
     package init(
@@ -28,7 +29,7 @@ package struct VoterConfiguration: Hashable, Sendable, CustomStringConvertible {
 
     package var isJoint: Bool { !outgoingVoters.isEmpty }
 
-    /// Everyone who votes, under the old or the new configuration.
+    /// The voters of both the incoming and the outgoing configuration.
     package var allVoters: [ReplicaID] { Array(Set(voters + outgoingVoters)).sorted() }
 
     package func isVoter(_ id: ReplicaID) -> Bool {
@@ -37,12 +38,12 @@ package struct VoterConfiguration: Hashable, Sendable, CustomStringConvertible {
 
     package func contains(_ id: ReplicaID) -> Bool { isVoter(id) || learners.contains(id) }
 
-    /// Everyone, in order.
+    /// All voters and learners, in ascending order.
     package var members: [ReplicaID] {
         Array(Set(voters + outgoingVoters + learners)).sorted()
     }
 
-    /// Why no group can have this configuration, or nil.
+    /// A description of the invariant that this configuration violates, or nil if it is valid.
     var inconsistency: String? {
         for list in [voters, outgoingVoters, learners, nextLearners] {
             if list.contains(.none) { return "a member has no ID" }
@@ -76,7 +77,7 @@ package struct VoterConfiguration: Hashable, Sendable, CustomStringConvertible {
 }
 
 extension [ReplicaID] {
-    /// Adds an ID at its place in the order, unless it is there.
+    /// Inserts `id` in sorted order, unless it is already present.
     mutating func insertSorted(_ id: ReplicaID) {
         guard !contains(id) else { return }
         insert(id, at: firstIndex { $0 > id } ?? endIndex)

@@ -1,7 +1,10 @@
 package import Primitives
 
-/// Append messages under way to one follower, oldest first, bounded in number and bytes.
-/// A ring that grows on demand: a node holds thousands of groups, most of them idle.
+/// A flow control window of the append messages in flight to one follower, limited by count and by
+/// bytes.
+///
+/// The ring buffer holds the oldest message first. It grows on demand, because a node has thousands
+/// of groups and most are idle.
 package struct InflightWindow: Sendable {
     private struct Flight: Sendable {
         var last: LogIndex
@@ -14,13 +17,14 @@ package struct InflightWindow: Sendable {
     package private(set) var bytes = 0
     private let maxCount: Int
     private let maxBytes: Int
-    /// How many may be under way now. Each rejection halves it, and each message that arrived raises it: where
-    /// messages overtake each other, one that does costs all that are behind it, and they are sent again.
+    /// The current limit on messages in flight. Each rejection halves it and each acknowledged
+    /// message raises it, because one reordered message causes all later messages to be sent again.
     private var allowed: Int
-    /// What that costs is little by then.
+    /// The lower bound of `allowed`. Resending this many messages is cheap.
     private static let allowedMin = 16
 
-    /// - Parameter maxBytes: 0 means no limit. It is soft: the message that reaches it is sent.
+    /// - Parameter maxBytes: A soft limit, so the message that reaches it is still sent. 0 means no
+    ///   limit.
     package init(maxCount: Int, maxBytes: Int) {
         self.maxCount = maxCount
         allowed = maxCount
@@ -29,7 +33,7 @@ package struct InflightWindow: Sendable {
 
     package var isFull: Bool { count >= allowed || (maxBytes != 0 && bytes >= maxBytes) }
 
-    /// Notes a message whose last entry is at `last`.
+    /// Records a sent message whose last entry has the index `last`.
     package mutating func add(_ last: LogIndex, bytes size: Int) {
         precondition(!isFull, "no room for another message under way")
         if count == ring.count { grow() }
@@ -50,7 +54,7 @@ package struct InflightWindow: Sendable {
         start = 0
     }
 
-    /// Forgets the messages that end at or before `index`.
+    /// Removes the messages that end at or before `index`.
     package mutating func free(upTo index: LogIndex) {
         while count > 0, ring[start].last <= index {
             bytes -= ring[start].bytes
@@ -62,7 +66,7 @@ package struct InflightWindow: Sendable {
         if count == 0 { start = 0 }
     }
 
-    /// Something was lost or came in another order.
+    /// Halves the window after a message was lost or reordered.
     package mutating func narrow() {
         allowed = Swift.max(Swift.min(maxCount, Self.allowedMin), allowed / 2)
     }

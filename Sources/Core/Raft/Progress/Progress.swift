@@ -1,36 +1,37 @@
 package import Primitives
 
-/// What the leader knows about one member, and what it may send next.
+/// The leader's replication state for one member, which determines what the leader may send next.
 ///
-/// Invariant: match < next. In `snapshot`, next is one above the pending snapshot.
+/// Invariant: match < next. In the `snapshot` state, `next` follows the pending snapshot.
 package struct Progress: Sendable {
+    /// The mode in which the leader replicates to a member.
     package enum State: UInt8, Sendable {
-        /// One append at a time, to find where the logs agree.
+        /// The leader sends one append at a time to find where the logs match.
         case probe
-        /// Appends as fast as the window allows.
+        /// The leader sends appends as fast as the window allows.
         case replicate
-        /// Waits until a snapshot has brought the follower into reach of the log.
+        /// The leader waits until a snapshot has brought the follower within range of the log.
         case snapshot
     }
 
     package let id: ReplicaID
     package internal(set) var isLearner: Bool
     package internal(set) var state = State.probe
-    /// Heard from since the last check for a quorum.
+    /// Whether the member has responded since the last quorum check.
     package internal(set) var isRecentlyActive = false
-    /// No append before a heartbeat response or an acknowledgement.
+    /// Whether appends are paused until a heartbeat response or an acknowledgement arrives.
     package internal(set) var isFlowPaused = false
-    /// Known to be durable there.
+    /// The highest index known to be durable on the member.
     package internal(set) var match: LogIndex
     package internal(set) var next: LogIndex
     package internal(set) var pendingSnapshot = LogIndex.zero
-    /// The highest commit index that is on its way there.
+    /// The highest commit index that was sent to the member.
     private(set) var sentCommit = LogIndex.zero
-    /// The commit index it last confirmed (only with store liveness).
+    /// The commit index that the member last confirmed. Used only with store liveness.
     var confirmedCommit = LogIndex.zero
-    /// The last epoch of support in which it said that it follows this leader.
+    /// The latest support epoch in which the member confirmed that it follows this leader.
     var supportEpoch: UInt64 = 0
-    /// Entries are being read for it (`CatchUp`).
+    /// Whether a `CatchUp` read is in progress for the member.
     var awaitsRead = false
     package internal(set) var inflight: InflightWindow
 
@@ -43,10 +44,10 @@ package struct Progress: Sendable {
     }
 
     package var isPaused: Bool { state == .snapshot || isFlowPaused }
-    /// Its window has no room for more entries.
+    /// Whether the in-flight window is full.
     var isThrottled: Bool { state == .replicate && inflight.isFull }
 
-    // MARK: States
+    // MARK: =
 
     private mutating func enter(_ state: State) {
         self.state = state
@@ -55,7 +56,7 @@ package struct Progress: Sendable {
         inflight.reset()
     }
 
-    /// Probes after the last match, or after a snapshot that has arrived.
+    /// Starts probing after the last matching index, or after a snapshot that was delivered.
     mutating func becomeProbe() {
         let floor = state == .snapshot ? max(match, pendingSnapshot) : match
         enter(.probe)
@@ -75,7 +76,7 @@ package struct Progress: Sendable {
         sentCommit = index
     }
 
-    // MARK: Sending
+    // MARK: =
 
     mutating func sent(entries count: Int, bytes: Int) {
         switch state {
@@ -84,7 +85,8 @@ package struct Progress: Sendable {
                 next = next.advanced(by: count)
                 inflight.add(next.previous, bytes: bytes)
             }
-            // With a full window this message is a probe: the next waits for an answer.
+            // If the window is full, this message acts as a probe, and the next one waits for a
+            // response.
             isFlowPaused = inflight.isFull
         case .probe:
             if count > 0 { isFlowPaused = true }
@@ -93,16 +95,17 @@ package struct Progress: Sendable {
         }
     }
 
-    /// Whether a message that carries only `commit` could move the follower's commit index.
+    /// Returns whether a message that carries only `commit` could advance the follower's commit
+    /// index.
     func canUse(commit: LogIndex) -> Bool {
         commit > sentCommit && sentCommit < next.previous
     }
 
     mutating func sent(commit: LogIndex) { sentCommit = commit }
 
-    // MARK: Answers
+    // MARK: Responses
 
-    /// An acknowledgement. False if it says nothing new.
+    /// Handles an acknowledgement of `index`. Returns false if it is stale.
     mutating func acknowledge(_ index: LogIndex) -> Bool {
         guard index > match else { return false }
         match = index
@@ -111,7 +114,8 @@ package struct Progress: Sendable {
         return true
     }
 
-    /// A rejection of the append after `rejected`. False if it is stale; else `next` has moved.
+    /// Handles the rejection of the append that followed `rejected`. Returns false if the rejection
+    /// is stale, and otherwise adjusts `next`.
     mutating func reject(_ rejected: LogIndex, hint: LogIndex) -> Bool {
         if state == .replicate {
             guard rejected > match else { return false }
@@ -119,7 +123,7 @@ package struct Progress: Sendable {
             sentCommit = min(sentCommit, match)
             return true
         }
-        // A probe is answered before the next is sent, so anything else is late.
+        // Only one probe is in flight at a time, so a rejection of any other index is stale.
         guard next.previous == rejected else { return false }
         next = max(min(rejected, hint.next), match.next)
         sentCommit = min(sentCommit, next.previous)

@@ -1,7 +1,7 @@
 import Primitives
 
-/// The configuration in force and what is known about each of its members.
-/// Members stand in the order of their IDs, which is also the order of every broadcast.
+/// The active configuration and the progress of each member. Members are sorted by ID, which is
+/// also the order of every broadcast.
 struct ProgressTracker: Sendable {
     private(set) var configuration = VoterConfiguration()
     private(set) var quorum = JointQuorum(incoming: [])
@@ -13,7 +13,7 @@ struct ProgressTracker: Sendable {
         emptyWindow = InflightWindow(maxCount: maxInflightMessages, maxBytes: maxInflightBytes)
     }
 
-    /// Takes over what a change produced.
+    /// Replaces the configuration and the members with the result of a membership change.
     mutating func install(_ configuration: VoterConfiguration, members: [Progress]) {
         self.configuration = configuration
         self.members = members
@@ -24,7 +24,7 @@ struct ProgressTracker: Sendable {
     }
 
     func position(of id: ReplicaID) -> Int? {
-        // A handful of members: a scan beats anything clever.
+        // A linear scan is fastest for so few members.
         for position in members.indices where members[position].id == id { return position }
         return nil
     }
@@ -35,9 +35,9 @@ struct ProgressTracker: Sendable {
         configuration.voters.count == 1 && configuration.outgoingVoters.isEmpty
     }
 
-    /// The highest index that a quorum has acknowledged.
+    /// Returns the highest index that a quorum has acknowledged.
     func committed() -> LogIndex {
-        // Captures the array alone: a closure over `self` would copy all of it.
+        // Capture only the array, because a closure over `self` would copy the whole tracker.
         let members = members
         let index = quorum.committed { id in
             for position in members.indices where members[position].id == id {
@@ -59,7 +59,8 @@ struct ProgressTracker: Sendable {
         return outcome == .won
     }
 
-    /// Starts anew for a term: nothing is known about anybody but `own`, whose log is `last` long.
+    /// Resets the votes and all progress for a new term. Only the local replica `own` keeps a known
+    /// match index, which is `last`.
     mutating func reset(own: ReplicaID, last: LogIndex) {
         votes.reset()
         for position in members.indices {

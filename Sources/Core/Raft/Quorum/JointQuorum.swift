@@ -1,7 +1,7 @@
 package import Primitives
 
-/// A majority of the new and of the old voters (dissertation 4.3). `outgoing` is empty outside
-/// of a joint configuration.
+/// A quorum that requires a majority of both the incoming and the outgoing voters (Raft thesis,
+/// section 4.3). `outgoing` is empty unless the configuration is joint.
 package struct JointQuorum: Hashable, Sendable {
     package let incoming: MajorityQuorum
     package let outgoing: MajorityQuorum
@@ -11,7 +11,8 @@ package struct JointQuorum: Hashable, Sendable {
         self.outgoing = MajorityQuorum(outgoing)
     }
 
-    /// The highest index both majorities have acknowledged; nil if there are no voters at all.
+    /// Returns the highest index that both majorities have acknowledged, or nil if there are no
+    /// voters.
     package func committed(_ acknowledged: (ReplicaID) -> LogIndex) -> LogIndex? {
         let new = incoming.committed(acknowledged)
         if outgoing.voters.isEmpty { return new }
@@ -24,7 +25,7 @@ package struct JointQuorum: Hashable, Sendable {
         if outgoing.voters.isEmpty { return new }
         let old = outgoing.outcome(vote)
         if new == old { return new }
-        // One of them lost: nothing can be won any more.
+        // Losing either majority loses the election.
         return new == .lost || old == .lost ? .lost : .pending
     }
 }

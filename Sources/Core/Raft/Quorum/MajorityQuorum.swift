@@ -1,23 +1,23 @@
 package import Primitives
 
-/// How an election stands.
+/// The current result of an election.
 package enum VoteOutcome: UInt8, Sendable {
     case pending
     case won
     case lost
 }
 
-/// Any majority of a set of voters. The empty set agrees with everything, so that half a joint
-/// quorum can stand for a whole one.
+/// A quorum that consists of any majority of a set of voters. An empty set wins every vote, so a
+/// joint quorum with one empty half behaves like the other half.
 package struct MajorityQuorum: Hashable, Sendable {
-    /// In ascending order, no duplicates.
+    /// The voters, in ascending order and without duplicates.
     package let voters: [ReplicaID]
 
     package init(_ voters: [ReplicaID]) { self.voters = voters }
 
     package var size: Int { voters.count / 2 + 1 }
 
-    /// The highest index that a majority has acknowledged; nil if there are no voters.
+    /// Returns the highest index that a majority has acknowledged, or nil if there are no voters.
     package func committed(_ acknowledged: (ReplicaID) -> LogIndex) -> LogIndex? {
         let count = voters.count
         if count == 0 { return nil }
@@ -35,7 +35,7 @@ package struct MajorityQuorum: Hashable, Sendable {
         }
     }
 
-    /// Won or lost as soon as the missing votes cannot change it.
+    /// Returns the result of a vote. It is final as soon as the missing votes cannot change it.
     package func outcome(_ vote: (ReplicaID) -> Bool?) -> VoteOutcome {
         if voters.isEmpty { return .won }
         var granted = 0

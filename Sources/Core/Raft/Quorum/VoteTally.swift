@@ -1,6 +1,6 @@
 import Primitives
 
-/// The answers to one campaign. A second answer from the same replica changes nothing.
+/// The votes received in one campaign. Only the first response from each replica counts.
 struct VoteTally: Sendable {
     private var votes: [(voter: ReplicaID, isGranted: Bool)] = []
 

@@ -1,7 +1,7 @@
 package import Primitives
 
-/// `next_batch` of the to-device extension: the last message that a device was given. Of another incarnation it
-/// names nothing.
+/// The `next_batch` token of the sliding sync to-device extension. It identifies the last message
+/// sent to a device, and is valid only within one cluster timeline (`incarnation`).
 package struct InboxToken: Hashable, Sendable {
     package let position: StreamPosition
     private let incarnation: UInt64
@@ -13,7 +13,8 @@ package struct InboxToken: Hashable, Sendable {
 
     package var text: String { "\(incarnation).\(position.raw)" }
 
-    /// Nil for anything that this cluster did not give: its bearer is told all that waits.
+    /// Returns nil for a token that this cluster did not issue. The client then receives all
+    /// pending messages.
     package init?(_ text: String, incarnation: UInt64) {
         let numbers = text.split(separator: ".", omittingEmptySubsequences: false).map {
             UInt64($0)

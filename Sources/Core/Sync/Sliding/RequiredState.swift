@@ -1,15 +1,17 @@
 package import MatrixModel
 package import Primitives
 
-/// Which of a room's state a client wants beside its timeline: pairs of event type and state key, as sliding
-/// sync has them (MSC4186). `*` stands for any of either, `$ME` for the reader, and `$LAZY` for the members whom
-/// the timeline's events are about.
+/// The `required_state` of sliding sync (MSC4186): the pairs of event type and state key that a
+/// client requests in addition to the timeline.
+///
+/// `*` matches any type or key, `$ME` is the requesting user, and `$LAZY` selects the members that
+/// the timeline's events involve.
 package struct RequiredState: Hashable, Sendable {
-    /// What is wanted of one type.
+    /// The requested state keys of one event type.
     package struct Entry: Sendable {
-        /// `*` for any.
+        /// The event type, or `*` for any type.
         package let type: ByteString
-        /// Sorted, each once. Empty where all are wanted.
+        /// The state keys, sorted and unique. Empty if all keys are requested.
         package let stateKeys: [ByteString]
 
         package var wantsAll: Bool { stateKeys.isEmpty }
@@ -20,10 +22,10 @@ package struct RequiredState: Hashable, Sendable {
         let key: ByteString
     }
 
-    /// By type, each once.
+    /// One entry for each type, sorted by type.
     package let entries: [Entry]
     package let isLazy: Bool
-    /// The pairs of `entries` for lookups.
+    /// The pairs of `entries`, as a set for lookups.
     private let slots: Set<Pair>
 
     package static let any: ByteString = "*"
@@ -32,7 +34,7 @@ package struct RequiredState: Hashable, Sendable {
     static let pairsMax = 200
 
     package static let nothing = RequiredState([])
-    /// Enough to learn that one is out.
+    /// Only the user's own member event, which is enough to show that the user has left.
     package static let ownMember = RequiredState([("m.room.member", me)])
 
     package init(_ pairs: [(type: ByteString, stateKey: ByteString)]) {
@@ -81,21 +83,21 @@ package struct RequiredState: Hashable, Sendable {
         hasher.combine(slots)
     }
 
-    /// Some state key is wanted of every type.
+    /// Whether any pair has a wildcard type.
     package var hasAnyType: Bool { entries.first { $0.type == Self.any } != nil }
 
-    /// Whether a change of this state is to be told. Who loads members lazily hears of all who come and go: they
-    /// encrypt to them.
+    /// Returns whether a change to this state must be sent. Clients that lazy-load members receive
+    /// all membership changes, because they encrypt for those members.
     package func wants(_ type: ByteString, _ stateKey: ByteString, by user: UserID) -> Bool {
         isLazy && type == "m.room.member" || names(type, stateKey, by: user)
     }
 
-    /// Whether it is wanted whatever the timeline holds.
+    /// Returns whether this state is requested regardless of the timeline's contents.
     package func names(_ type: ByteString, _ stateKey: ByteString, by user: UserID) -> Bool {
         matches(type, stateKey) || stateKey == ByteString(user) && matches(type, Self.me)
     }
 
-    /// Whoever was told this lacks nothing of the other.
+    /// Returns whether this includes all state that `other` requests.
     package func covers(_ other: RequiredState) -> Bool {
         (isLazy || !other.isLazy) && other.slots.allSatisfy { matches($0.type, $0.key) }
     }
@@ -108,7 +110,7 @@ package struct RequiredState: Hashable, Sendable {
             || slots.contains(Pair(type: Self.any, key: Self.any))
     }
 
-    /// The same for whoever wants the same.
+    /// A canonical string, which is equal for equal values.
     package var text: String {
         var text = isLazy ? "\u{1}" : ""
         for entry in entries {
@@ -121,7 +123,7 @@ package struct RequiredState: Hashable, Sendable {
 }
 
 extension RequiredState {
-    /// - Parameter view: `[[type, state key], …]`; nil for nothing.
+    /// - Parameter view: `[[type, state key], …]`, or nil to request no state.
     package init(parsing view: JSONView?) throws(MatrixError) {
         guard let view else {
             self = .nothing

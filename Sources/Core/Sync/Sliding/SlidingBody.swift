@@ -1,8 +1,9 @@
 package import MatrixModel
 package import Primitives
 
-/// A room of a sliding sync: the section, and what is told of it beside.
+/// A room in a sliding sync response: its `RoomSection` and the fields specific to sliding sync.
 package struct SlidingRoom: Sendable {
+    /// A member from which a client can derive the room's name and avatar.
     package struct Hero: Hashable, Sendable {
         package var userID: UserID
         package var name: String?
@@ -15,19 +16,19 @@ package struct SlidingRoom: Sendable {
     }
 
     package var section: RoomSection
-    /// The client knows nothing of it, or nothing that counts any more.
+    /// Whether the client has no valid earlier data for the room.
     package var isInitial = false
     package var isDirect = false
     package var name: String?
     package var avatar: String?
     package var heroes: [Hero] = []
-    /// When something happened last that brings a room up.
+    /// The time of the latest event that moves the room to the top of a list.
     package var bumpedAt: WallTime?
 
     package init(_ section: RoomSection) { self.section = section }
 }
 
-/// Kinds of events that bring a room up in a list.
+/// The event types that move a room to the top of a room list.
 package enum BumpingEvents {
     private static let types: Set<ByteString> = [
         "m.room.create", "m.room.message", "m.room.encrypted", "m.sticker", "m.call.invite",
@@ -39,8 +40,9 @@ package enum BumpingEvents {
 }
 
 extension RoomSection {
-    /// What everybody is told alike: members of the room's object.
-    /// - Parameter isInitial: Nothing in the timeline came just now.
+    /// Writes the members of the room's JSON object that are the same for all users.
+    ///
+    /// - Parameter isInitial: Whether the timeline contains no live events.
     func writeSliding(into writer: inout JSONWriter, now: WallTime, isInitial: Bool = false) {
         if !state.isEmpty {
             writer.key("required_state")
@@ -64,20 +66,19 @@ extension RoomSection {
         timeline.lazy.filter { BumpingEvents.has($0.event.type) }.map(\.event.timestamp).max()
     }
 
-    fileprivate var tellsBump: Bool { told != nil || bumpedAt != nil }
+    fileprivate var includesBumpStamp: Bool { serialized != nil || bumpedAt != nil }
 }
 
-/// The answer to a sliding sync, built room by room.
+/// A builder that serialises a sliding sync response room by room.
 package struct SlidingBody: Sendable {
     private var writer: JSONWriter
     private let now: WallTime
-    /// Nothing in it yet that a client waits for.
+    /// Whether the response has no updates yet that would end a long poll.
     package private(set) var isEmpty = true
     package var byteCount: Int { writer.bytes.count }
 
-    /// - Parameters:
-    ///   - lists: how many rooms each holds, by name.
-    ///   - now: the current time, for the events' `age`.
+    /// - Parameter now: The current time, used for the `age` of events.
+    /// - Parameter lists: The name and room count of each list.
     package init(
         now: WallTime,
         lists: [(name: ByteString, count: Int)],
@@ -104,8 +105,8 @@ package struct SlidingBody: Sendable {
         let section = room.section
         writer.key(section.roomID)
         writer.beginObject()
-        if let told = section.told {
-            writer.raw(told)
+        if let serialized = section.serialized {
+            writer.raw(serialized)
         } else {
             section.writeSliding(into: &writer, now: now, isInitial: room.isInitial)
         }
@@ -113,7 +114,7 @@ package struct SlidingBody: Sendable {
         if room.isDirect { writer.member("is_dm", true) }
         if let name = room.name { writer.member("name", name) }
         if let avatar = room.avatar { writer.member("avatar", avatar) }
-        if !section.tellsBump, let bumpedAt = room.bumpedAt {
+        if !section.includesBumpStamp, let bumpedAt = room.bumpedAt {
             writer.member("bump_stamp", Int64(clamping: bumpedAt.milliseconds))
         }
         if let summary = section.summary {
@@ -141,7 +142,8 @@ package struct SlidingBody: Sendable {
         }
     }
 
-    /// An invitation or a knock: its own member event says which.
+    /// Adds an invitation or a knock. The user's member event in the stripped state distinguishes
+    /// the two.
     package mutating func add(_ room: StrippedRoom) {
         isEmpty = false
         writer.key(room.roomID)
@@ -167,14 +169,16 @@ package struct SlidingBody: Sendable {
     }
 }
 
-/// What a sliding sync tells beside rooms; nil for what was not asked for.
+/// The extensions of a sliding sync response. An extension is nil if the client did not request it.
 package struct SlidingExtensions: Sendable {
+    /// The global and per-room account data of a response.
     package struct AccountData: Sendable {
         package var global: [AccountDataItem] = []
         package var rooms: [(roomID: RoomID, items: [AccountDataItem])] = []
         package init() {}
     }
 
+    /// The to-device messages of a response and the token that follows them.
     package struct ToDevice: Sendable {
         package var next: String
         package var messages: [DeviceSection.Message]
@@ -187,13 +191,13 @@ package struct SlidingExtensions: Sendable {
     package var toDevice: ToDevice?
     package var keys: DeviceSection?
     package var accountData: AccountData?
-    /// An event by room.
+    /// The serialised receipt event of each room.
     package var receipts: [(roomID: RoomID, event: [UInt8])]?
     package var typing: [(roomID: RoomID, event: [UInt8])]?
 
     package init() {}
 
-    /// What is told where nothing happened since.
+    /// A copy without updates, to send if nothing has changed since this response.
     package var idle: SlidingExtensions {
         var idle = self
         idle.toDevice?.messages = []
@@ -204,7 +208,7 @@ package struct SlidingExtensions: Sendable {
         return idle
     }
 
-    /// Nothing that a client waits for.
+    /// Whether there are no updates that would end a long poll.
     package var isEmpty: Bool {
         toDevice?.messages.isEmpty != false && keys?.isEmpty != false
             && accountData.map { $0.global.isEmpty && $0.rooms.isEmpty } != false

@@ -6,30 +6,31 @@ import Keyspace
 package import MatrixModel
 import Primitives
 import Providers
-package import Reading
+package import Queries
 
-/// What the operator does about who gets in.
+/// Administrative operations that control access to accounts.
 extension AccountAdministration {
     package static let invitationDays = 7
     private static let hour: UInt64 = 3_600 * 1_000
 
-    /// A link by which somebody chooses a password for an account of this name, once.
+    /// Returns a single-use invitation link with which a new user sets the password of the account
+    /// `name`.
     package func invite(
         _ name: String,
         isAdministrator: Bool,
-        by maker: UserID? = nil
+        by creator: UserID? = nil
     ) async throws -> String {
         let user = try userID(name)
         guard try await gateway.account(user) == nil else {
             throw MatrixError(.userInUse, "User \(user) already exists.")
         }
         return try await link(
-            PersonalLink(
+            AccountLink(
                 kind: .invitation,
                 userID: user,
                 isAdministrator: isAdministrator,
                 passwordVersion: 0,
-                maker: maker
+                creator: creator
             ),
             for: UInt64(Self.invitationDays) * 24 * Self.hour
         )
@@ -39,37 +40,40 @@ extension AccountAdministration {
     ///
     /// - Returns: A single-use link, valid for one hour, at which the user sets a new password. Returns
     ///   nil if the server has no login page; the caller must then set a password.
-    package func rescue(_ name: String, by maker: UserID? = nil) async throws -> String? {
+    package func recover(_ name: String, by creator: UserID? = nil) async throws -> String? {
         let account = try await find(name)
         guard !account.isDeactivated else {
             throw MatrixError.notFound("This account is deactivated and cannot be recovered.")
         }
         try await resetCredentials(of: account, passwordHash: "")
-        accounts.tell(account.userID, .rescued)
+        accounts.notify(account.userID, .rescued)
         guard gateway.settings.oauth != nil else { return nil }
-        let rescued = try await find(name)
+        let recovered = try await find(name)
         return try await link(
-            PersonalLink(
-                kind: .rescue,
-                userID: rescued.userID,
+            AccountLink(
+                kind: .recovery,
+                userID: recovered.userID,
                 isAdministrator: false,
-                passwordVersion: rescued.passwordVersion,
-                maker: maker
+                passwordVersion: recovered.passwordVersion,
+                creator: creator
             ),
             for: Self.hour
         )
     }
 
-    /// Locked people stay logged in, and can do nothing. Returns the account as it is then: a directory may have its own
-    /// reason.
+    /// Locks or unlocks an account. A locked user stays logged in but cannot do anything.
+    ///
+    /// - Returns: The updated account, which may still be locked by LDAP sync.
     package func lock(_ name: String, _ isLocked: Bool) async throws -> AccountView {
         let account = try await find(name)
         try await gateway.lock(account.userID, for: .byAdministrator, isLocked)
         return try await find(name)
     }
 
-    /// Has somebody of another system open an account, or no longer. Returns the account as it is then.
-    /// - Parameter subject: who they are there, by what never changes: `sub` of OpenID Connect, `entryUUID` of a directory.
+    /// Links an external identity to an account, or unlinks it, and returns the updated account.
+    ///
+    /// - Parameter subject: The immutable identifier at the provider: `sub` for OIDC or `entryUUID`
+    ///   for LDAP.
     package func link(
         _ name: String,
         _ provider: String,
@@ -81,20 +85,20 @@ extension AccountAdministration {
         try MatrixError.checkKey(provider, "A provider name")
         let providers =
             accounts.providers.providers.map(\.id)
-            + (accounts.directory == nil ? [] : [ForeignIdentity.directory])
+            + (accounts.ldap == nil ? [] : [ExternalIdentity.directory])
         guard !isLinked || providers.contains(provider) else {
             throw MatrixError.invalidParam(
                 "The provider \(provider) is not configured. Configured providers: "
                     + (providers.isEmpty ? "none" : providers.joined(separator: ", "))
             )
         }
-        guard let person = ForeignPerson(subject: subject) else {
+        guard let externalUser = ExternalUser(subject: subject) else {
             throw MatrixError.invalidParam("The subject is not a valid OIDC or LDAP identifier.")
         }
-        var identity = ForeignIdentity(provider: provider, subject: person.subject)
-        if isLinked, identity.isOfDirectory { identity = try await known(identity) }
+        var identity = ExternalIdentity(provider: provider, subject: externalUser.subject)
+        if isLinked, identity.isLDAP { identity = try await canonicalIdentity(identity) }
         // Without this check, a mistyped subject would appear to remove an intruder's link.
-        let liftsLock = identity.isOfDirectory && account.locks.contains(.byDirectory)
+        let liftsLock = identity.isLDAP && account.locks.contains(.byLDAP)
         guard try isLinked || liftsLock || account.factors().identities.contains(identity) else {
             throw MatrixError.notFound(
                 "\(user) has no such linked identity. Run `warbler user show` to list them."
@@ -111,10 +115,10 @@ extension AccountAdministration {
                 try await accounts.link(identity, to: user, byUser: false, by: change)
             } else {
                 try await accounts.unlink(identity, from: user, by: change)
-                // What the directory says is nothing to them any more.
-                if identity.isOfDirectory { try await gateway.lock(user, byDirectory: false) }
+                // The state of the LDAP entry no longer applies to this account.
+                if identity.isLDAP { try await gateway.lock(user, byLDAP: false) }
             }
-        } catch ForeignProblem.linked {
+        } catch ExternalIdentityError.linked {
             throw MatrixError.invalidParam(
                 """
                 This identity is already linked to another account. Remove that link with \
@@ -125,11 +129,14 @@ extension AccountAdministration {
         return try await find(name)
     }
 
-    /// As the directory itself writes it: an identifier has many spellings.
-    private func known(_ identity: ForeignIdentity) async throws(MatrixError) -> ForeignIdentity {
+    /// Returns the identity as the LDAP server writes it, because one identifier can have several
+    /// spellings.
+    private func canonicalIdentity(
+        _ identity: ExternalIdentity
+    ) async throws(MatrixError) -> ExternalIdentity {
         let found: LDAPDirectory.Candidate?
         do throws(LDAPFailure) {
-            found = try await accounts.directory?.find(knownBy: identity.subject)
+            found = try await accounts.ldap?.find(knownBy: identity.subject)
         } catch {
             throw .unavailable("The LDAP lookup failed: \(error)")
         }
@@ -138,11 +145,11 @@ extension AccountAdministration {
                 "No LDAP entry with this identifier matches `ldap.filter`."
             )
         }
-        return ForeignIdentity(found.person)
+        return ExternalIdentity(found.user)
     }
 
     private func link(
-        _ link: PersonalLink,
+        _ link: AccountLink,
         for milliseconds: UInt64
     ) async throws -> String {
         guard let oauth = gateway.settings.oauth else {
@@ -154,8 +161,8 @@ extension AccountAdministration {
             )
         }
         var link = link
-        if let maker = link.maker {
-            link.makerRevocations = try await find(maker.raw).factors().revocationCount
+        if let creator = link.creator {
+            link.creatorRevocations = try await find(creator.raw).factors().revocationCount
         }
         let text = link.sealed(
             by: accounts.oauth.links,

@@ -3,18 +3,21 @@ import Homeserver
 import Identity
 import Keyspace
 package import MatrixModel
-package import Reading
+package import Queries
 
-/// What the operator does to accounts, past registration and its limits, on the road that every
-/// request takes: commands are repeated under their IDs, and reads wait for the barrier.
+/// Administrative operations on accounts, which bypass the registration policy and its limits.
+///
+/// They use the same path as client requests: commands are retried under their IDs, and reads wait
+/// for the read barrier.
 package struct AccountAdministration: Sendable {
     package let accounts: AccountService
     package var gateway: Gateway { accounts.gateway }
 
     package init(_ accounts: AccountService) { self.accounts = accounts }
 
-    /// A new account; returns its user ID.
-    /// - Parameter name: a local part or a whole user ID of this server.
+    /// Creates an account and returns its user ID.
+    ///
+    /// - Parameter name: A localpart or a full user ID on this server.
     package func create(
         _ name: String,
         password: String,
@@ -31,7 +34,7 @@ package struct AccountAdministration: Sendable {
         )
     }
 
-    /// The same with a hash; what is none lets nobody in.
+    /// Creates an account with a password hash. If the hash is not valid, no password can log in.
     package func create(
         _ name: String,
         passwordHash hash: String,
@@ -68,7 +71,7 @@ package struct AccountAdministration: Sendable {
         let isInUse = try !account.deviceIDs().isEmpty
         let hash = try await accounts.passwords.hash(password, from: "the operator")
         try await resetCredentials(of: account, passwordHash: hash)
-        if isInUse { accounts.tell(account.userID, .passwordSet) }
+        if isInUse { accounts.notify(account.userID, .passwordSet) }
         return account.userID
     }
 
@@ -90,12 +93,12 @@ package struct AccountAdministration: Sendable {
         let provider = try await gateway.holder(user).row.provider
         let links = try await find(user.raw).factors().identities
         if !provider.isEmpty, !links.contains(where: { $0.provider == provider }) {
-            try await gateway.follow(provider, giving: nil, to: user)
+            try await gateway.syncGroupRole(provider, giving: nil, to: user)
         }
     }
 
-    /// Ends an account; with `erase` its key is destroyed and everything it sealed is gone. Returns
-    /// the user ID.
+    /// Deactivates an account and returns its user ID. With `erase`, also destroys the user key,
+    /// which makes everything encrypted with it unreadable.
     package func deactivate(_ name: String, erase: Bool) async throws -> UserID {
         let account = try await find(name)
         try await gateway.keepingAnOwner(without: account.userID) {
@@ -116,19 +119,19 @@ package struct AccountAdministration: Sendable {
         return account
     }
 
-    /// Every account of the server, by user ID.
+    /// Returns all accounts, ordered by user ID.
     package func list() async throws -> [AccountView] {
         try await gateway.reading.latestOfAll().accounts()
     }
 
-    /// A local part, in whatever letters, or a whole user ID of this server.
+    /// Parses a localpart, which is converted to lower case, or a full user ID on this server.
     package func userID(_ name: String) throws(MatrixError) -> UserID {
         let server = gateway.settings.serverName
         if name.hasPrefix("@") {
             guard let user = UserID(name), user.serverName == server else {
                 throw .invalidParam("\(name) is not a valid user ID on \(server).")
             }
-            guard !user.isSpeaker else {
+            guard !user.isServerNoticesUser else {
                 throw .forbidden(
                     "This account is reserved for server notices and cannot be managed."
                 )

@@ -3,24 +3,24 @@ import Homeserver
 import Keyspace
 import MatrixModel
 import Primitives
-package import Reading
+package import Queries
 
-/// What the operator does to uploaded files.
+/// Administrative operations on uploaded files.
 package struct MediaAdministration: Sendable {
-    private static let linesMax = 1_000
+    private static let filesListedMax = 1_000
 
     private let accounts: AccountService
     private var gateway: Gateway { accounts.gateway }
 
     package init(_ accounts: AccountService) { self.accounts = accounts }
 
-    /// What somebody has uploaded.
-    package func list(_ name: String) async throws -> [MediaLine] {
+    /// Returns up to 1,000 of a user's uploaded files.
+    package func list(_ name: String) async throws -> [MediaListItem] {
         let user = try await AccountAdministration(accounts).find(name).userID
-        return try await gateway.reading.latest([user]).media(of: user, limit: Self.linesMax)
+        return try await gateway.reading.latest([user]).media(of: user, limit: Self.filesListedMax)
     }
 
-    /// Has nobody get a file any more, or everybody again.
+    /// Blocks or unblocks the download of a file.
     package func quarantine(_ uri: String, _ isQuarantined: Bool) async throws {
         let id = try id(of: uri)
         let command = QuarantineMedia(mediaID: id.text, isQuarantined: isQuarantined)
@@ -35,13 +35,13 @@ package struct MediaAdministration: Sendable {
         _ = try await gateway.perform(.removeMedia(command), in: id.partition)
     }
 
-    /// The same with all files of a user. Returns how many there were.
+    /// Purges all files of a user and returns their number.
     package func purgeAll(of name: String) async throws -> Int {
         let user = try await AccountAdministration(accounts).find(name).userID
         return try await gateway.removeMedia(of: user)
     }
 
-    /// `mxc://SERVER/ID`, or the ID alone.
+    /// Parses `mxc://SERVER/ID` or a bare media ID.
     private func id(of uri: String) throws(MatrixError) -> MediaID {
         let prefix = "mxc://\(gateway.settings.serverName)/"
         guard let id = MediaID(uri.hasPrefix(prefix) ? String(uri.dropFirst(prefix.count)) : uri)

@@ -2,36 +2,38 @@ package import Homeserver
 import MatrixModel
 import Primitives
 
-/// What can happen to an account, so that the person hears of it on the devices that they have.
+/// The kinds of security event that are reported to a user in a server notice.
 package enum AccountNotice: String, Sendable {
-    /// Names the device.
+    /// The notice names the device.
     case newDevice
     case passwordChanged
     case authenticatorAdded, authenticatorRemoved
-    /// The first of each pair names what was added.
+    /// For passkeys and app passwords, the notice of an addition names the added item.
     case passkeyAdded, passkeyRemoved
     case recoveryCodesMade, recoveryCodeUsed
     case appPasswordMade, appPasswordRemoved
-    /// Name who vouches for the person from then on, or no longer.
+    /// These notices name the identity provider.
     case accountLinked, accountUnlinked
-    /// Names the device that was logged out for it.
+    /// The notice names the device that was logged out as a result.
     case oldTokenUsed
-    /// Done by an administrator.
+    /// An administrator performed these actions.
     case passwordSet, rescued
-    /// To owners; names the command and the Unix user.
+    /// This notice goes to owners, and names the CLI command and the Unix user.
     case doneOnMachine
-    /// To who could approve it or take it back; names the command that shows it.
+    /// This notice goes to the users who can approve or cancel the erasure, and names the command
+    /// that shows the request.
     case erasureAsked
 
     var isAboutServer: Bool { self == .doneOnMachine || self == .erasureAsked }
 
     var isByAdministrator: Bool { self == .passwordSet || self == .rescued }
 
-    /// Whoever had the account may be logged out by it everywhere: it is there when they are back.
+    /// Whether the notice is sent even if the user has no devices. The event may have logged the
+    /// user out everywhere, and the notice must be there at the next login.
     var waitsForDevices: Bool { isByAdministrator || isAboutServer || self == .oldTokenUsed }
 
-    /// What somebody did to what opens their account, and the name of what it was done to. Nil for what is no news, such
-    /// as a right code.
+    /// Returns the notice for a change to an account's authentication factors, and the name of the
+    /// affected item. Returns nil for routine changes, such as the use of a valid code.
     package static func of(_ change: FactorChange) -> (AccountNotice, name: String?)? {
         switch change {
         case .setAuthenticator: (.authenticatorAdded, nil)
@@ -49,17 +51,17 @@ package enum AccountNotice: String, Sendable {
     }
 }
 
-/// A notice on its way to its person.
-struct NoticeLetter: Sendable {
+/// A server notice that is waiting to be delivered.
+struct PendingNotice: Sendable {
     let userID: UserID
     let notice: AccountNotice
-    /// Of a device or whatever else the notice is about.
+    /// The name of the device or other item that the notice is about.
     let name: String?
-    /// Where the request came from that did it.
+    /// The IP address of the request that caused the notice.
     let address: String?
     let time: WallTime
-    /// Of that request: for who has no app that said theirs.
+    /// The language of that request, which is used if none of the user's pushers specifies one.
     let language: PageLanguage
-    /// Sent again under the same ID, it is said once.
+    /// The command ID, which makes repeated delivery idempotent.
     let id: CommandID
 }

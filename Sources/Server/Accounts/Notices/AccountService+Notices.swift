@@ -7,21 +7,22 @@ import Primitives
 import Synchronization
 
 extension AccountService {
-    /// Tells a person what happened to their account, once it did. Returns at once: the rest is done beside, and tried
-    /// again for ten minutes where a partition has no leader. A node that ends forgets what it had not said.
+    /// Sends a server notice about a completed change to a user's account.
     ///
-    /// - Parameters:
-    ///   - name: what it happened to: a device, a passkey.
-    ///   - address: where the request came from that did it.
-    package func tell(
+    /// The method returns immediately. Delivery runs in the background and is retried for about ten
+    /// minutes if a partition has no leader. Undelivered notices are lost when the node stops.
+    ///
+    /// - Parameter name: The affected item, such as a device or a passkey.
+    /// - Parameter address: The IP address of the request that made the change.
+    package func notify(
         _ userID: UserID,
         _ notice: AccountNotice,
         about name: String? = nil,
         from address: String? = nil,
         in language: PageLanguage = .english
     ) {
-        guard gateway.settings.tellsPeople else { return }
-        let letter = NoticeLetter(
+        guard gateway.settings.sendsServerNotices else { return }
+        let pending = PendingNotice(
             userID: userID,
             notice: notice,
             name: name,
@@ -32,24 +33,24 @@ extension AccountService {
         )
         let subject: ByteString = "\(notice.rawValue) \(userID)"
         proceed(
-            notices.withLock { $0.add(letter, about: subject, now: .now) },
+            notices.withLock { $0.add(pending, about: subject, now: .now) },
             subject
         )
     }
 
-    /// Of a command on the local socket.
-    package func tell(_ owners: [UserID], of command: String, by unixUser: String) {
+    /// Notifies the owners that a CLI command ran on the local socket.
+    package func notify(_ owners: [UserID], of command: String, by unixUser: String) {
         for owner in owners {
-            tell(owner, .doneOnMachine, about: "\(command) (\(unixUser))")
+            notify(owner, .doneOnMachine, about: "\(command) (\(unixUser))")
         }
     }
 
-    private func proceed(_ step: NoticeBook<NoticeLetter>.Step, _ subject: ByteString) {
+    private func proceed(_ step: NoticeQueue<PendingNotice>.Step, _ subject: ByteString) {
         switch step {
         case .nothing: break
         case .send: sendNotices()
         case .wait(let pause):
-            gateway.alarms.schedule(afterMilliseconds: pause) { [weak self] in
+            gateway.timers.schedule(afterMilliseconds: pause) { [weak self] in
                 guard let self else { return }
                 let now = MonotonicTime.now
                 proceed(notices.withLock { $0.endBurst(about: subject, now: now) }, subject)
@@ -61,7 +62,7 @@ extension AccountService {
         while let entry = notices.withLock({ $0.next() }) {
             gateway.run("notice") { [self] in
                 do {
-                    try await gateway.deliver(entry.letter, count: entry.count)
+                    try await gateway.deliver(entry.notice, count: entry.count)
                 } catch {
                     postpone(entry, after: error)
                 }
@@ -71,26 +72,26 @@ extension AccountService {
         }
     }
 
-    /// 1 s, 2 s, 4 s, … and a minute in the end.
-    private func postpone(_ entry: NoticeBook<NoticeLetter>.Entry, after error: any Error) {
+    /// Schedules a retry with exponential backoff: 1 s, 2 s, 4 s and so on, up to one minute.
+    private func postpone(_ entry: NoticeQueue<PendingNotice>.Entry, after error: any Error) {
         var entry = entry
         entry.failures += 1
-        guard entry.failures < failuresMax else { return gateway.note(error, "notice") }
+        guard entry.failures < failuresMax else { return gateway.reportError(error, "notice") }
         let pause = min(UInt64(500) << UInt64(entry.failures), 60_000)
-        gateway.alarms.schedule(afterMilliseconds: pause) { [weak self, entry] in
+        gateway.timers.schedule(afterMilliseconds: pause) { [weak self, entry] in
             guard let self else { return }
             if notices.withLock({ $0.send(entry) }) == .send { sendNotices() }
         }
     }
 }
 
-/// After which a notice is given up: about ten minutes.
+/// The number of failures after which a notice is dropped, which takes about ten minutes.
 private let failuresMax = 15
 
 extension AccountCall {
-    /// Tells a person what this request did to their account.
-    package func tell(_ userID: UserID, _ notice: AccountNotice, about name: String? = nil) {
-        accounts.tell(
+    /// Sends a server notice about a change that this request made to a user's account.
+    package func notify(_ userID: UserID, _ notice: AccountNotice, about name: String? = nil) {
+        accounts.notify(
             userID,
             notice,
             about: name,

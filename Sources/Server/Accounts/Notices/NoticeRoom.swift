@@ -6,53 +6,66 @@ import Keyspace
 import MatrixModel
 import MatrixRules
 import Primitives
-import Reading
+import Queries
 
-/// The room where the server speaks to one person
-/// (<https://spec.matrix.org/v1.19/client-server-api/#server-notices>). Its ID follows from the person's, so that it is
-/// found without a search, and made once, whichever nodes have something to say.
+/// Delivery to a user's server notice room
+/// (<https://spec.matrix.org/v1.19/client-server-api/#server-notices>).
 ///
-/// The specification would have people invited. But a warning that stands behind an invitation is not read, and looks like
-/// what it warns of: they are in from the beginning. They may leave; the next notice brings them back.
+/// The room ID is derived from the user ID, so the room is found without a search and is created
+/// only once, even if several nodes send notices.
+///
+/// The specification invites the user, but a warning behind an invitation goes unread and looks
+/// like phishing. The server therefore joins the user directly. A user may leave, and the next
+/// notice joins the user again.
 extension Gateway {
-    /// Has the person's room say it. May be repeated.
-    func deliver(_ letter: NoticeLetter, count: Int) async throws {
-        let view = try await reading.latest([letter.userID])
-        guard let person = try view.account(letter.userID), !person.isDeactivated,
-            // Who has yet to log in for the first time is told by the page that they see.
-            try letter.notice.waitsForDevices || !person.deviceIDs().isEmpty
+    /// Sends a notice to the user's server notice room. The operation is idempotent.
+    func deliver(_ pending: PendingNotice, count: Int) async throws {
+        let view = try await reading.latest([pending.userID])
+        guard let recipient = try view.account(pending.userID), !recipient.isDeactivated,
+            // A user who has not logged in yet sees the change on the web page instead.
+            try pending.notice.waitsForDevices || !recipient.deviceIDs().isEmpty
         else { return }
-        let language = try view.language(of: letter.userID) ?? letter.language
-        let words = NoticeWords.of(language)
-        let text = NoticeText(words: words, account: settings.oauth.map { $0.issuer + "account" })
-            .body(of: letter, count: count)
-        let speaker = try await speaker(named: words.speaker)
+        let language = try view.language(of: pending.userID) ?? pending.language
+        let strings = NoticeStrings.of(language)
+        let text = NoticeText(
+            strings: strings,
+            accountURL: settings.oauth.map { $0.issuer + "account" }
+        )
+        .body(of: pending, count: count)
+        let noticesUser = try await noticesUser(named: strings.senderName)
         for number in 0..<noticeRoomsMax {
-            let roomID = noticeRoomID(of: letter.userID, number)
+            let roomID = noticeRoomID(of: pending.userID, number)
             do throws(MatrixError) {
-                try await open(roomID, for: person, by: speaker, words)
-                return try await say(text, as: letter.id, in: roomID, by: speaker, to: person)
+                try await ensureJoined(roomID, for: recipient, by: noticesUser, strings)
+                return try await sendMessage(
+                    text,
+                    as: pending.id,
+                    in: roomID,
+                    by: noticesUser,
+                    to: recipient
+                )
             } catch {
-                // An operator destroyed what was said there: nobody can write there any more.
+                // An administrator erased this room, so it accepts no more events. Try the next
+                // room.
                 guard error.code == .forbidden, number + 1 < noticeRoomsMax else { throw error }
             }
         }
     }
 
-    /// The keys of what the server told somebody.
+    /// Returns the key IDs of a user's server notice rooms.
     func noticeKeys(of userID: UserID) async throws -> [UInt64] {
         let rooms = (0..<noticeRoomsMax).map { noticeRoomID(of: userID, $0) }
         let view = try await reading.latest(rooms)
         return try rooms.compactMap { try view.room($0)?.keyID }
     }
 
-    /// The account that speaks for the server, made when there is first something to say.
-    private func speaker(named name: String) async throws -> Member {
+    /// Returns the server notices user, and creates its account on first use.
+    private func noticesUser(named name: String) async throws -> Member {
         let server = ServerName(trusted: settings.serverName)
-        let userID = UserID.speaker(of: server)
+        let userID = UserID.serverNoticesUser(of: server)
         var account = try await account(userID)
         if account == nil {
-            // No hash: no password is right.
+            // An empty hash matches no password.
             let new = CreateAccount(
                 userID: userID,
                 passwordHash: "",
@@ -62,7 +75,7 @@ extension Gateway {
             do throws(MatrixError) {
                 _ = try await perform(.createAccount(new), in: node.map.partition(of: userID))
             } catch {
-                // Another node was faster.
+                // Another node created the account first.
                 guard error.code == .userInUse else { throw error }
             }
             account = try await self.account(userID)
@@ -75,7 +88,8 @@ extension Gateway {
 
     // MARK: The room
 
-    /// Known to nobody else: whoever could guess it would learn whether the person was warned.
+    /// Derives a room ID with a secret key. If the ID could be guessed, other users could find out
+    /// whether this user has received a warning.
     private func noticeRoomID(of userID: UserID, _ number: Int) -> RoomID {
         let key = node.tokenKey.expanded(for: .serverNoticeRoomID)
         let mac = Cipher.hmacSHA256(key: key, Array("\(number) \(userID)".utf8))
@@ -83,20 +97,20 @@ extension Gateway {
         return RoomID(trusted: "!\(localpart):\(settings.serverName)")
     }
 
-    /// Makes the room if it is not there, and brings the person in if they are not.
-    private func open(
+    /// Creates the room if it does not exist, and joins the user if necessary.
+    private func ensureJoined(
         _ roomID: RoomID,
-        for person: AccountView,
-        by speaker: Member,
-        _ words: NoticeWords
+        for recipient: AccountView,
+        by noticesUser: Member,
+        _ strings: NoticeStrings
     ) async throws(MatrixError) {
         let room = try await noticeRoom(roomID)
         if room == nil {
             let new = CreateRoom(
-                creator: speaker,
+                creator: noticesUser,
                 version: noticeRoomVersion,
                 roomID: roomID,
-                events: try noticeRoomEvents(by: speaker, words),
+                events: try noticeRoomEvents(by: noticesUser, strings),
                 isPublic: false,
                 alias: nil,
                 isDirect: false
@@ -107,22 +121,22 @@ extension Gateway {
                 guard error.code == .roomInUse else { throw error }
             }
         }
-        // First, so that clients know from the beginning what kind of room it is.
-        try await tag(roomID, of: person)
-        guard try room?.membership(of: person.userID) != .join else { return }
-        var content = MemberContents(.join, of: try person.member())
-        content.authoriser = speaker.userID
+        // Tag the room before the join, so that clients know its kind from the start.
+        try await tag(roomID, of: recipient)
+        guard try room?.membership(of: recipient.userID) != .join else { return }
+        var content = MemberContents(.join, of: try recipient.member())
+        content.authoriser = noticesUser.userID
         let draft = EventIntent(
             type: "m.room.member",
-            stateKey: ByteString(person.userID),
+            stateKey: ByteString(recipient.userID),
             content: content.bytes
         )
         let join = SendEvent(
             roomID: roomID,
-            sender: person.userID,
-            senderKeyID: person.keyID,
+            sender: recipient.userID,
+            senderKeyID: recipient.keyID,
             draft: draft,
-            answersRoom: true
+            returnsRoomID: true
         )
         _ = try await perform(.sendEvent(join), in: node.map.partition(of: roomID))
     }
@@ -131,20 +145,21 @@ extension Gateway {
         do {
             return try await reading.latest([roomID]).room(roomID)
         } catch {
-            throw explanation(of: error, "notice")
+            throw matrixError(of: error, "notice")
         }
     }
 
-    /// Never encrypted, whatever new rooms are by the settings. Only the server writes there, and only it lets people in:
-    /// by a rule that asks for its word, without an invitation that would be one more thing to look at.
+    /// Returns the initial events of a server notice room. The room is never encrypted, regardless
+    /// of the policy for new rooms. Only the server can send events. The restricted join rule lets
+    /// the server authorise the join without an invitation that the user would have to handle.
     private func noticeRoomEvents(
-        by speaker: Member,
-        _ words: NoticeWords
+        by noticesUser: Member,
+        _ strings: NoticeStrings
     ) throws(MatrixError) -> [EventIntent] {
-        let wish: JSONValue = [
+        let parameters: JSONValue = [
             "preset": "private_chat",
-            "name": .string(words.roomName.filled(with: settings.serverName)),
-            "topic": .string(words.topic),
+            "name": .string(strings.roomName.filled(with: settings.serverName)),
+            "topic": .string(strings.topic),
             "creation_content": ["m.federate": false],
             "initial_state": [
                 [
@@ -159,7 +174,7 @@ extension Gateway {
         ]
         let body: JSONView
         do throws(JSONError) {
-            body = try JSONDocument(parsing: wish.serialized()).root
+            body = try JSONDocument(parsing: parameters.serialized()).root
         } catch {
             throw MatrixError(error)
         }
@@ -169,64 +184,65 @@ extension Gateway {
             server: settings.serverName,
             limits: settings.limits
         )
-        return try RoomDraft(request, creator: speaker, invitees: []).events()
+        return try RoomDraft(request, creator: noticesUser, invitees: []).events()
     }
 
-    /// The tag says that the room is the server's. People may have tags of their own on it.
-    private func tag(_ roomID: RoomID, of person: AccountView) async throws(MatrixError) {
+    /// Adds the `m.server_notice` tag to the room, and keeps any tags that the user has set.
+    private func tag(_ roomID: RoomID, of recipient: AccountView) async throws(MatrixError) {
         let name = "m.server_notice"
-        let stored = try person.storedAccountData("m.tag", in: roomID)
+        let stored = try recipient.storedAccountData("m.tag", in: roomID)
         let content = stored.value.flatMap { try? JSONValue(parsing: $0) }
         var tags = content?["tags"]?.members ?? []
         guard !tags.contains(where: { $0.key == name }) else { return }
         tags.append(.init(name, [:]))
         let data = SetAccountData(
-            userID: person.userID,
+            userID: recipient.userID,
             roomID: roomID,
             type: "m.tag",
             content: (["tags": .object(tags)] as JSONValue).serialized(),
             replacing: stored.index
         )
-        _ = try await perform(.setAccountData(data), in: node.map.partition(of: person.userID))
+        _ = try await perform(.setAccountData(data), in: node.map.partition(of: recipient.userID))
     }
 
-    private func say(
+    private func sendMessage(
         _ text: String,
         as id: CommandID,
         in roomID: RoomID,
-        by speaker: Member,
-        to person: AccountView
+        by noticesUser: Member,
+        to recipient: AccountView
     ) async throws(MatrixError) {
-        // Plain text: what is of type `m.notice` notifies nobody, and few clients know `m.server_notice`. Who is
-        // mentioned hears of it also where they want to hear of little.
+        // The message is `m.text`, because `m.notice` triggers no notification and few clients
+        // support `m.server_notice`. The mention notifies users who have muted most other messages.
         let content: JSONValue = [
             "body": .string(text),
-            "m.mentions": ["user_ids": [.string(person.userID.raw)]],
+            "m.mentions": ["user_ids": [.string(recipient.userID.raw)]],
             "msgtype": "m.text",
         ]
         let message = SendEvent(
             roomID: roomID,
-            sender: speaker.userID,
-            senderKeyID: speaker.keyID,
+            sender: noticesUser.userID,
+            senderKeyID: noticesUser.keyID,
             draft: EventIntent(type: "m.room.message", content: try content.canonicalContent())
         )
         let command = Command(
             id: id,
-            answerLifetime: Command.clientLifetime,
+            resultLifetime: Command.clientLifetime,
             action: .sendEvent(message)
         )
         _ = try await perform(command, in: node.map.partition(of: roomID))
     }
 }
 
-/// One, and the next where an operator has shredded those before.
+/// The maximum number of server notice rooms per user. A further room is used only after an
+/// administrator has erased the earlier ones.
 private let noticeRoomsMax = 8
 
-/// Later ones name rooms by what is in them.
+/// Later room versions derive the room ID from the create event, so the server could not choose it.
 private let noticeRoomVersion = RoomVersion.v11
 
 extension ReadView {
-    /// What the person's apps speak: those that are to be woken say so, the latest last.
+    /// Returns the language of the user's most recent pusher that specifies a supported language.
     fileprivate func language(of userID: UserID) throws(MatrixError) -> PageLanguage? {
         try pushers(of: userID).reversed().lazy
             .compactMap { try? JSONValue(parsing: $0.content)["lang"]?.string }

@@ -1,39 +1,43 @@
 import HTTPService
 import Primitives
 
-/// What a notice says: what happened, when and from where, and what to do if it was not them.
+/// A formatter for the text of a server notice: the event, its time and IP address, and what to do
+/// if it was unexpected.
 struct NoticeText: Sendable {
-    let words: NoticeWords
-    /// Where people look after their account, if they can.
-    let account: String?
+    let strings: NoticeStrings
+    /// The URL of the My account page, or nil if the server has none.
+    let accountURL: String?
 
-    /// - Parameter count: how often it happened; all else is of the last time.
-    func body(of letter: NoticeLetter, count: Int) -> String {
-        var first = words.sentence(letter.notice)
-        if let name = letter.name.map(Self.plain), !name.isEmpty {
-            first += words.named.filled(with: name)
+    /// Returns the message text.
+    ///
+    /// - Parameter count: The number of occurrences. The other details describe the most recent
+    ///   one.
+    func body(of pending: PendingNotice, count: Int) -> String {
+        var first = strings.sentence(pending.notice)
+        if let name = pending.name.map(Self.sanitized), !name.isEmpty {
+            first += strings.nameSuffix.filled(with: name)
         }
-        var lines = [first + words.stop]
-        if count > 1 { lines.append(words.count.filled(with: String(count))) }
+        var lines = [first + strings.fullStop]
+        if count > 1 { lines.append(strings.count.filled(with: String(count))) }
         lines.append(
-            words.time.filled(with: HTTPDate.plainText(Int64(letter.time.milliseconds / 1_000)))
+            strings.time.filled(with: HTTPDate.plainText(Int64(pending.time.milliseconds / 1_000)))
         )
-        if let address = letter.address { lines.append(words.address.filled(with: address)) }
+        if let address = pending.address { lines.append(strings.address.filled(with: address)) }
         let advice =
-            if letter.notice.isAboutServer {
-                words.inquire
-            } else if letter.notice.isByAdministrator {
-                words.ask
-            } else if let account {
-                words.lookAfter.filled(with: account)
+            if pending.notice.isAboutServer {
+                strings.checkAuditLog
+            } else if pending.notice.isByAdministrator {
+                strings.contactAdministrator
+            } else if let accountURL {
+                strings.reviewAccount.filled(with: accountURL)
             } else {
-                words.changePassword
+                strings.changePassword
             }
         return (lines + ["", advice]).joined(separator: "\n")
     }
 
-    /// Whoever logs in names their device: they get one line, and no more than a name needs.
-    private static func plain(_ name: String) -> String {
+    /// Limits a name to one short line, because an intruder who logs in chooses the device name.
+    private static func sanitized(_ name: String) -> String {
         let kept = name.unicodeScalars.lazy.filter { scalar in
             switch scalar.properties.generalCategory {
             case .control, .format, .lineSeparator, .paragraphSeparator: false
@@ -47,6 +51,6 @@ struct NoticeText: Sendable {
 }
 
 extension PageLanguage {
-    /// `de-CH` is German, too.
+    /// Creates a language from a language tag and ignores the region, so `de-CH` is German.
     package init?(tag: String) { self.init(rawValue: tag.prefix { $0.isLetter }.lowercased()) }
 }

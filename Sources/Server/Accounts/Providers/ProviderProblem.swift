@@ -1,6 +1,6 @@
 package import Providers
 
-/// What a person is told when nothing came of it.
+/// The reason that is shown to a user when a login through an external provider fails.
 package enum ProviderProblem: String, Sendable {
     case unavailable, refused, declined
     case taken, unknown, linked
@@ -13,7 +13,7 @@ package enum ProviderProblem: String, Sendable {
         }
     }
 
-    package init(_ problem: ForeignProblem) {
+    package init(_ problem: ExternalIdentityError) {
         switch problem {
         case .taken: self = .taken
         case .unknown: self = .unknown

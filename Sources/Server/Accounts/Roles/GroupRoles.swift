@@ -4,75 +4,91 @@ import Homeserver
 package import MatrixModel
 import Primitives
 import Providers
-import Reading
+import Queries
 
-/// Roles that a provider's groups give. What somebody gave or took by hand, they leave alone.
+/// Roles that are granted through a provider's groups. Group sync does not change roles that were
+/// assigned or removed manually.
 extension Gateway {
-    /// An OpenID provider speaks only when somebody logs in by it, which who was dismissed there would avoid.
-    private static let groupsHoldMilliseconds: UInt64 = 24 * 3_600 * 1_000
+    /// The lifetime of a privileged role from an OIDC provider. The provider reports groups only at
+    /// login, which a user who was removed from the group could otherwise avoid.
+    private static let groupRoleLifetimeMilliseconds: UInt64 = 24 * 3_600 * 1_000
 
     func everHadRole(_ user: UserID) async throws -> Bool {
         let row = try await reading.latestAccess().roleRow(of: user)
-        return row.tenure > 0
+        return row.roleGeneration > 0
     }
 
-    /// Somebody of a provider goes on with another account: that is no second person to the first, nor to its puppets.
-    func noteMove(from earlier: UserID, to user: UserID) async throws {
+    /// Records the earlier account as a provisioner of the account to which an external identity
+    /// moves. The new account then cannot act as the second approver for the earlier account or for
+    /// accounts that it controls.
+    func recordIdentityMove(from earlier: UserID, to user: UserID) async throws {
         guard earlier != user, try await everHadRole(earlier) else { return }
-        try await replacing {
+        try await retryingOnConflict {
             let next = try await holder(user)
             var row = next.row
-            row.add(patron: earlier, at: time)
-            try await keepBooks(SetRole(next, to: row))
+            row.add(provisioner: earlier, at: time)
+            try await updateRoleMetadata(SetRole(next, to: row))
         }
     }
 
-    /// - Parameter name: of the role that their groups there give; nil for none.
-    package func follow(_ provider: String, giving name: String?, to user: UserID) async throws {
-        try await replacing {
+    /// Updates a user's role from the groups at a provider.
+    ///
+    /// - Parameter name: The name of the role that the groups grant, or nil if they grant none.
+    package func syncGroupRole(
+        _ provider: String,
+        giving name: String?,
+        to user: UserID
+    ) async throws {
+        try await retryingOnConflict {
             let holder = try await holder(user)
             var row = holder.row
-            let isFree = holder.role == .person && (row.role == nil || !row.provider.isEmpty)
+            let isFree = holder.role == .user && (row.role == nil || !row.provider.isEmpty)
             guard isFree || row.provider == provider else { return }
-            var role = name.flatMap { Role(name: $0) } ?? .person
-            // Who set its password, or linked it, would rise with it.
+            var role = name.flatMap { Role(name: $0) } ?? .user
+            // A provisioner who set the account's password or linked it would otherwise gain the
+            // higher role too.
             if !holder.role.includes(role),
-                !row.patrons.allSatisfy({ self.role(of: $0).includes(role) })
+                !row.provisioners.allSatisfy({ self.role(of: $0).includes(role) })
             {
-                role = .person
+                role = .user
             }
-            let lapses = role.isPrivileged && provider != ForeignIdentity.directory
+            let lapses = role.isPrivileged && provider != ExternalIdentity.directory
             row.role = role
             row.provider = provider
-            row.lapsesAt = lapses ? time.adding(milliseconds: Self.groupsHoldMilliseconds) : .zero
+            row.expiresAt =
+                lapses ? time.adding(milliseconds: Self.groupRoleLifetimeMilliseconds) : .zero
             let change = SetRole(holder, to: row)
             if role != holder.role {
-                let act = AuditAct(
+                let event = AuditEvent(
                     "role.sync",
                     subject: ByteString(user),
                     details: [AuditDetail("provider", provider)]
                 )
-                _ = try await AuditScope.recording(act) {
+                _ = try await AuditScope.recording(event) {
                     try await self.perform(.setRole(change), in: .control)
                 }
             } else if lapses {
-                try await keepBooks(change)
+                try await updateRoleMetadata(change)
             }
         }
     }
 }
 
 extension AccountAdministration {
-    /// Asks the directory about all who have their role from it.
-    package func followDirectoryGroups() async throws {
-        guard let directory = accounts.directory else { return }
-        let holders = try await gateway.holders { $0 != .person }
-        for holder in holders where holder.row.provider == ForeignIdentity.directory {
+    /// Queries the LDAP groups of all users whose role comes from LDAP, and updates their roles.
+    package func syncLDAPGroups() async throws {
+        guard let directory = accounts.ldap else { return }
+        let holders = try await gateway.holders { $0 != .user }
+        for holder in holders where holder.row.provider == ExternalIdentity.directory {
             let known = try await find(holder.userID.raw).factors().identities.filter(
-                \.isOfDirectory
+                \.isLDAP
             )
             let role = try await directory.role(of: known.map(\.subject))
-            try await gateway.follow(ForeignIdentity.directory, giving: role, to: holder.userID)
+            try await gateway.syncGroupRole(
+                ExternalIdentity.directory,
+                giving: role,
+                to: holder.userID
+            )
         }
     }
 }

@@ -3,16 +3,16 @@ package import Homeserver
 package import MatrixModel
 import Primitives
 
-/// Somebody may not do what they asked for.
-package struct AccessRefusal: Error, Sendable {
+/// An error that denies an action because the actor lacks the permission.
+package struct PermissionDenied: Error, Sendable {
     package let reason: String
 }
 
-/// What one person asks about roles, and does to them.
+/// The role queries and role changes of one administrator.
 package struct RoleAdministration: Sendable {
     package let accounts: AccountService
     package var gateway: Gateway { accounts.gateway }
-    /// Nil for the local socket.
+    /// The administrator, or nil for a command on the local socket.
     let actor: UserID?
 
     package init(_ accounts: AccountService, by actor: UserID?) {
@@ -20,52 +20,65 @@ package struct RoleAdministration: Sendable {
         self.actor = actor
     }
 
-    /// - Parameter name: a local part or a whole user ID.
+    /// Returns a user's role and account status.
+    ///
+    /// - Parameter name: A localpart or a full user ID.
     package func holder(named name: String) async throws -> RoleHolder {
         try await gateway.holder(AccountAdministration(accounts).userID(name))
     }
 
-    /// Throws unless the table allows it.
-    /// - Returns: as whom, for the local socket nobody; and whether it has to wait for approval.
+    /// Checks an action against the permission table.
+    ///
+    /// - Returns: The actor's role, which is nil for the local socket, and whether the action needs
+    ///   a second approver.
+    /// - Throws: `PermissionDenied` if the action is not allowed.
     @discardableResult
     package func require(
         _ action: AccessAction,
         on subject: RoleHolder? = nil,
-        giving role: Role? = nil
+        assigning role: Role? = nil
     ) async throws -> (holder: RoleHolder?, waits: Bool) {
-        var own: RoleHolder?
-        if let actor { own = try await gateway.holder(actor) }
-        let verdict = Access.decide(
-            own.map { .desk($0) } ?? .machine,
+        var actorHolder: RoleHolder?
+        if let actor { actorHolder = try await gateway.holder(actor) }
+        let decision = Access.decide(
+            actorHolder.map { .remoteCLI($0) } ?? .localSocket,
             action,
             on: subject,
             giving: role
         )
-        guard verdict.answer != .no else { throw AccessRefusal(reason: verdict.reason) }
-        return (own, verdict.answer == .withSecondPerson)
+        guard decision.outcome != .no else { throw PermissionDenied(reason: decision.reason) }
+        return (actorHolder, decision.outcome == .withApproval)
     }
 
-    /// - Parameter role: nil leaves it to providers' groups, which may give more than anybody but an owner.
-    package func give(_ role: Role?, to name: String) async throws -> RoleHolder {
-        try await gateway.replacing {
+    /// Assigns a role to a user.
+    ///
+    /// - Parameter role: The role, or nil to let provider groups decide. Groups can grant any role,
+    ///   so nil requires the permission to assign `owner`.
+    package func assign(_ role: Role?, to name: String) async throws -> RoleHolder {
+        try await gateway.retryingOnConflict {
             let subject = try await holder(named: name)
-            let own = try await require(.assignRoles, on: subject, giving: role ?? .owner).holder
-            guard subject.obstacle != .missing, subject.obstacle != .closed else {
+            let actorHolder = try await require(
+                .assignRoles,
+                on: subject,
+                assigning: role ?? .owner
+            ).holder
+            guard subject.restriction != .missing, subject.restriction != .deactivated else {
                 throw MatrixError.notFound(
                     "User \(subject.userID) does not exist or is deactivated."
                 )
             }
             var row = subject.row
-            row.role = role ?? .person
+            row.role = role ?? .user
             row.provider = role == nil ? RoleRow.anyProvider : ""
-            row.lapsesAt = .zero
-            // Root vouches for them.
-            if own == nil { row.patrons = [] }
-            if let actor, actor != subject.userID, !subject.role.includes(role ?? .person) {
-                row.add(patron: actor, at: gateway.time)
+            row.expiresAt = .zero
+            // An assignment through the local socket is trusted, so it clears the account's
+            // provisioners.
+            if actorHolder == nil { row.provisioners = [] }
+            if let actor, actor != subject.userID, !subject.role.includes(role ?? .user) {
+                row.add(provisioner: actor, at: gateway.time)
             }
-            var others = role == .owner ? [] : try await gateway.heirs(of: subject)
-            if let own { others.append(own) }
+            var others = role == .owner ? [] : try await gateway.remainingOwners(of: subject)
+            if let actorHolder { others.append(actorHolder) }
             _ = try await gateway.perform(
                 .setRole(SetRole(subject, to: row, relyingOn: others)),
                 in: .control
@@ -74,17 +87,25 @@ package struct RoleAdministration: Sendable {
         return try await holder(named: name)
     }
 
-    /// Notes that the actor is about to have a way into an account.
-    /// - Parameter isNew: they make it, which fails where it is there.
-    package func patronize(_ name: String, by action: AccessAction, isNew: Bool) async throws {
+    /// Records the actor as a provisioner of an account to which the actor is about to gain access.
+    ///
+    /// - Parameter isNew: Whether the actor is creating the account, which fails if it already
+    ///   exists.
+    package func recordProvisioner(
+        _ name: String,
+        by action: AccessAction,
+        isNew: Bool
+    ) async throws {
         guard let actor else { return }
-        try await gateway.replacing {
+        try await gateway.retryingOnConflict {
             let subject = try await holder(named: name)
-            guard subject.userID != actor, isNew == (subject.obstacle == .missing) else { return }
+            guard subject.userID != actor, isNew == (subject.restriction == .missing) else {
+                return
+            }
             try await require(action, on: subject)
             var row = subject.row
-            row.add(patron: actor, at: gateway.time)
-            try await gateway.keepBooks(SetRole(subject, to: row))
+            row.add(provisioner: actor, at: gateway.time)
+            try await gateway.updateRoleMetadata(SetRole(subject, to: row))
         }
     }
 }

@@ -4,51 +4,60 @@ import Keyspace
 package import MatrixModel
 package import Primitives
 
-/// What a device is given when it logs in: a token that holds until it logs out, or where it asks for that one that ends,
-/// and another that gets the next two.
+/// The tokens that a device receives at login: either an access token that is valid until logout
+/// or, on request, an expiring access token and a refresh token.
 package struct DeviceTokens: Sendable {
-    /// What is stored of them.
+    /// The MAC that the server stores instead of the tokens.
     package let mac: [UInt8]
     package let access: String
-    package var renewal: Renewal?
+    package var refresh: Refresh?
 
-    package struct Renewal: Sendable {
+    /// A refresh token and the lifetime of the access token that was issued with it.
+    package struct Refresh: Sendable {
         package let token: String
-        /// How long the access token holds.
+        /// The lifetime of the access token.
         package let milliseconds: UInt64
     }
 
-    package func write(into answer: inout JSONValue) {
-        answer["access_token"] = .string(access)
-        guard let renewal else { return }
-        answer["refresh_token"] = .string(renewal.token)
-        answer["expires_in_ms"] = .integer(Int64(renewal.milliseconds))
+    package func write(into response: inout JSONValue) {
+        response["access_token"] = .string(access)
+        guard let refresh else { return }
+        response["refresh_token"] = .string(refresh.token)
+        response["expires_in_ms"] = .integer(Int64(refresh.milliseconds))
     }
 }
 
 extension Gateway {
-    /// - Parameter secret: 32 bytes that nobody has but this login.
+    /// Creates the tokens for a new login.
+    ///
+    /// - Parameter secret: 32 secret bytes that are unique to this login.
     package func tokens(for device: NewDevice, of user: UserID, secret: [UInt8]) -> DeviceTokens {
         let partition = node.map.partition(of: user)
-        guard !device.renewsTokens else { return tokens(secret, in: partition, renewal: 0) }
+        guard !device.usesRefreshTokens else { return tokens(secret, in: partition, refresh: 0) }
         let token = AccessToken.mint(.access, partition, secret: secret)
         return DeviceTokens(mac: AccessToken.mac(token, key: node.tokenKey), access: token)
     }
 
-    /// What a renewal gives out.
+    /// Creates the access token and refresh token of one refresh generation.
     package func tokens(
         _ secret: [UInt8],
         in partition: PartitionID,
-        renewal: UInt64
+        refresh: UInt64
     ) -> DeviceTokens {
-        let lifetime = settings.renewedTokenMilliseconds
+        let lifetime = settings.accessTokenLifetimeMilliseconds
         func token(_ kind: AccessToken.Kind, endsAt: WallTime) -> String {
-            renewable.mint(kind, partition, secret: secret, renewal: renewal, endsAt: endsAt)
+            refreshTokens.mint(
+                kind,
+                partition,
+                secret: secret,
+                generation: refresh,
+                expiresAt: endsAt
+            )
         }
         return DeviceTokens(
-            mac: renewable.mac(of: secret),
-            access: token(.ending, endsAt: time.adding(milliseconds: lifetime)),
-            renewal: .init(token: token(.refresh, endsAt: .zero), milliseconds: lifetime)
+            mac: refreshTokens.mac(of: secret),
+            access: token(.expiring, endsAt: time.adding(milliseconds: lifetime)),
+            refresh: .init(token: token(.refresh, endsAt: .zero), milliseconds: lifetime)
         )
     }
 }

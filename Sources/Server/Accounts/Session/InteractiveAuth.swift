@@ -5,15 +5,16 @@ package import Homeserver
 import Identity
 package import MatrixModel
 package import Primitives
-package import Reading
+package import Queries
 
 /// User-interactive authentication
-/// (<https://spec.matrix.org/v1.15/client-server-api/#user-interactive-authentication-api>).
-/// Every flow here has one stage, so a request that proves its stage is through.
+/// (<https://spec.matrix.org/v1.15/client-server-api/#user-interactive-authentication-api>). Every
+/// flow has one stage, so a request that completes its stage is authenticated.
 extension AccountCall {
-    /// Asks for proof that the caller is whose the device is: by their password, or on the login page where that is not
-    /// enough. What they want then rests on it: `perform` it as confirmed by the account.
-    /// - Parameter approval: What they may have approved of on their account's page instead.
+    /// Requires the caller to authenticate again, by password or, if a password is not enough, on
+    /// the login page. Pass the returned account to `perform(_:confirmedBy:as:)`.
+    ///
+    /// - Parameter approval: An approval on the My account page that is accepted instead.
     package func confirm(
         _ body: JSONView,
         approvedAs approval: Approval? = nil
@@ -21,23 +22,28 @@ extension AccountCall {
         let account = try await ownAccount()
         let factors = try account.factors()
         var stages: [Challenge.Stage] = [
-            try opensByPassword(account, factors) ? .password : .loginPage
+            try acceptsPasswordAlone(account, factors) ? .password : .loginPage
         ]
-        if approval != nil, settings.oauth != nil { stages += [.accountPage, .olderAccountPage] }
+        if approval != nil, settings.oauth != nil { stages += [.accountPage, .legacyAccountPage] }
         let challenge = try challenge(stages, body)
-        let names = factors.approvals.alive(at: time)
-        let ways = [challenge.session.map { Array($0.utf8) }, approval?.name].compactMap { $0 }
-        if ways.contains(where: { names.contains(account.approval(of: $0, until: .zero).name) }) {
+        let names = factors.approvals.unexpired(at: time)
+        let approvalNames = [challenge.session.map { Array($0.utf8) }, approval?.name].compactMap {
+            $0
+        }
+        if approvalNames.contains(where: {
+            names.contains(account.approval(of: $0, until: .zero).name)
+        }) {
             return account
         }
-        // The other ways hold no answer: whoever says that they were gone is asked again.
-        guard let auth = try challenge.answer(in: body), stages[0] == .password,
+        // The other stages carry no proof in the request, so a client that claims to have completed
+        // one is challenged again.
+        guard let auth = try challenge.authData(in: body), stages[0] == .password,
             try auth.text("type") == Challenge.Stage.password.rawValue
         else {
-            throw challenge.ask()
+            throw challenge.authenticationRequired()
         }
         let name = try auth.loginName()
-        let password = try auth.needText("password")
+        let password = try auth.requiredText("password")
         try settings.checkPasswordSize(password)
         guard localUser(name) == user else {
             throw challenge.refuse(
@@ -53,16 +59,18 @@ extension AccountCall {
         }
     }
 
-    /// Whether a password is all that is asked of somebody.
-    package func opensByPassword(
+    /// Returns whether the user has a password and needs no second factor.
+    package func acceptsPasswordAlone(
         _ account: AccountView,
         _ factors: Factors
     ) throws(MatrixError) -> Bool {
-        guard !factors.areAsked, !gateway.needsSecondFactor(account) else { return false }
-        return try account.hasPassword || opensByDirectory(factors)
+        guard !factors.requiresSecondFactor, !gateway.needsSecondFactor(account) else {
+            return false
+        }
+        return try account.hasPassword || hasLDAPLogin(factors)
     }
 
-    /// Asks the first question of a flow, or goes on with the session that the client names.
+    /// Starts a flow, or resumes the session that the client names.
     package func challenge(
         _ stages: [Challenge.Stage],
         _ body: JSONView
@@ -83,45 +91,48 @@ extension AccountCall {
     }
 }
 
-/// What somebody approves of for a while, on their account's page.
+/// An action that a user can approve for a limited time on the My account page.
 package enum Approval: String, Sendable {
-    /// Whoever lost their recovery key begins anew.
+    /// A user who has lost their client recovery key replaces their cross-signing keys.
     case crossSigningReset = "reset cross-signing"
 
     package var name: [UInt8] { Array(rawValue.utf8) }
 }
 
-extension Proof {
-    /// Void with the password that it rests on.
+extension AccountProof {
+    /// Returns an approval that becomes invalid when the password version changes.
     package func approval(of name: [UInt8], until end: WallTime) -> ExpiringName {
         ExpiringName(Cipher.sha256(name + Array(" \(passwordVersion)".utf8)), until: end)
     }
 }
 
-/// What the client is asked, and whether it answered.
+/// The state of user-interactive authentication for one request: the stages that are offered and
+/// the client's session.
 package struct Challenge: Sendable {
+    /// An authentication type of the Matrix specification.
     package enum Stage: String, Sendable {
         case password = "m.login.password"
-        /// In a browser, by all that a login asks for.
+        /// The user completes a full login in a browser.
         case loginPage = "m.login.sso"
-        /// Nothing to answer: the person approves of it by themselves.
+        /// The client sends no proof. The user approves the action on the My account page.
         case accountPage = "m.oauth"
-        case olderAccountPage = "org.matrix.cross_signing_reset"
+        case legacyAccountPage = "org.matrix.cross_signing_reset"
         case dummy = "m.login.dummy"
         case registrationToken = "m.login.registration_token"
     }
 
-    /// Any of them will do.
+    /// The alternative stages, any one of which is sufficient.
     let stages: [Stage]
     let request: InteractiveRequest
     let now: WallTime
     let sessions: InteractiveSessions
     let nonce: [UInt8]
     let accountPage: String?
-    /// The one that the client goes on with. None is needed: some clients answer at once.
+    /// The session that the client resumes. It is optional, because some clients authenticate in
+    /// their first request.
     package private(set) var session: String?
-    /// What the session is to remember of the request.
-    package var memory: [UInt8] = []
+    /// The request data that the session stores.
+    package var sessionData: [UInt8] = []
     private var remembered: [UInt8] = []
 
     init(
@@ -143,24 +154,24 @@ package struct Challenge: Sendable {
     package mutating func resume(_ body: JSONView) throws(MatrixError) {
         guard let named = try body.object("auth")?.text("session"), !named.isEmpty else { return }
         switch sessions.find(named, request, now: now) {
-        case .holds(let remembered):
+        case .valid(let remembered):
             session = named
             self.remembered = remembered
-            memory = remembered
-        case .isOfAnother:
+            sessionData = remembered
+        case .mismatched:
             throw .forbidden(
                 "This authentication session was started for a different request. Start a new session."
             )
-        case .isUnknown:
+        case .unknown:
             throw refuse(
                 MatrixError(.unknown, "The authentication session is unknown or has expired")
             )
         }
     }
 
-    /// The `auth` object when it holds a stage of these.
-    package func answer(in body: JSONView) throws(MatrixError) -> JSONView? {
-        // Without a type the client asks how far it is.
+    /// Returns the `auth` object if it names one of the offered stages.
+    package func authData(in body: JSONView) throws(MatrixError) -> JSONView? {
+        // Without a type, the client is only polling the state of the session.
         guard let auth = try body.object("auth"), let type = try auth.text("type") else {
             return nil
         }
@@ -175,15 +186,15 @@ package struct Challenge: Sendable {
         return auth
     }
 
-    /// 401 with the flows and a session.
-    package func ask() -> MatrixError { refuse(nil) }
+    /// Returns a 401 error with the flows and a session.
+    package func authenticationRequired() -> MatrixError { refuse(nil) }
 
     package func refuse(_ error: MatrixError?) -> MatrixError {
         let session =
-            (memory == remembered ? session : nil)
-            ?? sessions.begin(request, remembering: memory, now: now, nonce: nonce)
+            (sessionData == remembered ? session : nil)
+            ?? sessions.begin(request, remembering: sessionData, now: now, nonce: nonce)
         var params: JSONValue = [:]
-        for stage in stages where stage == .accountPage || stage == .olderAccountPage {
+        for stage in stages where stage == .accountPage || stage == .legacyAccountPage {
             let query = "?action=\(AccountAction.reset.rawValue)"
             params[stage.rawValue] = accountPage.map { ["url": .string($0 + query)] }
         }
@@ -202,9 +213,9 @@ package struct Challenge: Sendable {
 }
 
 extension Gateway {
-    /// Whether somebody must have more than a password.
+    /// Returns whether the configuration requires a second factor for an account.
     package func needsSecondFactor(_ account: AccountView) -> Bool {
-        // There would be no page to set one up.
+        // Without the web pages, the user could not set up a second factor.
         guard settings.oauth != nil else { return false }
         return switch settings.secondFactorFor {
         case .nobody: false
@@ -215,16 +226,17 @@ extension Gateway {
 }
 
 extension JSONView {
-    /// `identifier` of a login or a password stage, or the older `user`.
+    /// Returns the user name from the `identifier` of a login or a password stage, or from the
+    /// legacy `user` field.
     package func loginName() throws(MatrixError) -> String {
-        guard let identifier = try object("identifier") else { return try needText("user") }
-        guard try identifier.needText("type") == "m.id.user" else {
+        guard let identifier = try object("identifier") else { return try requiredText("user") }
+        guard try identifier.requiredText("type") == "m.id.user" else {
             throw MatrixError(
                 .unknown,
                 "Unsupported identifier type. This server supports only m.id.user.",
                 status: 400
             )
         }
-        return try identifier.needText("user")
+        return try identifier.requiredText("user")
     }
 }

@@ -8,19 +8,19 @@ extension AccountCall {
     /// The lifetime of a login token.
     package static let loginTokenMilliseconds: UInt64 = 120_000
 
-    /// A token that logs another device of somebody in, once.
-    package func loginToken(for person: some Proof) async throws(MatrixError) -> String {
+    /// Issues a single-use token that logs in another device of the user.
+    package func loginToken(for proof: some AccountProof) async throws(MatrixError) -> String {
         let token = AccessToken.mint(
             .login,
-            partition(of: person.userID),
+            partition(of: proof.userID),
             secret: gateway.node.random(AccessToken.secretCount)
         )
         let issue = IssueLoginToken(
-            userID: person.userID,
+            userID: proof.userID,
             tokenMAC: AccessToken.mac(token, key: gateway.node.tokenKey),
             expiresAt: time.adding(milliseconds: Self.loginTokenMilliseconds)
         )
-        try await perform(.issueLoginToken(issue), confirmedBy: person)
+        try await perform(.issueLoginToken(issue), confirmedBy: proof)
         return token
     }
 }

@@ -2,26 +2,26 @@ import GatewayCore
 package import Homeserver
 import Identity
 package import MatrixModel
-package import Reading
+package import Queries
 
-/// The device a login or a registration asks for.
+/// The device that a login or registration request specifies.
 package struct NewDevice: Sendable {
-    /// As given by the client, or fresh.
+    /// The ID that the client supplied, or a generated one.
     package var id: DeviceID
     package var name: String?
-    /// It wants a refresh token, and an access token that ends.
-    package var renewsTokens: Bool
+    /// Whether the client requested a refresh token and an expiring access token.
+    package var usesRefreshTokens: Bool
 
-    package init(id: DeviceID, name: String?, renewsTokens: Bool) {
+    package init(id: DeviceID, name: String?, usesRefreshTokens: Bool) {
         self.id = id
         self.name = name
-        self.renewsTokens = renewsTokens
+        self.usesRefreshTokens = usesRefreshTokens
     }
 
     package static let nameBytesMax = 256
     private static let letters = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZ".utf8)
 
-    /// Ten capital letters, by as many random bytes.
+    /// Generates an ID of ten upper-case characters, A to Z, using ten random bytes.
     package static func freshID(of random: [UInt8]) -> DeviceID {
         let bytes = random.prefix(10).map { letters[Int($0) % letters.count] }
         return DeviceID(trusted: String(decoding: bytes, as: UTF8.self))
@@ -47,13 +47,13 @@ extension JSONView {
         return NewDevice(
             id: id ?? NewDevice.freshID(of: random),
             name: name,
-            renewsTokens: try flag("refresh_token") ?? false
+            usesRefreshTokens: try flag("refresh_token") ?? false
         )
     }
 }
 
 extension AccountCall {
-    /// What an account's partition is told of a device that logs in.
+    /// Returns the command that adds a device to an account.
     package func login(_ device: NewDevice, _ tokens: DeviceTokens, of user: UserID) -> AddDevice {
         AddDevice(
             userID: user,
@@ -64,8 +64,9 @@ extension AccountCall {
         )
     }
 
-    /// A device that is to log in to an account that is there: an existing one gets a new token, and its old
-    /// one is void. A new one is news to the account's others, if it has any, and so is a new network.
+    /// Prepares the login of a device to an existing account. An existing device gets a new token,
+    /// which invalidates its old one. If the account already has devices, a login from a new device
+    /// or network requires a server notice.
     package func login(
         _ device: NewDevice,
         to account: AccountView
@@ -76,13 +77,14 @@ extension AccountCall {
         var command = login(device, tokens, of: account.userID)
         let known = try account.deviceIDs()
         for id in known { command.lastSeen[id] = gateway.lastSeen[account.userID, id]?.time }
-        // Whoever stole a password may name a device that is there.
+        // An attacker with a stolen password can reuse an existing device ID, so the network must
+        // be known too.
         let isFamiliar = known.contains(device.id) && account.networks.contains(network)
         return (tokens, command, !known.isEmpty && !isFamiliar)
     }
 
-    /// `name` or `@name:server` as a user of this server, whose names have small letters only; nil for
-    /// another server's and for what is no user ID.
+    /// Parses `name` or `@name:server` as a local user ID with a lower-case localpart. Returns nil
+    /// for an invalid ID or one of another server.
     package func localUser(_ name: String) -> UserID? {
         let text = name.hasPrefix("@") ? name : "@\(name):\(settings.serverName)"
         guard let id = UserID(text), id.serverName == settings.serverName else { return nil }

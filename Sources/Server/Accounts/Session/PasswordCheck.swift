@@ -4,7 +4,7 @@ package import Homeserver
 import Identity
 package import MatrixModel
 package import Primitives
-package import Reading
+package import Queries
 
 extension GatewaySettings {
     package func checkPasswordSize(_ password: String) throws(MatrixError) {
@@ -13,7 +13,7 @@ extension GatewaySettings {
         }
     }
 
-    /// A password for a new account or a change.
+    /// Validates the password of a new account or a password change.
     package func checkNewPassword(_ password: String) throws(MatrixError) {
         try checkPasswordSize(password)
         guard password.count >= passwordCharactersMin else {
@@ -33,8 +33,10 @@ extension GatewaySettings {
 }
 
 extension AccountCall {
-    /// The account of this name, if the password is its own.
-    /// - Parameter suffices: false where a right one is answered as a wrong one.
+    /// Returns the account `name` if `password` is its local password.
+    ///
+    /// - Parameter suffices: Returns false if a correct password must be rejected as if it were
+    ///   wrong.
     package func ownAccount(
         named name: String,
         password: String,
@@ -42,17 +44,17 @@ extension AccountCall {
     ) async throws -> AccountView {
         try settings.checkPasswordSize(password)
         guard let user = localUser(name) else {
-            // As slow as a wrong password: who asks learns nothing.
+            // Hash the password anyway, so that the response takes as long as for a wrong password.
             _ = try await accounts.passwords.check(password, against: nil, from: site)
             throw MatrixError.wrongPassword
         }
-        // By account and network: nobody locks somebody else out of their own account.
-        try gateway.limit(.loginPerAccount, guesser(of: ByteString(user)))
+        // The limit is per account and network, so an attacker cannot lock the user out.
+        try gateway.limit(.loginPerAccount, guessPrincipal(of: ByteString(user)))
         return try await checkPassword(password, of: user, where: suffices)
     }
 
-    /// The account, if the password is its own. Takes equally long for everybody, so that the time does
-    /// not tell who exists.
+    /// Returns the account if `password` is its local password. The check takes the same time for
+    /// every user, so it does not reveal which accounts exist.
     @discardableResult
     func checkPassword(
         _ password: String,
@@ -60,58 +62,63 @@ extension AccountCall {
         where suffices: (AccountView) throws -> Bool = { _ in true }
     ) async throws -> AccountView {
         let account = try await gateway.account(user)
-        // Counted before the hash, so that many guesses at once are no more than one by one, and
-        // given back to whoever was right.
+        // The guess is counted before hashing, so concurrent guesses cannot exceed the limit. It is
+        // refunded if the password is correct.
         let guess = try guess(at: ByteString(user), account)
         try gateway.take(guess)
-        // What is no hash is seen at once: an account that others open takes as long as one that is not there.
+        // An invalid hash would fail immediately. Pass nil instead, so that an account without a
+        // local password takes as long as one that does not exist.
         let stored = try account.flatMap { try $0.hasPassword ? $0.passwordHash() : nil }
-        let verdict = try await accounts.passwords.check(password, against: stored, from: site)
-        // Of a deactivated account nobody's password is right: its credentials went with it.
-        guard let account, case .right(let isStale) = verdict, try suffices(account) else {
+        let result = try await accounts.passwords.check(password, against: stored, from: site)
+        // No password matches a deactivated account, because deactivation removed its credentials.
+        guard let account, case .correct(let isStale) = result, try suffices(account) else {
             throw MatrixError.wrongPassword
         }
-        gateway.giveBack(guess)
-        // Where that fails, there will be a next time.
-        if isStale { try? await renewHash(of: password, account) }
+        gateway.refund(guess)
+        // If rehashing fails, the next login tries again.
+        if isStale { try? await rehash(of: password, account) }
         return account
     }
 
-    /// Hashes a password as passwords are hashed today.
-    private func renewHash(of password: String, _ account: AccountView) async throws {
-        let renewal = ChangePassword(
+    /// Hashes a password again with the current parameters.
+    private func rehash(of password: String, _ account: AccountView) async throws {
+        let change = ChangePassword(
             userID: account.userID,
             passwordHash: try await accounts.passwords.hash(password, from: site),
-            isRenewal: true
+            isRehash: true
         )
-        try await perform(.changePassword(renewal), confirmedBy: account)
+        try await perform(.changePassword(change), confirmedBy: account)
     }
 
-    /// Whose guesses at an account are counted together.
-    package func guesser(of user: ByteString) -> ByteString {
+    /// Returns the rate limit principal for guesses at an account from the request's network.
+    package func guessPrincipal(of user: ByteString) -> ByteString {
         "\(user) \(request.remoteAddress.household)"
     }
 
-    /// Whose passwords take turns with those of others.
+    /// The key by which the password hasher queues this request fairly against others.
     package var site: String { request.remoteAddress.site.description }
 
-    /// Where the request comes from, as the rows of accounts name it.
+    /// The identifier of the request's network, as account rows store it.
     package var network: UInt64 {
         accounts.networks.name(of: request.remoteAddress.household.description)
     }
 
-    /// What one guess is counted by: the network that it comes from, so that nobody keeps others out; and
-    /// all networks together that the account never logged in from, so that nobody gets more guesses by
-    /// coming from everywhere.
+    /// Returns the rate limit costs of one password guess.
+    ///
+    /// Guesses are limited per network, so that an attacker cannot lock out other networks. All
+    /// networks that are unknown to the account also share a limit, so that an attacker gains
+    /// nothing by using many addresses.
     package func guess(at user: ByteString, _ account: AccountView?) throws -> [Gateway.Cost] {
-        let own = Gateway.Cost(.failedLogin, guesser(of: user))
-        if let account, try isAtHome(account) { return [own] }
+        let own = Gateway.Cost(.failedLogin, guessPrincipal(of: user))
+        if let account, try isKnownNetwork(account) { return [own] }
         return [own, Gateway.Cost(.strangerLogin, user), Gateway.Cost(.strangerLoginsPerDay, user)]
     }
 
-    /// What a guess at a second factor is counted by. Whoever comes that far knows the password, and may well sit in
-    /// the person's own network: so there is a count for each day there, too. One for all of them: whoever has a
-    /// device makes any network the person's own.
+    /// Returns the rate limit costs of one guess at a second factor.
+    ///
+    /// A caller who gets this far knows the password and may be on the user's own network, so known
+    /// networks have a daily limit too. They share that limit, because anyone with a logged-in
+    /// device can make any network a known one.
     package func codeGuess(at account: AccountView) throws -> [Gateway.Cost] {
         let name: ByteString = "second factor of \(account.userID)"
         let costs = try guess(at: name, account)
@@ -121,8 +128,8 @@ extension AccountCall {
                 ? [] : [Gateway.Cost(.strangerLoginsPerDay, ByteString("\(name) at home"))])
     }
 
-    /// Whether the account is or was logged in where the request comes from.
-    private func isAtHome(_ account: AccountView) throws -> Bool {
+    /// Returns whether the account is or was logged in from the request's network.
+    private func isKnownNetwork(_ account: AccountView) throws -> Bool {
         if authenticated?.session.userID == account.userID { return true }
         if account.networks.contains(network) { return true }
         let here = request.remoteAddress.household
@@ -134,8 +141,10 @@ extension AccountCall {
 }
 
 extension AccountCall {
-    /// Counts it for the record where `proof` is refused.
-    /// - Parameter name: as it was typed. It is left out where nobody has it: it may be a password.
+    /// Runs `proof` and counts a failed login for the audit log if it is rejected.
+    ///
+    /// - Parameter name: The user name as it was typed. It is omitted from the audit log if no such
+    ///   account exists, because it may be a password.
     package func countingFailure<Value>(
         of name: String,
         _ proof: () async throws -> Value
@@ -146,7 +155,7 @@ extension AccountCall {
             var user = localUser(name)
             if let typed = user, (try? gateway.reading.keyID(of: typed)) == nil { user = nil }
             let source = FailedLogins.Source(
-                time: time.subtracting(milliseconds: time.milliseconds % CountFailures.minute),
+                time: time.subtracting(milliseconds: time.milliseconds % CountLoginFailures.minute),
                 user: user,
                 network: request.remoteAddress.site.description
             )
@@ -157,11 +166,10 @@ extension AccountCall {
 }
 
 extension Command.Action {
-    /// The command for a password change that the account's own user makes.
+    /// Returns the command for a password change that the account's own user makes.
     ///
-    /// - Parameters:
-    ///   - revoking: False if the user opted out of logging out other devices.
-    ///   - device: The calling device, which stays logged in.
+    /// - Parameter revoking: False if the user opted out of logging out other devices.
+    /// - Parameter device: The calling device, which stays logged in.
     package static func passwordChange(
         of user: UserID,
         to hash: String,

@@ -7,24 +7,24 @@ import NodeRuntime
 import Primitives
 import Platform
 
-/// Erasures that wait for a second person.
+/// The commands for erasures that need two-person approval.
 extension AdminCommands {
-    /// In place of the command that would erase.
-    func askForApproval(
+    /// Creates an approval request instead of running an erasure command.
+    func requestApproval(
         _ request: AdminRequest,
         _ rule: CommandRule
     ) throws(AdminFailure) -> AdminValue {
-        let roles = roles(request.person)
+        let roles = roles(request.remoteUser)
         if rule.action == .eraseRooms {
             let room = try request.arguments.decode(RoomRequest.self).room()
-            return try show(waiting { try await roles.askToErase(room: room) }, roles)
+            return try show(waiting { try await roles.requestErasure(room: room) }, roles)
         }
         let name = try request.arguments.decode(UserDeactivateRequest.self).name
-        return try show(waiting { try await roles.askToErase(person: name) }, roles)
+        return try show(waiting { try await roles.requestErasure(user: name) }, roles)
     }
 
     func listApprovals(by caller: AdminCaller) throws(AdminFailure) -> AdminValue {
-        let roles = roles(caller.person)
+        let roles = roles(caller.remoteUser)
         let all = try waiting { try await roles.erasures() }
         return ["approvals": .array(all.map { .object(Self.members(of: $0)) })]
     }
@@ -33,72 +33,75 @@ extension AdminCommands {
         _ request: IDRequest,
         by caller: AdminCaller
     ) throws(AdminFailure) -> AdminValue {
-        try show(erasure(request.id, by: caller), roles(caller.person))
+        try show(erasure(request.id, by: caller), roles(caller.remoteUser))
     }
 
     func cancelApproval(
         _ request: IDRequest,
         by caller: AdminCaller
     ) throws(AdminFailure) -> AdminValue {
-        let (roles, asked) = (roles(caller.person), try erasure(request.id, by: caller))
-        try waiting { try await roles.cancel(asked) }
-        return ["id": .string(asked.id), "state": "cancelled"]
+        let (roles, pending) = (roles(caller.remoteUser), try erasure(request.id, by: caller))
+        try waiting { try await roles.cancel(pending) }
+        return ["id": .string(pending.id), "state": "cancelled"]
     }
 
-    /// Where it breaks off, the erasure stays listed, and the same again finishes it.
+    /// Approves an erasure and performs it. If the command is interrupted, the erasure stays
+    /// listed, and repeating the command completes it.
     func approve(
         _ request: ApproveRequest,
         by caller: AdminCaller,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
-        let (roles, asked) = (roles(caller.person), try erasure(request.id, by: caller))
-        let shown = request.target
-        try waiting { try await roles.approve(asked, of: shown) }
-        let (_, erasure) = try followingErasure(progress) { () throws(AdminFailure) in
-            try waiting { try await roles.carryOut(asked) }
+        let (roles, pending) = (roles(caller.remoteUser), try erasure(request.id, by: caller))
+        let target = request.target
+        try waiting { try await roles.approve(pending, of: target) }
+        let (_, erasure) = try trackingErasure(progress) { () throws(AdminFailure) in
+            try waiting { try await roles.execute(pending) }
         }
         return .object(
-            [.init("id", .string(asked.id)), .init("erased", .string(shown))] + erasure.members
+            [.init("id", .string(pending.id)), .init("erased", .string(target))] + erasure.members
         )
     }
 
     private func erasure(
         _ id: String,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> WaitingErasure {
-        let roles = roles(caller.person)
+    ) throws(AdminFailure) -> PendingErasure {
+        let roles = roles(caller.remoteUser)
         return try waiting { try await roles.erasure(id) }
     }
 
     private func show(
-        _ asked: WaitingErasure,
+        _ pending: PendingErasure,
         _ roles: RoleAdministration
     ) throws(AdminFailure) -> AdminValue {
-        let others = try waiting { try await roles.secondPeople(for: asked.row) }
-        let who =
-            others.isEmpty
+        let approvers = try waiting { try await roles.approvers(for: pending.row) }
+        let instruction =
+            approvers.isEmpty
             ? """
-            There is no eligible approver. After \(utc(asked.row.dueAt)), \
-            \(asked.row.asker) can run
+            There is no eligible approver. After \(utc(pending.row.dueAt)), \
+            \(pending.row.requester) can run
             """
             : "One of the approvers must run"
         let more: [AdminValue.Member] = [
-            .init("approvers", .array(others.map { .string($0.raw) })),
+            .init("approvers", .array(approvers.map { .string($0.raw) })),
             .init(
                 "next_step",
-                .string("\(who): warbler approval approve \(asked.id) '\(asked.row.subject)'")
+                .string(
+                    "\(instruction): warbler approval approve \(pending.id) '\(pending.row.subject)'"
+                )
             ),
         ]
-        return .object(Self.members(of: asked) + more)
+        return .object(Self.members(of: pending) + more)
     }
 
-    private static func members(of asked: WaitingErasure) -> [AdminValue.Member] {
+    private static func members(of pending: PendingErasure) -> [AdminValue.Member] {
         [
-            .init("id", .string(asked.id)), .init("target", .string(asked.row.subject.raw)),
-            .init("state", asked.row.isApproved ? "approved" : "pending"),
-            .init("requested_by", .string(asked.row.asker.raw)),
-            .init("requested_at", .integer(Int64(asked.row.askedAt.milliseconds))),
-            .init("expires_at", .integer(Int64(asked.row.expiresAt.milliseconds))),
+            .init("id", .string(pending.id)), .init("target", .string(pending.row.subject.raw)),
+            .init("state", pending.row.isApproved ? "approved" : "pending"),
+            .init("requested_by", .string(pending.row.requester.raw)),
+            .init("requested_at", .integer(Int64(pending.row.requestedAt.milliseconds))),
+            .init("expires_at", .integer(Int64(pending.row.expiresAt.milliseconds))),
         ]
     }
 }

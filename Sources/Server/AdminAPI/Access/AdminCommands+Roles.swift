@@ -5,17 +5,17 @@ import GatewayCore
 import Homeserver
 import MatrixModel
 
-/// What `permit` found.
-struct Permit: Sendable {
+/// The result of authorizing an admin command.
+struct CommandAuthorization: Sendable {
     let role: Role
-    /// It is not done now, but asked for.
-    let waits: Bool
+    /// Whether the command creates an approval request instead of running immediately.
+    let needsApproval: Bool
 }
 
 extension AdminCaller {
     /// The user who sent a remote command, or nil on the local socket.
-    var person: UserID? {
-        if case .person(let userID, _) = self { UserID(trusted: userID) } else { nil }
+    var remoteUser: UserID? {
+        if case .remote(let userID, _) = self { UserID(trusted: userID) } else { nil }
     }
 }
 
@@ -27,10 +27,10 @@ extension Role {
 }
 
 extension AdminRequest {
-    var person: UserID? { caller?.person }
+    var remoteUser: UserID? { caller?.remoteUser }
 
-    /// The role that it would give to an account.
-    fileprivate var roleGiven: Role? {
+    /// The role that the request would assign to an account.
+    fileprivate var assignedRole: Role? {
         if flag("admin") { return .owner }
         return arguments["role"]?.string.flatMap(Role.highest)
     }
@@ -44,50 +44,60 @@ extension AdminFailure {
     }
 }
 
-/// Who may do what: the operator's words for `RoleAdministration`.
+/// The commands for roles and permissions, which delegate to `RoleAdministration`.
 extension AdminCommands {
     func roles(_ user: UserID?) -> RoleAdministration {
         RoleAdministration(accountService, by: user)
     }
 
-    /// Throws unless somebody at their desk may, by the rows as they are now. It changes nothing.
-    func permit(_ request: AdminRequest, _ rule: CommandRule) throws(AdminFailure) -> Permit {
-        let roles = roles(request.person)
+    /// Checks a remote user's permission against the current state, without changing anything.
+    ///
+    /// - Throws: `E-ACCESS-DENIED` if the user may not run the command.
+    func authorize(
+        _ request: AdminRequest,
+        _ rule: CommandRule
+    ) throws(AdminFailure) -> CommandAuthorization {
+        let roles = roles(request.remoteUser)
         return try waiting { [gateway] in
-            // Who may not do it to anybody learns nothing about names.
+            // Check the general permission first, so that an unauthorized user cannot learn which
+            // accounts exist.
             var found = try await roles.require(rule.action)
             if rule.action.changesAccount, let name = request.arguments["name"]?.string {
                 found = try await roles.require(
                     rule.action,
                     on: roles.holder(named: name),
-                    giving: request.roleGiven
+                    assigning: request.assignedRole
                 )
             }
-            if rule.action == .eraseUsers, !found.waits, let person = request.person {
-                found.waits = try await !gateway.mayEraseItself(person)
+            if rule.action == .eraseUsers, !found.waits, let remoteUser = request.remoteUser {
+                found.waits = try await !gateway.mayEraseItself(remoteUser)
             }
-            return Permit(role: found.holder?.role ?? .person, waits: found.waits)
+            return CommandAuthorization(
+                role: found.holder?.role ?? .user,
+                needsApproval: found.waits
+            )
         }
     }
 
-    /// Before a command that lets its caller into an account.
-    func patronize(_ request: AdminRequest, _ rule: CommandRule) throws(AdminFailure) {
-        guard let account = rule.opens, request.person != nil else { return }
-        let (roles, name) = (roles(request.person), try request.text("name"))
+    /// Records a remote caller as a provisioner, before a command that gives the caller access to
+    /// an account.
+    func recordProvisioner(_ request: AdminRequest, _ rule: CommandRule) throws(AdminFailure) {
+        guard let account = rule.opens, request.remoteUser != nil else { return }
+        let (roles, name) = (roles(request.remoteUser), try request.text("name"))
         let isNew = account == .new
-        try waiting { try await roles.patronize(name, by: rule.action, isNew: isNew) }
+        try waiting { try await roles.recordProvisioner(name, by: rule.action, isNew: isNew) }
     }
 
-    func giveRole(
+    func assignRole(
         _ request: RoleAssignRequest,
         by caller: AdminCaller
     ) throws(AdminFailure) -> AdminValue {
-        let (roles, name) = (roles(caller.person), request.name)
+        let (roles, name) = (roles(caller.remoteUser), request.name)
         let role = try role(named: request.role)
-        return Self.value(of: try waiting { try await roles.give(role, to: name) })
+        return Self.value(of: try waiting { try await roles.assign(role, to: name) })
     }
 
-    /// Nil for `groups`.
+    /// Parses a `role` argument. Returns nil for `groups`.
     private func role(named name: String) throws(AdminFailure) -> Role? {
         guard Role.highest(named: name) != nil else {
             let names = Role.allCases.map(\.name).joined(separator: ", ")
@@ -97,7 +107,7 @@ extension AdminCommands {
     }
 
     func listRoles() throws(AdminFailure) -> AdminValue {
-        let holders = try waiting { [gateway] in try await gateway.holders { $0 != .person } }
+        let holders = try waiting { [gateway] in try await gateway.holders { $0 != .user } }
         return ["roles": .array(holders.map(Self.value))]
     }
 
@@ -106,8 +116,8 @@ extension AdminCommands {
         return [
             "user_id": .string(holder.userID.raw), "role": .string(holder.role.name),
             "group_provider": row.provider.isEmpty ? .null : .string(row.provider),
-            "provisioned_by": .string(row.patrons.map(\.raw).joined(separator: " ")),
-            "note": holder.obstacle.map { .string($0.rawValue) } ?? .null,
+            "provisioned_by": .string(row.provisioners.map(\.raw).joined(separator: " ")),
+            "note": holder.restriction.map { .string($0.rawValue) } ?? .null,
         ]
     }
 
@@ -115,8 +125,8 @@ extension AdminCommands {
         _ request: AccessExplainRequest,
         by caller: AdminCaller
     ) throws(AdminFailure) -> AdminValue {
-        let (roles, who, name) = (
-            roles(caller.person), request.user, request.permission
+        let (roles, userName, name) = (
+            roles(caller.remoteUser), request.user, request.permission
         )
         guard let action = AccessAction(rawValue: name) ?? CommandRule.all[name]?.action else {
             let names = AccessAction.allCases.map(\.rawValue).joined(separator: ", ")
@@ -130,32 +140,34 @@ extension AdminCommands {
         if let name = request.role { _ = try role(named: name) }
         let given = request.role.flatMap(Role.highest)
         let on = request.target
-        let (holder, verdict) = try waiting {
-            let holder = try await roles.holder(named: who)
-            if holder.userID != caller.person { try await roles.require(.readAccess) }
-            // It tells their role.
+        let (holder, decision) = try waiting {
+            let holder = try await roles.holder(named: userName)
+            if holder.userID != caller.remoteUser { try await roles.require(.readAccess) }
+            // The result reveals the target's role.
             if on != nil { try await roles.require(.readUsers) }
             var subject: RoleHolder?
             if let on {
                 subject = try await roles.holder(named: on)
             }
-            let chats = action.grant == .accounts && holder.loggedInAnew.obstacle == nil
-            let asker: Access.Asker = chats ? .chatSession : .desk(holder)
-            return (holder, Access.decide(asker, action, on: subject, giving: given))
+            let usesChatSession =
+                action.grant == .accounts && holder.afterReauthentication.restriction == nil
+            let principal: Access.AccessPrincipal =
+                usesChatSession ? .matrixSession : .remoteCLI(holder)
+            return (holder, Access.decide(principal, action, on: subject, giving: given))
         }
-        var (may, reason) = (verdict.answer, verdict.reason)
-        if may != .no, let address = request.from,
+        var (outcome, reason) = (decision.outcome, decision.reason)
+        if outcome != .no, let address = request.from,
             let list = try list(keeping: holder.role, from: action, at: address)
         {
-            may = .no
+            outcome = .no
             reason += " However, the IP rules of the scope \"\(list)\" block this address."
         }
-        let answer: [AdminValue.Member] = [
+        let members: [AdminValue.Member] = [
             .init("permission", .string(action.rawValue)),
             .init("description", .string(action.summary)),
-            .init("allowed", .string(may.rawValue)),
+            .init("allowed", .string(outcome.rawValue)),
             .init("reason", .string(reason)),
         ]
-        return .object(answer + (Self.value(of: holder).object ?? []))
+        return .object(members + (Self.value(of: holder).object ?? []))
     }
 }

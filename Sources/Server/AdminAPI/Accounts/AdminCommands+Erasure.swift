@@ -7,30 +7,32 @@ import RocksKeyValue
 import Synchronization
 
 extension AdminCommands {
-    /// How long an answer waits until a key is unrecoverable. The work goes on without it.
-    private static var finalSeconds: Int { 60 }
+    /// The maximum time that a command waits for a key to become unrecoverable. The erasure
+    /// continues in the background afterwards.
+    private static var erasureWaitSeconds: Int { 60 }
 
-    /// Runs `body`, which destroys a key, and says how far that is.
-    func followingErasure<Value>(
+    /// Runs `body`, which destroys a content key, and reports the progress of the erasure until it
+    /// is complete or the wait times out.
+    func trackingErasure<Value>(
         _ progress: (AdminValue) -> Void,
         _ body: () throws(AdminFailure) -> Value
     ) throws(AdminFailure) -> (Value, Erasure) {
-        let moved = DispatchSemaphore(value: 0)
-        let steps = Mutex<[RingLoop<RocksKeyValueStore>.Step]>([])
-        let follower = rings.thread.follow { step in
+        let progressed = DispatchSemaphore(value: 0)
+        let steps = Mutex<[KeyRingLoop<RocksKeyValueStore>.Step]>([])
+        let observer = keyRings.thread.addObserver { step in
             steps.withLock { $0.append(step) }
-            moved.signal()
+            progressed.signal()
         }
-        defer { rings.thread.unfollow(follower) }
+        defer { keyRings.thread.removeObserver(observer) }
         let result = try body()
-        // Somebody else may have recorded it: this node's rows have to hold it before they are
-        // asked.
+        // Another node may have committed the destruction. This node must apply it before reading
+        // the erasure's state.
         try waiting { [node] in try await node.readBarrier([.keys]) }
         progress(["erasure": "destroyed"])
-        let deadline = DispatchTime.now() + .seconds(Self.finalSeconds)
+        let deadline = DispatchTime.now() + .seconds(Self.erasureWaitSeconds)
         while true {
-            let erasure = try reading { try rings.erasure() }
-            guard !erasure.isFinal, moved.wait(timeout: deadline) == .success else {
+            let erasure = try reading { try keyRings.erasure() }
+            guard !erasure.isFinal, progressed.wait(timeout: deadline) == .success else {
                 return (result, erasure)
             }
             let next = steps.withLock { $0.isEmpty ? nil : $0.removeFirst() }
@@ -39,13 +41,13 @@ extension AdminCommands {
     }
 
     /// Returns the progress line for a step of the erasure, or nil if the step is not reported.
-    private func value(of step: RingLoop<RocksKeyValueStore>.Step) -> AdminValue? {
+    private func value(of step: KeyRingLoop<RocksKeyValueStore>.Step) -> AdminValue? {
         switch step {
-        case .nothing, .epochsTaken, .leaderAwaited, .membersAwaited, .ringsDestroyed: nil
+        case .nothing, .epochsReceived, .leaderAwaited, .membersAwaited, .keyRingsDestroyed: nil
         case .epochBegun: "Created a new wrap key"
-        case .epochAwaited, .ringAwaited: "Waiting for the other nodes to store the wrap key"
+        case .epochAwaited, .keyRingAwaited: "Waiting for the other nodes to store the wrap key"
         case .epochInUse: "Activated the new wrap key"
-        case .restated(let through, let end):
+        case .rewrapped(let through, let end):
             .string("Re-encrypted \(through) of \(Int64(end) - 1) keys")
         case .logTrimmed: "Removed the old keys from the log"
         case .filesRewritten: "Rewrote the files that contained the old keys"

@@ -10,26 +10,27 @@ import MatrixModel
 import MultiRaft
 import NodeRuntime
 import Primitives
-import Reading
+import Queries
 
-/// Accounts: the operator's words for what `AccountAdministration` does.
+/// The commands for user accounts, which delegate to `AccountAdministration`.
 extension AdminCommands {
     private var accounts: AccountAdministration { AccountAdministration(accountService) }
 
-    /// Runs what goes through the gateway, and says in the operator's words why it failed.
+    /// Blocks until an asynchronous gateway operation finishes, and converts its error to an
+    /// `AdminFailure`.
     func waiting<Value: Sendable>(
         _ body: @escaping @Sendable () async throws -> Value
     ) throws(AdminFailure) -> Value {
         do {
             return try gateway.waiting(body)
-        } catch let refusal as AccessRefusal {
+        } catch let refusal as PermissionDenied {
             throw .denied(refusal.reason)
         } catch NodeError.unconfirmed {
             throw Health.withoutQuorum
         } catch let error as MatrixError {
-            // "Try again" would be no help.
-            let waits = error.status == 503 && health.reasons.contains(.noQuorum)
-            guard !waits else { throw Health.withoutQuorum }
+            // Without a quorum, the usual advice to try again would not help.
+            let lacksQuorum = error.status == 503 && health.reasons.contains(.noQuorum)
+            guard !lacksQuorum else { throw Health.withoutQuorum }
             let isFull = error == MatrixError.storageFull
             throw AdminFailure(
                 code: isFull ? "E-DISK-LOW" : error.code.rawValue,
@@ -40,11 +41,12 @@ extension AdminCommands {
         }
     }
 
-    /// Has a partition decide and record something, on the road that every request takes.
+    /// Submits a command to a partition through the same path as a client request, and waits for
+    /// the result.
     func submit(
         _ action: Command.Action,
         to partition: PartitionID
-    ) throws(AdminFailure) -> CommandAnswer {
+    ) throws(AdminFailure) -> CommandResult {
         try waiting { [gateway] in try await gateway.perform(action, in: partition) }
     }
 
@@ -68,8 +70,8 @@ extension AdminCommands {
         )
     }
 
-    /// Opens Element on a phone, or the shop that has it, with this server chosen. Nil where no other machine can reach
-    /// this server.
+    /// A link that opens Element on a phone, or its app store page, with this server selected. It
+    /// is nil if other machines cannot reach this server.
     private var phoneLink: String? {
         guard let url = configuration.server.publicBaseURL, url.hasPrefix("https://") else {
             return nil
@@ -100,7 +102,7 @@ extension AdminCommands {
             }
             return ["user_id": .string(user.raw)]
         }
-        let (user, erasure) = try followingErasure(progress) { () throws(AdminFailure) in
+        let (user, erasure) = try trackingErasure(progress) { () throws(AdminFailure) in
             try waiting { [accounts] in try await accounts.deactivate(name, erase: true) }
         }
         return .object([.init("user_id", .string(user.raw))] + erasure.members)
@@ -113,7 +115,7 @@ extension AdminCommands {
         let name = request.name
         let isAdministrator = request.admin
         let link = try waiting { [accounts] in
-            try await accounts.invite(name, isAdministrator: isAdministrator, by: caller.person)
+            try await accounts.invite(name, isAdministrator: isAdministrator, by: caller.remoteUser)
         }
         return InvitationResponse(
             link: link,
@@ -121,10 +123,13 @@ extension AdminCommands {
         )
     }
 
-    func rescue(_ request: NameRequest, by caller: AdminCaller) throws(AdminFailure) -> AdminValue {
+    func recoverAccount(
+        _ request: NameRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> AdminValue {
         let name = request.name
         if let link = try waiting({ [accounts] in
-            try await accounts.rescue(name, by: caller.person)
+            try await accounts.recover(name, by: caller.remoteUser)
         }) {
             return ["link": .string(link)]
         }
@@ -140,7 +145,7 @@ extension AdminCommands {
         let account = try waiting { [accounts] in try await accounts.lock(name, isLocked) }
         return [
             "user_id": .string(account.userID.raw), "locked": .bool(!account.locks.isEmpty),
-            "locked_by_ldap": .bool(account.locks.contains(.byDirectory)),
+            "locked_by_ldap": .bool(account.locks.contains(.byLDAP)),
         ]
     }
 
@@ -160,11 +165,13 @@ extension AdminCommands {
     }
 
     func listUsers(_ request: UserListRequest) throws(AdminFailure) -> AdminValue {
-        let isShort = request.withoutMFA
+        let onlyWithoutMFA = request.withoutMFA
         let users = try waiting { [accounts] in
-            try await accounts.list().map { ($0, try $0.factors().areAsked) }
+            try await accounts.list().map { ($0, try $0.factors().requiresSecondFactor) }
         }
-        let wanted = users.filter { !isShort || !$1 && !$0.isDeactivated && !$0.isSpeaker }
+        let wanted = users.filter {
+            !onlyWithoutMFA || !$1 && !$0.isDeactivated && !$0.isServerNoticesUser
+        }
         return ["users": .array(wanted.map { .object(members(of: $0, hasSecondFactor: $1)) })]
     }
 
@@ -176,7 +183,7 @@ extension AdminCommands {
         }
         let factors = try waiting { try account.factors() }
         return .object(
-            members(of: account, hasSecondFactor: factors.areAsked) + [
+            members(of: account, hasSecondFactor: factors.requiresSecondFactor) + [
                 .init("recovery_codes", .integer(Int64(factors.recoveryCodes.count))),
                 .init("app_passwords", .array(factors.appPasswords.map { .string($0.name) })),
                 .init("linked_identities", linked(factors)),
@@ -191,7 +198,7 @@ extension AdminCommands {
         hasSecondFactor: Bool
     ) -> [AdminValue.Member] {
         let note: [AdminValue.Member] =
-            account.isSpeaker ? [.init("note", "server notices user")] : []
+            account.isServerNoticesUser ? [.init("note", "server notices user")] : []
         return [
             .init("user_id", .string(account.userID.raw)),
             .init("created_at", .integer(Int64(account.createdAt.milliseconds))),
@@ -210,7 +217,8 @@ extension AdminCommands {
         return given
     }
 
-    /// 20 letters and digits without look-alikes: about 115 bits.
+    /// Returns a random password of 20 letters and digits without easily confused characters, which
+    /// has about 115 bits of entropy.
     private func generatedPassword() -> String {
         let alphabet = Array("abcdefghijkmnpqrstuvwxyzABCDEFGHJKLMNPQRSTUVWXYZ23456789")
         var text = ""

@@ -15,12 +15,13 @@ import Primitives
 import Projections
 import Platform
 
-/// Backups that ship themselves (architecture 2.8).
+/// The commands for continuous backups.
 extension AdminCommands {
-    /// A target that is so far behind is worth an alarm.
-    private static var behindSeconds: UInt64 { 30 }
-    /// A folder of another machine may never answer.
-    private static var patienceSeconds: Int { 5 }
+    /// The lag at which a target counts as unhealthy.
+    private static var lagSecondsMax: UInt64 { 30 }
+    /// The time limit for checking the targets. A directory that is mounted from another machine
+    /// may never respond.
+    private static var checkTimeoutSeconds: Int { 5 }
 
     func backupPlans() throws(AdminFailure) -> [(target: String, plan: BackupPlan)] {
         try reading { try node.view().reader(.control).backupPlans() }
@@ -28,7 +29,8 @@ extension AdminCommands {
 
     func startBackup(_ request: BackupStartRequest) throws(AdminFailure) -> AdminValue {
         let given = request.target
-        // Somebody who has no key yet asks whether one has to be made.
+        // A caller without a recovery key omits the recipient, to find out whether it must create a
+        // key.
         let recipient = try request.recipient.map(recipient(from:))
         let access = request.access ?? ""
         guard given.hasPrefix("/") || !access.isEmpty,
@@ -44,10 +46,10 @@ extension AdminCommands {
         var (target, id) = try prepare(given, access)
         if let known = try backupPlans().first(where: { $0.plan.id == id }) {
             guard let recipient, known.plan.recipient == recipient.bytes else {
-                throw Self.isForOther(known.target, known.plan.recipient)
+                throw Self.recoveryKeyMismatch(known.target, known.plan.recipient)
             }
             if try reading({ try source.access(of: known.plan) }) != access {
-                // Another key of the store.
+                // The credentials of the remote storage have changed.
                 var plan = known.plan
                 plan.access = source.seal(access: access)
                 let change = SetBackupPlan(target: known.target, plan: plan)
@@ -56,10 +58,10 @@ extension AdminCommands {
             return try backupStatus(of: known.target)
         }
         do {
-            let place = try source.open(target, access: access)
-            if let found = try place.newestManifest(signedBy: source.signer.publicKey) {
+            let storage = try source.open(target, access: access)
+            if let found = try storage.newestManifest(signedBy: source.signer.publicKey) {
                 guard let recipient, found.recipient == recipient.fingerprint else {
-                    throw Self.isForOther(target, found.recipient)
+                    throw Self.recoveryKeyMismatch(target, found.recipient)
                 }
                 let lineage = try source.lineage()
                 guard BackupManifest.common(lineage, found.lineage) != nil else {
@@ -72,7 +74,7 @@ extension AdminCommands {
                 }
                 if lineage != found.lineage {
                     id = Entropy.bytes(id.count)
-                    try place.take(over: id)
+                    try storage.take(over: id)
                 } else if let cut = try node.cutClosedLogs() {
                     _ = try source.checkProof(of: found, in: cut)
                 }
@@ -97,7 +99,7 @@ extension AdminCommands {
         return try backupStatus(of: target)
     }
 
-    private static func isForOther(_ target: String, _ key: [UInt8]) -> AdminFailure {
+    private static func recoveryKeyMismatch(_ target: String, _ key: [UInt8]) -> AdminFailure {
         guard let known = try? RecoveryRecipient(key) else {
             return AdminFailure(
                 code: "E-BACKUP-TARGET",
@@ -106,10 +108,11 @@ extension AdminCommands {
                     + "backup start`."
             )
         }
-        return isForOther(target, known.fingerprint)
+        return recoveryKeyMismatch(target, known.fingerprint)
     }
 
-    private static func isForOther(_ target: String, _ key: KeyFingerprint) -> AdminFailure {
+    private static func recoveryKeyMismatch(_ target: String, _ key: KeyFingerprint) -> AdminFailure
+    {
         AdminFailure(
             code: "E-BACKUP-TARGET",
             message:
@@ -119,7 +122,8 @@ extension AdminCommands {
         )
     }
 
-    /// One folder has one name here, however it was spelled.
+    /// Prepares a target and returns its ID and canonical name, so that different spellings of one
+    /// directory refer to the same target.
     private func prepare(
         _ given: String,
         _ access: String
@@ -128,7 +132,7 @@ extension AdminCommands {
             let id = try source.open(given, access: access).prepare(id: Entropy.bytes(16))
             guard access.isEmpty else { return (given, id) }
             guard let path = resolvedPath(given) else {
-                throw ArchiveError.foreign(String(cString: strerror(errno)))
+                throw ArchiveError.unrecognized(String(cString: strerror(errno)))
             }
             return (path, id)
         } catch {
@@ -153,14 +157,15 @@ extension AdminCommands {
         return ["target": .string(target), "data_retained": .bool(true)]
     }
 
-    /// What the targets themselves say, so that any node can tell.
+    /// Returns the backup status. It is read from the targets themselves, so any node can report
+    /// it.
     ///
-    /// - Parameter target: The one that was just asked for.
+    /// - Parameter target: The target of the `backup.start` command that is being answered, if any.
     func backupStatus(of target: String? = nil) throws(AdminFailure) -> AdminValue {
         let plans = try backupPlans()
         let drills = try reading { try plans.map { try self.drills(of: $0.target, $0.plan) } }
         // All targets share one deadline, so that several unresponsive targets delay the command once.
-        let deadline = DispatchTime.now() + .seconds(Self.patienceSeconds)
+        let deadline = DispatchTime.now() + .seconds(Self.checkTimeoutSeconds)
         let checks = plans.map { startCheck(of: $0.target, $0.plan, deadline: deadline) }
         let rows = plans.indices.map {
             row(plans[$0].target, plans[$0].plan, checks[$0](), drills[$0])
@@ -187,7 +192,9 @@ extension AdminCommands {
             }
         }
         if let restored = try reading({ try node.view().reader(.control).restorations().last }) {
-            members.append(.init("restored_until", .integer(Int64(restored.moment.milliseconds))))
+            members.append(
+                .init("restored_until", .integer(Int64(restored.restorePoint.milliseconds)))
+            )
             if plans.isEmpty {
                 members.append(
                     .init(
@@ -211,10 +218,10 @@ extension AdminCommands {
         return .object(members)
     }
 
-    private struct Found: Sendable {
+    private struct TargetCheck: Sendable {
         var newest: BackupManifest?
         var bytes = 0
-        var trouble: String?
+        var errorMessage: String?
     }
 
     /// Reads a target's state in the background. The returned function waits until `deadline`.
@@ -222,71 +229,74 @@ extension AdminCommands {
         of target: String,
         _ plan: BackupPlan,
         deadline: DispatchTime
-    ) -> () -> Found {
+    ) -> () -> TargetCheck {
         let done = DispatchSemaphore(value: 0)
         let (source, signer) = (self.source, try? self.source.signer.publicKey)
-        let found = Shared<Found?>(nil)
+        let found = Shared<TargetCheck?>(nil)
         DispatchQueue(label: "backup-check").async { [shipper] in
             // Only one check of a target runs at a time, so a hung target blocks only one thread.
-            while !shipper.beginLook(at: target) {
+            while !shipper.beginProbe(at: target) {
                 guard .now() < deadline else { return }
                 usleep(20_000)
             }
-            defer { shipper.endLook(at: target) }
-            var seen = Found()
+            defer { shipper.endProbe(at: target) }
+            var seen = TargetCheck()
             do {
-                let folder = try source.open(target, by: plan)
-                try folder.check(id: plan.id)
-                seen.newest = try folder.newestManifest(signedBy: signer)
+                let storage = try source.open(target, by: plan)
+                try storage.check(id: plan.id)
+                seen.newest = try storage.newestManifest(signedBy: signer)
                 if let newest = seen.newest, let cut = try source.node.cutClosedLogs() {
                     _ = try source.checkProof(of: newest, in: cut)
                 }
-                // Of a store, that would take longer than anybody waits.
-                if plan.access.isEmpty { seen.bytes = try folder.size }
-            } catch { seen.trouble = "\(error)" }
+                // Computing the size of remote storage would take too long.
+                if plan.access.isEmpty { seen.bytes = try storage.size }
+            } catch { seen.errorMessage = "\(error)" }
             found.withLock { $0 = seen }
             done.signal()
         }
         return {
             _ = done.wait(timeout: deadline)
-            return found.withLock { $0 } ?? Found(trouble: "the target is not responding")
+            return found.withLock { $0 }
+                ?? TargetCheck(errorMessage: "the target is not responding")
         }
     }
 
     private func row(
         _ target: String,
         _ plan: BackupPlan,
-        _ found: Found,
-        _ drills: Drills
+        _ found: TargetCheck,
+        _ drills: DrillStatus
     ) -> AdminValue {
-        let trouble =
-            shipper.trouble(of: target) ?? found.trouble
-            ?? (drills.trouble.isEmpty ? nil : drills.trouble)
+        let errorMessage =
+            shipper.failure(of: target) ?? found.errorMessage
+            ?? (drills.errorMessage.isEmpty ? nil : drills.errorMessage)
         let ends = found.newest?.ends ?? [:]
         let waiting = source.shippedEnds.reduce(0 as UInt64) { sum, end in
             sum + end.value.raw - min(end.value.raw, ends[end.key]?.raw ?? 0)
         }
-        let moment = found.newest?.state.clock ?? .zero
+        let restorableUntil = found.newest?.state.clock ?? .zero
         let age =
             shipper.ages.nanoseconds(behind: ends, now: .now) / 1_000_000_000
         let (now, begun) = (WallTime.now, plan.startedAt)
-        let behind =
+        let lagSeconds =
             waiting == 0 ? 0 : begun < now ? min(age, now.milliseconds(since: begun) / 1_000) : age
         let files = found.newest?.files ?? .init()
-        let areFilesThere =
-            files.waiting == 0 || now < files.since.adding(milliseconds: Self.behindSeconds * 1_000)
+        let areFilesCurrent =
+            files.waiting == 0 || now < files.since.adding(milliseconds: Self.lagSecondsMax * 1_000)
         let isHealthy =
-            trouble == nil && moment > .zero && behind < Self.behindSeconds && areFilesThere
+            errorMessage == nil && restorableUntil > .zero && lagSeconds < Self.lagSecondsMax
+            && areFilesCurrent
         return [
             "target": .string(target),
-            "restorable_until": moment > .zero ? .integer(Int64(moment.milliseconds)) : .null,
-            "lag_seconds": .integer(Int64(behind)),
+            "restorable_until": restorableUntil > .zero
+                ? .integer(Int64(restorableUntil.milliseconds)) : .null,
+            "lag_seconds": .integer(Int64(lagSeconds)),
             "pending_entries": .integer(Int64(waiting)),
             "pending_files": .integer(Int64(clamping: files.waiting)),
-            "lost_files": .integer(Int64(source.keeper?.lost ?? 0)),
+            "lost_files": .integer(Int64(source.replicator?.lost ?? 0)),
             "size_bytes": plan.access.isEmpty ? .integer(Int64(found.bytes)) : .null,
             "healthy": .bool(isHealthy),
-            "error": trouble.map { .string($0) } ?? .null,
+            "error": errorMessage.map { .string($0) } ?? .null,
         ]
     }
 }

@@ -10,7 +10,7 @@ import Partitions
 import Primitives
 import Platform
 
-/// Backups that are restored for practice.
+/// The commands for restore drills.
 extension AdminCommands {
     private func plan(
         named name: String?
@@ -46,38 +46,40 @@ extension AdminCommands {
         do { done = try drills.run(target, plan, progress) } catch {
             throw AdminFailure.backup(error)
         }
-        guard done.isGood else {
+        guard done.succeeded else {
             throw AdminFailure(
                 code: "E-BACKUP-DRILL",
-                message: "The restore drill for \(target) failed: \(done.trouble)"
+                message: "The restore drill for \(target) failed: \(done.errorMessage)"
             )
         }
         return Self.value(done, of: target)
     }
 
-    /// Somebody restored everything with the recovery key, on a folder of its own, and says what came of it.
-    func noteDrill(_ request: DrillResultRequest) throws(AdminFailure) -> AdminValue {
-        // Where it was restored from says it, if nobody named a target.
-        let place = request.source
-        let known = try backupPlans().first { $0.target == place }?.target
+    /// Records the result of a full restore with the recovery key, which the CLI performed in a
+    /// separate directory.
+    func recordDrill(_ request: DrillResultRequest) throws(AdminFailure) -> AdminValue {
+        // If the source of the restore is a configured target, it identifies the target of the
+        // drill.
+        let restoreSource = request.source
+        let known = try backupPlans().first { $0.target == restoreSource }?.target
         let target = if let known { known } else { try plan(named: request.target).target }
         func number(_ value: Int64?) -> UInt64 { UInt64(clamping: value ?? 0) }
         let done = BackupDrill(
             beganAt: WallTime(milliseconds: number(request.beganAt)),
             milliseconds: number(request.durationMs),
-            moment: WallTime(milliseconds: number(request.timestamp)),
-            records: number(request.entries),
+            restorePoint: WallTime(milliseconds: number(request.timestamp)),
+            entries: number(request.entries),
             messages: number(request.messagesDecrypted),
             partitions: UInt16(node.map.shipped.count),
-            trouble: String((request.error ?? "").prefix(200))
+            errorMessage: String((request.error ?? "").prefix(200))
         )
-        do { try drills.note(done, .recovery, of: target) } catch {
+        do { try drills.record(done, .recovery, of: target) } catch {
             throw AdminFailure.backup(error)
         }
         return Self.value(done, of: target)
     }
 
-    /// Opens messages from all over the log.
+    /// Decrypts a sample of messages from the most recent log entries of every partition.
     func sampleMessages() throws(AdminFailure) -> SampleResponse {
         do {
             guard let cut = try node.cutClosedLogs() else {
@@ -88,83 +90,85 @@ extension AdminCommands {
             var sample = MessageSample()
             for partition in cut.partitions {
                 let last = node.applied(partition).raw
-                let first = LogIndex(last > Self.sampledRecords ? last - Self.sampledRecords : 0)
-                var entries = try cut.entries(of: partition, behind: first, maxBytes: 1 << 20)
+                let first = LogIndex(last > Self.sampledEntries ? last - Self.sampledEntries : 0)
+                var entries = try cut.entries(of: partition, after: first, maxBytes: 1 << 20)
                 while let end = entries.last?.index {
-                    for entry in entries { sample.take(try FoldInput(entry).facts) }
-                    entries = try cut.entries(of: partition, behind: end, maxBytes: 1 << 20)
+                    for entry in entries { sample.take(try ApplyInput(entry).facts) }
+                    entries = try cut.entries(of: partition, after: end, maxBytes: 1 << 20)
                 }
             }
             return SampleResponse(messagesDecrypted: Int64(try sample.open(with: node)))
         } catch { throw AdminFailure.backup(error) }
     }
 
-    private static var sampledRecords: UInt64 { 10_000 }
+    private static var sampledEntries: UInt64 { 10_000 }
 
     private static func value(_ drill: BackupDrill, of target: String) -> AdminValue {
         [
             "target": .string(target),
-            "restored_until": .integer(Int64(drill.moment.milliseconds)),
-            "entries": .integer(Int64(drill.records)),
+            "restored_until": .integer(Int64(drill.restorePoint.milliseconds)),
+            "entries": .integer(Int64(drill.entries)),
             "messages_decrypted": .integer(Int64(drill.messages)),
             "duration_seconds": .integer(Int64((drill.milliseconds + 999) / 1_000)),
-            "first_skipped_partition": drill.left == 0 ? .null : .integer(Int64(drill.left)),
+            "first_skipped_partition": drill.firstSkippedPartition == 0
+                ? .null : .integer(Int64(drill.firstSkippedPartition)),
         ]
     }
 
-    // MARK: What is told of them
+    // MARK: Drill status
 
-    struct Drills {
+    struct DrillStatus {
         var last: BackupDrill?
         var withRecoveryKey: BackupDrill?
-        /// Empty where all is well.
-        var trouble = ""
+        /// The reason why the drills make the target unhealthy, or an empty string.
+        var errorMessage = ""
     }
 
-    func drills(of target: String, _ plan: BackupPlan) throws -> Drills {
+    func drills(of target: String, _ plan: BackupPlan) throws -> DrillStatus {
         let rows = node.view().reader(.control)
-        var found = Drills(
+        var found = DrillStatus(
             last: try rows.backupDrill(.servers, of: target),
             withRecoveryKey: try rows.backupDrill(.recovery, of: target)
         )
         let now = WallTime.now
-        if let last = found.withRecoveryKey, !last.isGood {
-            found.trouble = "the restore drill with the recovery key failed: \(last.trouble)"
-        } else if let last = found.last, !last.isGood {
-            found.trouble = "the last restore drill failed: \(last.trouble)"
+        if let last = found.withRecoveryKey, !last.succeeded {
+            found.errorMessage =
+                "the restore drill with the recovery key failed: \(last.errorMessage)"
+        } else if let last = found.last, !last.succeeded {
+            found.errorMessage = "the last restore drill failed: \(last.errorMessage)"
         } else if max(found.last?.beganAt ?? .zero, plan.startedAt).adding(
             milliseconds: DrillSchedule.lateAfter
         ) < now {
-            found.trouble =
+            found.errorMessage =
                 "no restore drill has run for more than two weeks; run `warbler backup "
                 + "drill`"
         }
         return found
     }
 
-    /// For the table of `backup status`.
-    func drillRow(_ target: String, _ found: Drills) -> AdminValue {
-        func moment(_ drill: BackupDrill?) -> AdminValue {
+    /// Returns a row of the drill table in `backup status`.
+    func drillRow(_ target: String, _ found: DrillStatus) -> AdminValue {
+        func startTime(_ drill: BackupDrill?) -> AdminValue {
             drill.map { .integer(Int64($0.beganAt.milliseconds)) } ?? .null
         }
         let result: AdminValue =
             switch found.last {
             case nil: "pending"
-            case let last? where !last.isGood: "failed"
-            case let last? where last.left != 0: "partial"
+            case let last? where !last.succeeded: "failed"
+            case let last? where last.firstSkippedPartition != 0: "partial"
             case _?: "passed"
             }
         return [
             "target": .string(target),
-            "last_drill_at": moment(found.last),
+            "last_drill_at": startTime(found.last),
             "result": result,
             "duration_seconds": found.last.map { .integer(Int64(($0.milliseconds + 999) / 1_000)) }
                 ?? .null,
-            "recovery_key_tested_at": moment(found.withRecoveryKey),
+            "recovery_key_tested_at": startTime(found.withRecoveryKey),
         ]
     }
 
-    // MARK: A page for others
+    // MARK: Signed report
 
     func drillReport(_ request: DrillRequest) throws(AdminFailure) -> DrillReportResponse {
         let (target, plan) = try plan(named: request.target)
@@ -179,13 +183,13 @@ extension AdminCommands {
                         + "drill now, use `warbler backup drill`."
                 )
             }
-            let text = DrillPage(
+            let text = DrillReport(
                 serverName: node.serverName,
                 target: target,
                 last: last,
                 withRecoveryKey: found.withRecoveryKey
             ).text
-            return DrillReportResponse(report: try SignedPage.sign(text, by: source.signer))
+            return DrillReportResponse(report: try SignedReport.sign(text, by: source.signer))
         }
     }
 }

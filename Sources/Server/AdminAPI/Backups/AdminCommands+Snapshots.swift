@@ -10,9 +10,10 @@ import NodeRuntime
 import Primitives
 import Platform
 
-/// Snapshots of the whole cluster (architecture 2.8).
+/// The commands for snapshots of the whole cluster.
 extension AdminCommands {
-    /// What a recovery file says of the cluster.
+    /// Returns the server name and the public signing key, which identify the cluster in a recovery
+    /// file.
     func showSigner() throws(AdminFailure) -> SignerResponse {
         try reading {
             SignerResponse(
@@ -22,7 +23,8 @@ extension AdminCommands {
         }
     }
 
-    /// Writes everything up to now into one file that only a recovery key opens.
+    /// Writes all data, up to now or the requested time, to one file that only the recovery key can
+    /// decrypt.
     func exportSnapshot(
         _ request: SnapshotRequest,
         _ progress: (AdminValue) -> Void
@@ -44,11 +46,11 @@ extension AdminCommands {
         }
         do {
             var cut = try node.cutLogs()
-            if let moment = request.to {
-                guard let time = parseUTC(moment) else {
+            if let timeText = request.to {
+                guard let time = parseUTC(timeText) else {
                     throw AdminFailure(
                         code: "E-RESTORE-TIME",
-                        message: "Invalid time \(moment). Specify a time in UTC, such as "
+                        message: "Invalid time \(timeText). Specify a time in UTC, such as "
                             + "\(utc(cut.clock))."
                     )
                 }
@@ -56,7 +58,7 @@ extension AdminCommands {
                 guard end >= (try source.beginning()) else {
                     throw AdminFailure(
                         code: "E-RESTORE-TIME",
-                        message: "The server did not exist yet at \(moment). Specify a later "
+                        message: "The server did not exist yet at \(timeText). Specify a later "
                             + "time."
                     )
                 }
@@ -66,14 +68,14 @@ extension AdminCommands {
             var archive = try ArchiveWriter(path, for: recipient, signedBy: source.signer)
             try archive.write(SnapshotItem.manifest(manifest).encoded)
             try source.writeKeys(1..<manifest.nextKeyID, into: &archive)
-            let whole = max(cut.records, 1)
-            var told = WallTime.now
+            let totalEntries = max(cut.entryCount, 1)
+            var lastReport = WallTime.now
             let written = try source.write(cut, behind: [:], into: &archive) { count in
-                guard WallTime.now > told.adding(milliseconds: 1_000) else { return }
-                told = WallTime.now
-                progress(["percent": .integer(Int64(count * 100 / whole))])
+                guard WallTime.now > lastReport.adding(milliseconds: 1_000) else { return }
+                lastReport = WallTime.now
+                progress(["percent": .integer(Int64(count * 100 / totalEntries))])
             }
-            let lacking = try source.writeMedia(into: &archive)
+            let missingFiles = try source.writeMedia(into: &archive)
             let size = archive.count
             try archive.finish(
                 SnapshotItem.end(records: written.records, clock: manifest.clock).encoded
@@ -82,7 +84,7 @@ extension AdminCommands {
                 "file": .string(path), "timestamp": .integer(Int64(manifest.clock.milliseconds)),
                 "entries": .integer(Int64(written.records)), "size_bytes": .integer(Int64(size)),
                 "recovery_key_fingerprint": .string(recipient.fingerprint.description),
-                "missing_files": lacking == 0 ? .null : .integer(Int64(lacking)),
+                "missing_files": missingFiles == 0 ? .null : .integer(Int64(missingFiles)),
             ]
         } catch { throw AdminFailure.backup(error) }
     }

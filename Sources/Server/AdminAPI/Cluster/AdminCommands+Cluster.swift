@@ -11,11 +11,12 @@ import PeerLinks
 import Primitives
 import Platform
 
-/// Nodes that come and go.
+/// The commands that add, drain and remove nodes and transfer leadership.
 extension AdminCommands {
-    /// Long enough to set up a machine and to come back from lunch.
+    /// The lifetime of a join token in milliseconds, which leaves ample time to set up a machine.
     private static var tokenLifetime: UInt64 { 24 * 3_600 * 1_000 }
-    /// A drain that takes longer goes on by itself.
+    /// The maximum time that the command waits for a drain. A longer drain continues in the
+    /// background.
     private static var drainSeconds: UInt64 { 60 }
     private static var transferSeconds: UInt64 { 20 }
 
@@ -25,7 +26,7 @@ extension AdminCommands {
         _ = try submit(.changeNode(ChangeNode(node, change)), to: .control)
     }
 
-    // MARK: Joining
+    // MARK: Adding nodes
 
     func addNode(_ request: NodeAddRequest) throws(AdminFailure) -> JoinTokenResponse {
         let name = request.name
@@ -42,18 +43,19 @@ extension AdminCommands {
             expiresAt: WallTime.now.adding(milliseconds: Self.tokenLifetime)
         )
         _ = try submit(.setJoinToken(SetJoinToken(name: name, token: token)), to: .control)
-        let line = JoinLine(host: this.peer.key, secret: secret, address: address)
+        let encodedToken = EncodedJoinToken(host: this.peer.key, secret: secret, address: address)
         return JoinTokenResponse(
             name: name,
-            token: line.description,
+            token: encodedToken.description,
             expiresAt: Int64(clamping: token.expiresAt.milliseconds)
         )
     }
 
-    /// Has this node listen for others, as the first thing that makes a cluster of it.
+    /// Makes this node listen for peers and publishes its address. This is the first step in
+    /// turning a single node into a cluster.
     private func listen(_ request: NodeAddRequest) throws(AdminFailure) -> NamedPeer {
         let given = try givenAddress(request)
-        if given == nil, let own = cluster.own, try isKnownToAll(own) { return own }
+        if given == nil, let own = cluster.own, try isAddressPublished(own) { return own }
         let known = given?.host ?? cluster.own?.peer.address?.host
         let host = if let known { known } else { try onlyAddress() }
         let this: NamedPeer
@@ -63,7 +65,7 @@ extension AdminCommands {
             let failure = StartFailure(error)
             throw AdminFailure(code: failure.code, message: failure.message)
         }
-        // The others find this node by its row.
+        // Other nodes find this node through its row in the control partition.
         let description = NodeDescription(
             name: this.name,
             address: this.peer.address?.description ?? "",
@@ -73,14 +75,15 @@ extension AdminCommands {
         return this
     }
 
-    /// Whether the others can find this node: it may have ended between listening and telling them.
-    private func isKnownToAll(_ own: NamedPeer) throws(AdminFailure) -> Bool {
+    /// Returns whether other nodes can find this node. The node may have stopped after it began to
+    /// listen but before it published its address.
+    private func isAddressPublished(_ own: NamedPeer) throws(AdminFailure) -> Bool {
         let row = try reading { try node.view().reader(.control).node(own.peer.node) }
         return row?.description.key == own.peer.key.bytes
             && row?.description.address == own.peer.address?.description
     }
 
-    /// Without a port for one that has none.
+    /// Parses the `address` argument. The port is nil if the argument has none.
     private func givenAddress(
         _ request: NodeAddRequest
     ) throws(AdminFailure) -> (host: String, port: UInt16?)? {
@@ -112,7 +115,7 @@ extension AdminCommands {
         return first
     }
 
-    /// What people call this machine, as far as a node can be called so.
+    /// The short host name of this machine if it is a valid node name, or `node-1` otherwise.
     private var machineName: String {
         var buffer = [CChar](repeating: 0, count: 256)
         gethostname(&buffer, buffer.count - 1)
@@ -144,17 +147,18 @@ extension AdminCommands {
         return ["name": .string(name), "revoked": true]
     }
 
-    // MARK: Leading
+    // MARK: Leadership
 
-    /// Leaders stay where they are when a node comes back: this is for whoever wants them elsewhere.
-    func transferLeads(
+    /// Moves the leadership of partitions to a node. Leadership does not return automatically to a
+    /// node that was down.
+    func transferLeadership(
         _ request: NameRequest,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
-        let before = try view.picture()
+        let before = try view.clusterStatus()
         let found = try view.find(request.name, before)
         let votes = before.nodes.first { $0.id == found.id }?.votes ?? 0
-        guard before.isUp(found.id), votes > 0, found.row?.standing != .draining else {
+        guard before.isUp(found.id), votes > 0, found.row?.state != .draining else {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
                 message:
@@ -163,31 +167,31 @@ extension AdminCommands {
             )
         }
         let end = WallTime.now.adding(milliseconds: Self.transferSeconds * 1_000)
-        var told = -1
+        var reported = -1
         while true {
-            // Who had not caught up is asked again.
+            // Repeat the request for replicas that had not caught up.
             node.transferLeads(to: found.id)
             usleep(250_000)
-            let picture = try view.picture()
-            let leads = picture.nodes.first { $0.id == found.id }?.leads ?? 0
-            if leads != told { progress(["leader_count": .integer(Int64(leads))]) }
-            told = leads
-            guard leads < picture.groups.count, WallTime.now < end else {
+            let clusterState = try view.clusterStatus()
+            let leads = clusterState.nodes.first { $0.id == found.id }?.leads ?? 0
+            if leads != reported { progress(["leader_count": .integer(Int64(leads))]) }
+            reported = leads
+            guard leads < clusterState.groups.count, WallTime.now < end else {
                 return [
                     "name": .string(found.name), "leader_count": .integer(Int64(leads)),
-                    "partitions": .integer(Int64(picture.groups.count)),
+                    "partitions": .integer(Int64(clusterState.groups.count)),
                 ]
             }
         }
     }
 
-    // MARK: Leaving
+    // MARK: Draining and removing nodes
 
     func drainNode(
         _ request: NameRequest,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
-        let before = try view.picture()
+        let before = try view.clusterStatus()
         let found = try view.find(request.name, before)
         guard before.nodes.contains(where: { $0.id != found.id && before.isUp($0.id) }) else {
             throw AdminFailure(
@@ -199,26 +203,26 @@ extension AdminCommands {
         }
         try change(found.id, .drain)
         let end = WallTime.now.adding(milliseconds: Self.drainSeconds * 1_000)
-        var told = (votes: -1, leads: -1, files: UInt64(0))
+        var reported = (votes: -1, leads: -1, files: UInt64(0))
         while true {
-            let picture = try view.picture()
-            let seen = picture.nodes.first { $0.id == found.id }
+            let clusterState = try view.clusterStatus()
+            let seen = clusterState.nodes.first { $0.id == found.id }
             let (votes, leads) = (seen?.votes ?? 0, seen?.leads ?? 0)
-            // Fewer than three copies are worse than a voter that is about to go.
-            let isNeeded = picture.nodes.count <= 3
+            // Keeping a voter that is about to leave is better than having fewer than three copies.
+            let isNeeded = clusterState.nodes.count <= 3
             let isLate = WallTime.now > end
             let hasHandedOver = leads == 0 && (votes == 0 || isNeeded)
             let files =
                 hasHandedOver || isLate
-                ? try view.filesBehind(without: found.id, picture, isForGood: true) : nil
+                ? try view.filesBehind(without: found.id, clusterState, isPermanent: true) : nil
             let left = (votes: votes, leads: leads, files: files?.missing ?? 0)
-            if left != told {
+            if left != reported {
                 progress([
                     "voter_count": .integer(Int64(votes)), "leader_count": .integer(Int64(leads)),
                     "files_missing": .integer(Int64(left.files)),
                 ])
             }
-            told = left
+            reported = left
             if hasHandedOver && files == nil || isLate {
                 return [
                     "name": .string(found.name), "drained": .bool(leads == 0),
@@ -233,13 +237,14 @@ extension AdminCommands {
                     ),
                 ]
             }
-            // Nobody rings when another node's place changes: it shows in what the nodes tell each other.
+            // Poll, because a change in another node's role triggers no notification. It appears
+            // only in the messages between nodes.
             usleep(250_000)
         }
     }
 
     func undrainNode(_ request: NameRequest) throws(AdminFailure) -> AdminValue {
-        let found = try view.find(request.name, try view.picture())
+        let found = try view.find(request.name, try view.clusterStatus())
         guard let row = found.row else {
             throw AdminFailure(code: "M_FORBIDDEN", message: "Node \(found.name) is not drained.")
         }
@@ -248,9 +253,10 @@ extension AdminCommands {
     }
 
     func removeNode(_ request: NodeRemoveRequest) throws(AdminFailure) -> AdminValue {
-        let picture = try view.picture()
-        let found = try view.find(request.name, picture)
-        guard picture.nodes.contains(where: { $0.id != found.id && picture.isUp($0.id) }) else {
+        let clusterState = try view.clusterStatus()
+        let found = try view.find(request.name, clusterState)
+        guard clusterState.nodes.contains(where: { $0.id != found.id && clusterState.isUp($0.id) })
+        else {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
                 message:
@@ -258,17 +264,17 @@ extension AdminCommands {
                     + "the server, run `Deploy/run --uninstall`."
             )
         }
-        let losing = picture.withoutQuorum + picture.losingQuorum(without: found.id)
+        let losing = clusterState.withoutQuorum + clusterState.losingQuorum(without: found.id)
         guard losing.isEmpty else {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
                 message:
-                    "Cannot remove node \(found.name): \(losing.count) of \(picture.groups.count) partitions "
+                    "Cannot remove node \(found.name): \(losing.count) of \(clusterState.groups.count) partitions "
                     + "would have no quorum. Start the nodes that are down, or add a node first."
             )
         }
         if !request.force,
-            let files = try view.filesBehind(without: found.id, picture, isForGood: true)
+            let files = try view.filesBehind(without: found.id, clusterState, isPermanent: true)
         {
             throw AdminFailure(
                 code: "E-CLUSTER-MEDIA",

@@ -9,14 +9,16 @@ import Projections
 import RocksKeyValue
 
 extension AdminCommands {
-    /// What an election changes, or the delivery of something that was queued before.
-    private static let restless: Set<Table> = [.applied, .group, .outboxRow, .outboxFloor]
+    /// The tables that change through an election, or through the delivery of a message that was
+    /// queued earlier.
+    private static let volatileTables: Set<Table> = [.applied, .group, .outboxRow, .outboxFloor]
 
-    /// One hash of all rows but the record's: the same on every node, and as long as nothing happens.
-    func digestRows() throws(AdminFailure) -> AdminValue {
+    /// Returns a hash of all rows outside the audit partition. The hash is equal on all nodes and
+    /// stays constant while there are no writes.
+    func digestState() throws(AdminFailure) -> AdminValue {
         let partitions = node.map.groups.filter { $0 != .audit }
         try waiting { [node] in try await node.readBarrier(partitions) }
-        let spaces = node.lateView().spaces
+        let spaces = node.lazyView().spaces
         let wanted = Set(partitions.map { spaces[$0] })
         var digest = Digest.zero
         var count: Int64 = 0
@@ -27,11 +29,12 @@ extension AdminCommands {
                 let key = Array(bytes)
                 guard let space = RowSpace(ofKey: key), wanted.contains(space),
                     let table = Table(rawValue: key[RowSpace.prefixBytes]),
-                    !Self.restless.contains(table)
+                    !Self.volatileTables.contains(table)
                 else { return true }
                 var writer = ByteWriter(reserving: 64 + key.count + value.count)
                 writer.blob(digest.bytes)
-                // Generations differ between nodes.
+                // Hash the partition instead of the key prefix, because replica generations differ
+                // between nodes.
                 writer.u16(space.partition.raw)
                 writer.blob(Array(key[RowSpace.prefixBytes...]))
                 writer.blob(Array(value))

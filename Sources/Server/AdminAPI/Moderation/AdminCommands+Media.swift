@@ -4,26 +4,26 @@ import AdminProtocol
 import Configuration
 import Homeserver
 import Primitives
-import Reading
+import Queries
 
-/// Uploaded files, as an operator deals with them.
+/// The commands that list, quarantine and purge uploaded files.
 extension AdminCommands {
     private var media: MediaAdministration { MediaAdministration(accountService) }
 
     func listMedia(_ request: NameRequest) throws(AdminFailure) -> AdminValue {
         let name = request.name
         let server = configuration.server.name
-        let lines = try waiting { [media] in try await media.list(name) }.map {
-            line -> AdminValue in
-            guard case .stored(let file) = line.row.content else { return .null }
+        let files = try waiting { [media] in try await media.list(name) }.map {
+            item -> AdminValue in
+            guard case .stored(let file) = item.row.content else { return .null }
             return [
-                "uri": .string("mxc://\(server)/\(line.id.text)"),
-                "uploaded_at": .integer(Int64(line.row.createdAt.milliseconds)),
+                "uri": .string("mxc://\(server)/\(item.id.text)"),
+                "uploaded_at": .integer(Int64(item.row.createdAt.milliseconds)),
                 "size_bytes": .integer(Int64(clamping: file.size)),
-                "quarantined": .bool(line.row.isQuarantined),
+                "quarantined": .bool(item.row.isQuarantined),
             ]
         }
-        return ["files": .array(lines)]
+        return ["files": .array(files)]
     }
 
     func quarantineMedia(_ request: MediaQuarantineRequest) throws(AdminFailure) -> AdminValue {

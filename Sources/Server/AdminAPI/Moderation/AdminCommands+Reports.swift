@@ -4,21 +4,22 @@ import GatewayCore
 import Homeserver
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
-/// What users reported, for the person who sees to it.
+/// The commands that list and close abuse reports.
 extension AdminCommands {
     private func openReports() throws(AdminFailure) -> [ReportView] {
         try waiting { [gateway] in try await gateway.reading.latestOfAll().reports() }
     }
 
-    /// `7-1042`: the report that the entry with index 1042 of partition 7 made.
+    /// Returns the ID of a report. For example, `7-1042` is the report created by log entry 1042 of
+    /// partition 7.
     private func name(_ one: ReportView) -> String {
         "\(one.partition.raw)-\(one.report.row.index.raw)"
     }
 
     func listReports() throws(AdminFailure) -> AdminValue {
-        let lines = try openReports().map { one -> AdminValue in
+        let reports = try openReports().map { one -> AdminValue in
             let report = one.report
             return [
                 "id": .string(name(one)),
@@ -31,7 +32,7 @@ extension AdminCommands {
                 "reason": one.reason.map { .string($0) } ?? .null,
             ]
         }
-        return ["reports": .array(lines)]
+        return ["reports": .array(reports)]
     }
 
     func closeReport(_ request: IDRequest) throws(AdminFailure) -> AdminValue {

@@ -15,17 +15,18 @@ import Primitives
 import Synchronization
 import Platform
 
-/// Restores backups for practice, into a folder that goes with it: every row that the server serves is made once more from
-/// what lies at the target, and compared.
+/// A service that runs restore drills. A drill rebuilds the state store from a backup target in a
+/// temporary directory and compares every row with the live data.
 package final class BackupDrills: Sendable {
-    /// The node stops.
-    private struct IsOver: Error {}
+    /// The error that ends a drill when the node stops.
+    private struct Stopped: Error {}
 
-    /// Rows take up to so many times their place while they are written.
+    /// The factor by which a state store can exceed its final size while it is written.
     private static let spaceFactor: UInt64 = 2
     private static let stopSeconds = 10
     private static let catchUpSeconds: UInt64 = 60
-    /// One that could not begin, or could not be noted, is not tried again at once.
+    /// The delay before retrying a drill that could not start or whose result could not be
+    /// recorded.
     private static let retryMilliseconds: UInt64 = 600_000
 
     private let source: SnapshotSource
@@ -33,7 +34,7 @@ package final class BackupDrills: Sendable {
     private let disk: DiskReserve
     private let logger: Logger
     private let isBusy = Atomic(false)
-    private let isOver = Atomic(false)
+    private let isStopped = Atomic(false)
     private let tried = Mutex<[ByteString: WallTime]>([:])
     private let work = DispatchGroup()
 
@@ -49,16 +50,16 @@ package final class BackupDrills: Sendable {
         self.logger = logger
     }
 
-    /// Ends what is under way. A target that hangs does not keep a node from stopping.
+    /// Cancels the running drill. The wait is bounded, so that a hung target cannot block shutdown.
     package func stop() {
-        isOver.store(true, ordering: .relaxed)
+        isStopped.store(true, ordering: .relaxed)
         _ = work.wait(timeout: .now() + .seconds(Self.stopSeconds))
     }
 
-    // MARK: By schedule
+    // MARK: Scheduling
 
-    /// Begins the drill that is due, if any, beside everything else.
-    func look(at plans: [(target: String, plan: BackupPlan)]) {
+    /// Starts a drill in the background if one is due.
+    func startIfDue(at plans: [(target: String, plan: BackupPlan)]) {
         guard !isBusy.load(ordering: .acquiring) else { return }
         let now = WallTime.now
         guard let due = plans.first(where: { isDue($0.target, $0.plan, now) }),
@@ -66,12 +67,12 @@ package final class BackupDrills: Sendable {
         else { return }
         tried.withLock { $0[ByteString(due.target)] = now }
         work.enter()
-        let thread = OwnThread { [self] in
+        let thread = DedicatedThread { [self] in
             defer {
                 isBusy.store(false, ordering: .releasing)
                 work.leave()
             }
-            // Of this thread alone: people come first.
+            // Lower the priority of this thread only, so that user requests come first.
             setpriority(__priority_which_t(PRIO_PROCESS.rawValue), 0, 10)
             _ = try? run(due.target, due.plan) { _ in }
         }
@@ -92,15 +93,15 @@ package final class BackupDrills: Sendable {
         return DrillSchedule.isDue(
             startedAt: plan.startedAt,
             last: last?.beganAt,
-            isDone: last.map { $0.isGood && $0.left == 0 } ?? false,
+            isDone: last.map { $0.succeeded && $0.firstSkippedPartition == 0 } ?? false,
             now: now,
             hour: Int(parts.tm_hour)
         )
     }
 
-    // MARK: A drill
+    // MARK: Running a drill
 
-    /// Restores what lies at a target, and notes what came of it.
+    /// Restores the backup at a target and records the result.
     package func run(
         _ target: String,
         _ plan: BackupPlan,
@@ -108,42 +109,44 @@ package final class BackupDrills: Sendable {
     ) throws -> BackupDrill {
         var drill = BackupDrill(beganAt: WallTime.now)
         do {
-            try RebuildCheck(files).alone { try restore(target, plan, &drill, progress) }
-        } catch let error as IsOver { throw error } catch let error as AdminFailure
+            try RebuildCheck(files).exclusively { try restore(target, plan, &drill, progress) }
+        } catch let error as Stopped { throw error } catch let error as AdminFailure
             where error.code == "unavailable"
         { throw error } catch ArchiveError.unreachable(let why) {
             throw CutFailure(description: why)
         } catch let error as RcloneError { throw CutFailure(description: "\(error)") } catch let
             error
             as CutFailure
-        { throw error } catch { drill.trouble = "\(error)" }
-        while drill.trouble.utf8.count > BackupDrill.troubleBytesMax { drill.trouble.removeLast() }
+        { throw error } catch { drill.errorMessage = "\(error)" }
+        while drill.errorMessage.utf8.count > BackupDrill.errorMessageBytesMax {
+            drill.errorMessage.removeLast()
+        }
         drill.milliseconds = WallTime.now.milliseconds(since: drill.beganAt)
-        try note(drill, .servers, of: target)
+        try record(drill, .servers, of: target)
         return drill
     }
 
-    package func note(_ drill: BackupDrill, _ key: DrillKind, of target: String) throws {
-        if drill.isGood {
-            logger.record(
+    package func record(_ drill: BackupDrill, _ key: DrillKind, of target: String) throws {
+        if drill.succeeded {
+            logger.log(
                 .notice,
                 "restore drill passed",
                 [.target: LogValue(target), .duration: LogValue(drill.milliseconds)]
             )
         } else {
-            logger.record(
+            logger.log(
                 .error,
                 "restore drill failed",
                 [
                     .code: "E-BACKUP-DRILL", .target: LogValue(target),
-                    .reason: LogValue(drill.trouble),
+                    .reason: LogValue(drill.errorMessage),
                 ]
             )
         }
         let node = source.node
         let command = Command(
             id: node.mintCommandID(),
-            answerLifetime: Command.mintedLifetime,
+            resultLifetime: Command.generatedIDLifetime,
             action: .recordDrill(
                 RecordDrill(BackupDrilled(target: target, key: key, drill: drill))
             )
@@ -161,8 +164,8 @@ package final class BackupDrills: Sendable {
         }
     }
 
-    private func goOn() throws {
-        if isOver.load(ordering: .relaxed) { throw IsOver() }
+    private func checkNotStopped() throws {
+        if isStopped.load(ordering: .relaxed) { throw Stopped() }
     }
 
     private func restore(
@@ -172,8 +175,8 @@ package final class BackupDrills: Sendable {
         _ progress: (AdminValue) -> Void
     ) throws {
         let last = try source.node.view().reader(.control).backupDrill(.servers, of: target)
-        let (partitions, left) = try choose(from: last?.left ?? 0)
-        (drill.partitions, drill.left) = (UInt16(partitions.count), left)
+        let (partitions, left) = try choose(from: last?.firstSkippedPartition ?? 0)
+        (drill.partitions, drill.firstSkippedPartition) = (UInt16(partitions.count), left)
         let place: BackupTarget
         let manifest: BackupManifest
         do {
@@ -190,52 +193,56 @@ package final class BackupDrills: Sendable {
             }
             manifest = newest
         } catch let error as CutFailure { throw error } catch {
-            // `backup status` says so as long as that is so: it says nothing of what lies there.
+            // `backup status` reports an unreadable target. It is not evidence about the backup's
+            // contents, so it is not recorded.
             throw CutFailure(description: "Cannot read the backup target \(target): \(error)")
         }
         var reader = try BackupReader(place, with: try source.opener)
-        drill.moment = reader.manifest.clock.wallTime
+        drill.restorePoint = reader.manifest.clock.wallTime
         var sample = MessageSample()
         let result = try RebuildCheck(files).run(
             partitions,
             backup: { rows in
-                var told = WallTime.now
+                var lastProgress = WallTime.now
                 while let item = try reader.next() {
-                    try goOn()
+                    try checkNotStopped()
                     guard case .records(let partition, let entries) = item else { continue }
-                    drill.records += UInt64(entries.count)
+                    drill.entries += UInt64(entries.count)
                     guard rows.has(partition) else { continue }
-                    let inputs = try entries.map { try FoldInput($0) }
+                    let inputs = try entries.map { try ApplyInput($0) }
                     for input in inputs { sample.take(input.facts) }
-                    try rows.fold(inputs, of: partition)
-                    guard WallTime.now > told.adding(milliseconds: 1_000) else { continue }
-                    told = WallTime.now
-                    progress(["percent": .integer(Int64(reader.part * 100))])
+                    try rows.apply(inputs, of: partition)
+                    guard WallTime.now > lastProgress.adding(milliseconds: 1_000) else { continue }
+                    lastProgress = WallTime.now
+                    progress(["percent": .integer(Int64(reader.progress * 100))])
                 }
-                try awaitRows(partitions, behind: rows)
+                try awaitCatchUp(partitions, behind: rows)
             }
         ) { step in
-            try goOn()
+            try checkNotStopped()
             progress(step)
         }
         drill.rows = UInt64(result["rows"]?.integer ?? 0)
         guard result["equal"]?.bool == true else {
             let first = result["first_difference"] ?? .null
-            throw ArchiveError.damaged(
+            throw ArchiveError.corrupt(
                 "the restored data differs from the live data: partition "
                     + "\(first["partition"]?.string ?? "?"), \(first["table"]?.string ?? "?"), "
                     + (first["problem"]?.string ?? "?")
             )
         }
         drill.messages = UInt64(try sample.open(with: source.node))
-        try DrilledFiles(source: source, place: place, manifest: manifest).check { try goOn() }
+        try DrillMediaCheck(source: source, target: place, manifest: manifest).check {
+            try checkNotStopped()
+        }
     }
 
-    /// Another node may have shipped what is still on its way here.
-    private func awaitRows(_ partitions: [PartitionID], behind rows: RebuiltRows) throws {
+    /// Waits until this node has applied everything in the backup. Another node may have shipped
+    /// entries that have not arrived here yet.
+    private func awaitCatchUp(_ partitions: [PartitionID], behind rows: RebuiltRows) throws {
         let end = WallTime.now.adding(milliseconds: Self.catchUpSeconds * 1_000)
         while let late = partitions.first(where: { source.node.applied($0) < rows.end(of: $0) }) {
-            try goOn()
+            try checkNotStopped()
             guard WallTime.now < end else {
                 throw CutFailure(
                     description:
@@ -247,13 +254,15 @@ package final class BackupDrills: Sendable {
         }
     }
 
-    /// All partitions, or as many as there is room for.
+    /// Chooses all partitions, or as many as fit on the disk.
     ///
-    /// - Parameter first: Where the last drill left off.
+    /// - Parameter first: The partition at which the previous drill stopped.
     private func choose(from first: UInt16) throws -> (partitions: [PartitionID], left: UInt16) {
         let all = source.node.map.all + [.audit]
-        let folder = files.directory + "/state"
-        let size = try fileNames(in: folder).reduce(0) { $0 + UInt64(fileSize("\(folder)/\($1)")) }
+        let directory = files.directory + "/state"
+        let size = try fileNames(in: directory).reduce(0) {
+            $0 + UInt64(fileSize("\(directory)/\($1)"))
+        }
         let free = disk.freeBytes > disk.lowBytes ? disk.freeBytes - disk.lowBytes : 0
         guard size * Self.spaceFactor > free else { return ([.control] + all, 0) }
         let records = all.reduce(1) { $0 + source.node.applied($1).raw }

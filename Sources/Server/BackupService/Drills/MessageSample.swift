@@ -4,15 +4,16 @@ package import Homeserver
 import MultiRaft
 package import NodeRuntime
 import Partitions
-import Reading
+import Queries
 
-/// Messages from all over a log, opened to see that keys and records belong together.
+/// A sample of messages from the whole log, which are decrypted to verify that the keys match the
+/// entries.
 package struct MessageSample {
     private static let countMax = 64
 
     private var messages: [EventAppended] = []
     private var seen = 0
-    /// Every so many are taken, so that they come from the whole of the log.
+    /// The sampling interval, which doubles as needed so that the sample spans the whole log.
     private var distance = 1
 
     package init() {}
@@ -28,12 +29,13 @@ package struct MessageSample {
         }
     }
 
-    /// How many can be read. Those whose keys were destroyed cannot, and should not. Throws where one does not open, or
-    /// none does.
+    /// Returns the number of messages that can be decrypted. Messages whose keys were destroyed are
+    /// expected to be unreadable. Throws if a decryption fails, or if keys are lost and no message
+    /// is readable.
     package func open(with node: RocksNode) throws -> Int {
         let count = try openAll(with: node)
         guard count > 0 || !messages.contains(where: { isKeyLost($0, node) }) else {
-            throw ArchiveError.damaged(
+            throw ArchiveError.corrupt(
                 "none of the \(messages.count) sampled messages can be decrypted, "
                     + "because their keys are missing"
             )
@@ -41,7 +43,7 @@ package struct MessageSample {
         return count
     }
 
-    /// Not destroyed: nobody has it.
+    /// Returns whether a key of the message is lost, as opposed to deliberately destroyed.
     private func isKeyLost(_ message: EventAppended, _ node: RocksNode) -> Bool {
         guard let header = try? SealedHeader(of: message.event.senderSealed[...]) else {
             return false
@@ -52,7 +54,7 @@ package struct MessageSample {
     }
 
     private func openAll(with node: RocksNode) throws -> Int {
-        let opener = EventOpener { node.key($0) }
-        return try messages.count { try opener.opens($0.event, in: $0.roomID) }
+        let opener = EventDecryptor { node.key($0) }
+        return try messages.count { try opener.canDecrypt($0.event, in: $0.roomID) }
     }
 }

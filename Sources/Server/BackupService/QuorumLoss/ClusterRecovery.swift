@@ -14,7 +14,8 @@ import Synchronization
 import RocksKeyValue
 import Platform
 
-/// A cluster whose majority is gone for good goes on from what is left. Asked of a node that may never be ready.
+/// The quorum loss recovery command, which rebuilds a cluster from its surviving nodes. It runs on
+/// a node that may never become ready.
 package struct ClusterRecovery: Sendable {
     let view: ClusterView
     let files: NodeFiles
@@ -29,7 +30,7 @@ package struct ClusterRecovery: Sendable {
         self.mode = mode
     }
 
-    private static let turn = Mutex(())
+    private static let lock = Mutex(())
 
     private var node: RocksNode { view.node }
 
@@ -39,24 +40,24 @@ package struct ClusterRecovery: Sendable {
     ) throws(AdminFailure) -> AdminValue {
         try checkMajorityIsLost()
         do {
-            // Not in the turn of a drill: that may take hours.
+            // Recovery does not share the lock of drills, because a drill can take hours.
             let check = RebuildCheck(files, for: "recovery")
-            let result = try Self.turn.withLockIfAvailable { _ in
+            let result = try Self.lock.withLockIfAvailable { _ in
                 try check.clear()
                 defer { try? check.clear() }
                 let store = try check.makeStore()
                 defer { try? store.close(flushing: false) }
                 var keys = try check.makeRows([.keys], in: store)
-                let picture = try view.picture()
-                var survivor = try SurvivorSource(
+                let status = try view.clusterStatus()
+                var survivor = try QuorumLossRecoverySource(
                     SnapshotSource(node: node, directory: files.directory),
-                    others: picture.nodes.map(\.id).filter {
-                        $0 != node.number && picture.isUp($0)
+                    others: status.nodes.map(\.id).filter {
+                        $0 != node.number && status.isUp($0)
                     },
                     by: view.links,
                     keys: &keys
                 )
-                return try run(&survivor, isMeant: request.confirm, progress)
+                return try run(&survivor, isConfirmed: request.confirm, progress)
             }
             if let result { return result }
             throw AdminFailure(
@@ -67,21 +68,21 @@ package struct ClusterRecovery: Sendable {
     }
 
     private func run(
-        _ survivor: inout SurvivorSource,
-        isMeant: Bool,
+        _ survivor: inout QuorumLossRecoverySource,
+        isConfirmed: Bool,
         _ progress: (AdminValue) -> Void
     ) throws -> AdminValue {
-        let rows = try remains(survivor)
-        let moment = survivor.agreed?.moment ?? .zero
-        // Machines whose time was set back go on behind what they had recorded.
-        let isAhead = moment.wallTime > WallTime.now
-        guard isMeant else {
+        let rows = try partitionReports(survivor)
+        let completeTime = survivor.agreed?.moment ?? .zero
+        // If the machine's clock was set back, the cluster continues after its last recorded time.
+        let isAhead = completeTime.wallTime > WallTime.now
+        guard isConfirmed else {
             return [
-                "complete_until": .integer(Int64(moment.milliseconds)),
+                "complete_until": .integer(Int64(completeTime.milliseconds)),
                 "partitions": .array(rows),
                 "next_step": .string(
                     (isAhead ? "The cluster's clock is ahead of this machine's clock. " : "")
-                        + "This was a dry run. Writes after \(utc(moment)) may be lost, "
+                        + "This was a dry run. Writes after \(utc(completeTime)) may be lost, "
                         + "and the other nodes will be removed permanently. To proceed, "
                         + "run `warbler cluster recover --yes`."
                 ),
@@ -89,42 +90,43 @@ package struct ClusterRecovery: Sendable {
         }
         let directory = configuration.data.directory
         var settings = configuration
-        settings.data.directory = RecoveredFolder.path(in: directory)
-        try RecoveredFolder.remove(settings.data.directory)
-        try checkRoom(in: directory)
-        try NodeFiles.makeFolder(settings.data.directory)
-        var isWhole = false
-        // There are keys in it, which nobody would destroy.
-        defer { if !isWhole { try? RecoveredFolder.remove(settings.data.directory) } }
+        settings.data.directory = RecoveredDirectory.path(in: directory)
+        try RecoveredDirectory.remove(settings.data.directory)
+        try checkDiskSpace(in: directory)
+        try NodeFiles.createDirectory(settings.data.directory)
+        var isComplete = false
+        // An abandoned directory would contain keys that are never destroyed.
+        defer { if !isComplete { try? RecoveredDirectory.remove(settings.data.directory) } }
         let end = survivor.manifest.clock
-        let folder = RestoredFolder(configuration: settings, mode: mode, root: files.root)
-        let written = try folder.fill(from: &survivor, until: end) {
+        let restored = RestoredDirectory(configuration: settings, mode: mode, root: files.root)
+        let written = try restored.fill(from: &survivor, until: end) {
             progress(["percent": .integer(Int64($0)), "remaining_seconds": .integer(Int64($1))])
         }
-        // It took a while: the others may have come back.
+        // The other nodes may have returned while the copy was written.
         try checkMajorityIsLost()
-        isWhole = true
+        isComplete = true
         if configuration.keys.provider == .env {
             let key = hexadecimal(files.root.secret.exposedBytes)
-            RecoveredFolder.rootKey.withLock { $0 = (configuration.keys.variable, key) }
+            RecoveredDirectory.rootKey.withLock { $0 = (configuration.keys.variable, key) }
         }
-        try RecoveredFolder.commit(in: directory)
-        // The answer goes out first.
+        try RecoveredDirectory.commit(in: directory)
+        // The delay allows the response to be sent first.
         DispatchQueue.global().asyncAfter(deadline: .now() + 0.2) { kill(getpid(), SIGTERM) }
         return [
-            "complete_until": .integer(Int64(moment.milliseconds)),
+            "complete_until": .integer(Int64(completeTime.milliseconds)),
             "entries": .integer(Int64(written.records)),
             "corrupt_entries": .integer(Int64(survivor.lost)),
         ]
     }
 
     private func checkMajorityIsLost() throws(AdminFailure) {
-        let picture = try view.picture()
-        // Damaged copies are to be had from others, too: where there is nobody, what is left of them must do.
-        let lacksCopies = picture.awaited > 0
+        let status = try view.clusterStatus()
+        // Corrupt replicas can also be fetched from other nodes. If no other node is up, what
+        // remains of them has to be used.
+        let lacksCopies = status.awaited > 0
         guard
             !lacksCopies
-                || !picture.nodes.contains(where: { $0.id != picture.own && picture.isUp($0.id) })
+                || !status.nodes.contains(where: { $0.id != status.own && status.isUp($0.id) })
         else {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
@@ -136,7 +138,7 @@ package struct ClusterRecovery: Sendable {
                     """
             )
         }
-        guard lacksCopies || !picture.withoutQuorum.isEmpty else {
+        guard lacksCopies || !status.withoutQuorum.isEmpty else {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
                 message: "The cluster still has a quorum, so quorum loss recovery is not "
@@ -145,8 +147,8 @@ package struct ClusterRecovery: Sendable {
         }
     }
 
-    /// The log is written once more, and folded.
-    private func checkRoom(in directory: String) throws {
+    /// Throws unless there is space for a second copy of the log and the state store.
+    private func checkDiskSpace(in directory: String) throws {
         let size = try ["log", "state"].reduce(0) { size, name in
             try fileNames(in: "\(directory)/\(name)").reduce(size) {
                 $0 + fileSize("\(directory)/\(name)/\($1)")
@@ -164,14 +166,14 @@ package struct ClusterRecovery: Sendable {
         }
     }
 
-    /// What there is of each partition.
-    private func remains(_ survivor: SurvivorSource) throws -> [AdminValue] {
-        let heard = try view.picture().groups
+    /// Describes the surviving data of each partition.
+    private func partitionReports(_ survivor: QuorumLossRecoverySource) throws -> [AdminValue] {
+        let groups = try view.clusterStatus().groups
         return try survivor.partitions.map { partition in
             let (last, other) = try survivor.end(of: partition)
-            let completeUntil = survivor.wholeUntil[partition] ?? .zero
+            let completeUntil = survivor.completeUntil[partition] ?? .zero
             let applied = survivor.agreed?.ends[partition] ?? .zero
-            let committed = heard.first { $0.partition == partition }?.committed ?? .zero
+            let committed = groups.first { $0.partition == partition }?.committed ?? .zero
             return [
                 "partition": .string(partition.description),
                 "complete_until": .integer(Int64(completeUntil.milliseconds)),
@@ -182,7 +184,7 @@ package struct ClusterRecovery: Sendable {
                     Int64(
                         max(
                             committed.raw - min(committed.raw, last.raw),
-                            survivor.damaged[partition] ?? 0
+                            survivor.corruptCounts[partition] ?? 0
                         )
                     )
                 ),

@@ -13,42 +13,40 @@ import Primitives
 import RocksKeyValue
 import Platform
 
-/// Makes an empty data folder that of a cluster as a backup has it: of one node, which others may join. The next start
-/// folds the logs.
+/// The operation that restores a backup or snapshot into an empty data directory. The result is a
+/// single-node cluster that other nodes can join. The next start replays the logs.
 package struct RestoreCluster {
     let configuration: Configuration
     let mode: StoreMode
     let recoveryFile: String
-    /// A snapshot, or a folder with backups; nil for where the recovery file says they are.
-    let place: String?
-    /// Nil for all that is there.
-    let moment: String?
-    /// Brings back keys that were destroyed after this moment.
+    /// A snapshot file or a backup target. Nil uses the targets listed in the recovery file.
+    let location: String?
+    /// The point in time to restore. Nil restores everything.
+    let restorePoint: String?
+    /// A point in time. Keys that were destroyed after it are restored.
     var keysOf: String?
 
     package init(
         configuration: Configuration,
         mode: StoreMode,
         recoveryFile: String,
-        place: String?,
-        moment: String?,
+        location: String?,
+        restorePoint: String?,
         keysOf: String? = nil
     ) {
         self.configuration = configuration
         self.mode = mode
         self.recoveryFile = recoveryFile
-        self.place = place
-        self.moment = moment
+        self.location = location
+        self.restorePoint = restorePoint
         self.keysOf = keysOf
     }
 
-    // MARK: A restore that was cut off
-
-    // MARK: Restoring
+    // MARK: =
 
     package func run() throws {
         let recovery = try readKey()
-        guard let place = try place ?? newestTarget(of: recovery) else {
+        guard let location = try location ?? newestTarget(of: recovery) else {
             throw StartFailure(
                 "E-SNAPSHOT-READ",
                 "The recovery file \(recoveryFile) lists no target that contains a "
@@ -59,28 +57,29 @@ package struct RestoreCluster {
         }
         let result: AdminValue
         do {
-            result = try restore(from: place, with: recovery)
+            result = try restore(from: location, with: recovery)
         } catch let error as ArchiveError {
-            let code = if case .otherKey = error { "E-SNAPSHOT-KEY" } else { "E-SNAPSHOT-READ" }
+            let code = if case .wrongKey = error { "E-SNAPSHOT-KEY" } else { "E-SNAPSHOT-READ" }
             throw StartFailure(
                 ArchiveError.versionCode(of: error) ?? code,
-                "Nothing was restored from \(place): \(error)",
+                "Nothing was restored from \(location): \(error)",
                 exitStatus: 78
             )
         } catch let error as SystemFailure {
             throw StartFailure("E-SNAPSHOT-READ", "\(error)", exitStatus: 74)
         } catch { throw StartFailure(error) }
-        print(AdminReply.result(Self.note(place, in: result)).line)
+        print(AdminReply.result(Self.note(location, in: result)).line)
     }
 
-    /// The place with the latest moment: there may be backups from before an earlier restore.
+    /// Returns the target with the most recent data. Other targets may hold backups from before an
+    /// earlier restore.
     private func newestTarget(of recovery: RecoveryFile) throws -> String? {
         var newest: (place: String, state: SnapshotManifest)?
         for target in recovery.targets {
             let found: BackupManifest?
             do { found = try recovery.open(target).newestManifest(signedBy: recovery.signer) } catch
             {
-                // The latest moment may be there.
+                // The unreadable target might hold the most recent data.
                 throw StartFailure(
                     ArchiveError.versionCode(of: error) ?? "E-SNAPSHOT-READ",
                     "Cannot read the backup target \(target): \(error). To restore "
@@ -124,22 +123,22 @@ package struct RestoreCluster {
         return recovery
     }
 
-    /// Where it was restored from goes with the answer: a recovery file may name several.
-    private static func note(_ place: String, in result: AdminValue) -> AdminValue {
-        .object((result.object ?? []) + [.init("source", .string(place))])
+    /// Adds the source to the result, because a recovery file can list several targets.
+    private static func note(_ location: String, in result: AdminValue) -> AdminValue {
+        .object((result.object ?? []) + [.init("source", .string(location))])
     }
 
-    private func restore(from place: String, with recovery: RecoveryFile) throws -> AdminValue {
+    private func restore(from location: String, with recovery: RecoveryFile) throws -> AdminValue {
         var status = stat()
-        let isRemote = RecoveryFile.remote(of: place) != nil
-        guard isRemote || stat(place, &status) == 0 else {
-            throw ArchiveError.foreign(String(cString: strerror(errno)))
+        let isRemote = RecoveryFile.remote(of: location) != nil
+        guard isRemote || stat(location, &status) == 0 else {
+            throw ArchiveError.unrecognized(String(cString: strerror(errno)))
         }
         if isRemote || status.st_mode & S_IFMT == S_IFDIR {
             var reader = try BackupReader(
-                recovery.open(place),
-                with: recovery.opener,
-                at: try moment.map { try Self.time($0).adding(milliseconds: 999) },
+                recovery.open(location),
+                with: recovery.credentials,
+                at: try restorePoint.map { try Self.time($0).adding(milliseconds: 999) },
                 keysOf: try keysOf.map(Self.time)
             )
             return try restore(&reader)
@@ -153,15 +152,15 @@ package struct RestoreCluster {
                 exitStatus: 64
             )
         }
-        var reader = try SnapshotReader(place, with: recovery.opener)
+        var reader = try SnapshotReader(location, with: recovery.credentials)
         return try restore(&reader)
     }
 
-    private static func time(_ moment: String) throws -> WallTime {
-        guard let time = parseUTC(moment) else {
+    private static func time(_ restorePoint: String) throws -> WallTime {
+        guard let time = parseUTC(restorePoint) else {
             throw StartFailure(
                 "E-RESTORE-TIME",
-                "Invalid time \(moment). Specify a time in UTC, such as "
+                "Invalid time \(restorePoint). Specify a time in UTC, such as "
                     + "\(utc(WallTime.now)).",
                 exitStatus: 64
             )
@@ -169,18 +168,18 @@ package struct RestoreCluster {
         return time
     }
 
-    /// Up to which clock.
+    /// Returns the timestamp up to which to restore.
     private func end(of manifest: SnapshotManifest, isOver: Bool = false) throws -> HybridTimestamp
     {
-        guard let moment else { return manifest.clock }
-        let second = try Self.time(moment)
+        guard let restorePoint else { return manifest.clock }
+        let second = try Self.time(restorePoint)
         let end = HybridTimestamp(second.adding(milliseconds: 999), counter: .max)
         if isOver { return end }
         // Commands display the end of a backup rounded down to a second, so that second is valid.
         guard second <= manifest.clock.wallTime else {
             throw StartFailure(
                 "E-RESTORE-TIME",
-                "Cannot restore to \(moment), because the backup ends at "
+                "Cannot restore to \(restorePoint), because the backup ends at "
                     + "\(utc(manifest.clock)). Specify an earlier time, or omit --to.",
                 exitStatus: 64
             )
@@ -195,7 +194,7 @@ package struct RestoreCluster {
         let note = RestoreMarker.path(in: directory)
         let manifest = reader.manifest
         let end =
-            reader.isOver
+            reader.isSuperseded
             ? try min(end(of: manifest, isOver: true), manifest.clock) : try end(of: manifest)
         guard manifest.mode == mode.name else {
             throw StartFailure(
@@ -206,10 +205,10 @@ package struct RestoreCluster {
                 exitStatus: 78
             )
         }
-        try NodeFiles.claimFolder(directory)
+        try NodeFiles.claimDirectory(directory)
         if access(note, F_OK) == 0 {
             try clear(directory)
-        } else if try RecoveredFolder.hasData(in: directory) {
+        } else if try RecoveredDirectory.hasData(in: directory) {
             throw StartFailure(
                 "E-RESTORE-DATA",
                 """
@@ -224,28 +223,28 @@ package struct RestoreCluster {
         try TextFile.write("This directory contains an incomplete restore.\n", to: note)
         let written: RestoredLogs
         do {
-            written = try RestoredFolder(
+            written = try RestoredDirectory(
                 configuration: configuration,
                 mode: mode,
                 root: NodeFiles.rootKey(configuration)
             )
             .fill(from: &reader, until: end)
         } catch {
-            // The folder is as empty as it was.
+            // Leave the directory empty again.
             try clear(directory)
             try removeFile(note)
             throw error
         }
         let request = AdminRequest(command: "backup.restore", arguments: ["to": .string(utc(end))])
-        try DeferredActs(in: directory).add(offline: request)
+        try AuditSpool(in: directory).add(offline: request)
         try removeFile(note)
-        try NodeFiles.syncFolder(of: note)
-        if let trouble = written.record.trouble { writeError("Warning: \(trouble)") }
-        if let trouble = reader.trouble {
+        try NodeFiles.syncParentDirectory(of: note)
+        if let problem = written.audit.problem { writeError("Warning: \(problem)") }
+        if let problem = reader.readError {
             writeError(
                 """
                 Warning: part of the backup after the restore point is unreadable \
-                (\(trouble)). Sign-outs, account deactivations and password changes in that \
+                (\(problem)). Sign-outs, account deactivations and password changes in that \
                 part were not applied, so revoked credentials may be valid again. Review the \
                 accounts with `warbler user list`.
                 """
@@ -258,8 +257,8 @@ package struct RestoreCluster {
             "entries": .integer(Int64(written.records)),
             "excluded_until": end < manifest.clock
                 ? .integer(Int64(manifest.clock.milliseconds)) : .null,
-            "restored_keys": .array(written.comesBack.map { .string($0.raw) }),
-            "corrupt_files": .integer(Int64(written.filesDamaged)),
+            "restored_keys": .array(written.revivedOwners.map { .string($0.raw) }),
+            "corrupt_files": .integer(Int64(written.corruptFiles)),
         ]
     }
 
@@ -267,6 +266,6 @@ package struct RestoreCluster {
         let keys = directory + "/keys"
         try KeyRingFile(directory: keys).destroy()
         try ClusterRingFile(directory: keys).destroy()
-        try RecoveredFolder.removeData(in: directory)
+        try RecoveredDirectory.removeData(in: directory)
     }
 }

@@ -12,16 +12,16 @@ import Primitives
 import RocksKeyValue
 import Platform
 
-/// Writes what a backup says into the log of a new node, up to a moment.
+/// A writer that copies a backup into the logs of a new node, up to a point in time.
 ///
-/// What took access away after that moment is done again: an account that was closed stays closed, a device that was
-/// logged out stays out, and a password that was changed is not good any more. One-time keys may have been handed out
-/// meanwhile: their devices upload others.
+/// Revocations after that time are applied again: a deactivated account stays deactivated, a
+/// signed-out device stays signed out, and a replaced password stays invalid. One-time keys are
+/// voided because they may have been claimed since, and their devices upload new ones.
 struct RestoredLogs {
     private static let batchBytes = 4 << 20
-    /// The key partition has fewer records than this behind any that is restored.
-    private static let lostRecordsMax = 1 << 20
-    /// In one record of the key partition.
+    /// An upper bound on the key partition entries that can follow the last restored one.
+    private static let lostEntriesMax = 1 << 20
+    /// The maximum number of keys in one log entry.
     private static let keysMax = 128
 
     private let manifest: SnapshotManifest
@@ -32,23 +32,24 @@ struct RestoredLogs {
     private var keyLog: MessageLog?
     private var keys: [SnapshotKey] = []
     private var logs: [PartitionID: MessageLog] = [:]
-    /// What took access away behind the moment: the last of its kind for each account and device.
+    /// The revocations after the restore point: the last of each kind for each account and device.
     private var revocations: [PartitionID: [ByteString: Fact]] = [:]
-    /// Devices that published keys to be handed out, by their users.
+    /// The devices that published one-time keys, by user.
     private var devices: [PartitionID: [UserID: [DeviceID: OneTimeKeysVoided.Device]]] = [:]
     private var roles = RestoredRoles()
-    private var lists = RestoredLists()
+    private var ipRules = RestoredIPRules()
     private var backupTargets: Set<ByteString> = []
     private let end: HybridTimestamp
     private(set) var records: UInt64 = 0
-    /// Nil where all that is restored was agreed on.
+    /// The end of the committed entries, or nil if all restored entries were committed.
     var agreed: AgreedEnd?
-    /// Keys that had been destroyed, and what can be read again with them.
+    /// The IDs of destroyed keys that are restored. `revivedOwners` lists the users and rooms that
+    /// become readable again.
     var revived: Set<UInt64> = []
-    private(set) var comesBack: [ByteString] = []
-    /// Uploaded files that were not what was written.
-    var filesDamaged = 0
-    var record = RestoredRecord()
+    private(set) var revivedOwners: [ByteString] = []
+    /// The number of corrupt uploaded files.
+    var corruptFiles = 0
+    var audit = AuditRestoreState()
 
     init(
         _ manifest: SnapshotManifest,
@@ -57,38 +58,39 @@ struct RestoredLogs {
         under wrapper: WrapKey
     ) {
         var manifest = manifest
-        // What followed in the cluster as it was, or in another that went on from the same, gave out keys, too.
-        let chance = Entropy.bytes(4).reduce(0) { $0 << 8 | Int($1) } % Self.lostRecordsMax
+        // The original cluster, or another one restored from the same backup, may have allocated
+        // further key IDs.
+        let jitter = Entropy.bytes(4).reduce(0) { $0 << 8 | Int($1) } % Self.lostEntriesMax
         let floor = numbersFloor(
-            at: manifest.keyLogEnd.advanced(by: Self.lostRecordsMax + chance)
+            at: manifest.keyLogEnd.advanced(by: Self.lostEntriesMax + jitter)
         )
         manifest.nextKeyID = max(manifest.nextKeyID, floor + 1)
         self.manifest = manifest
         self.end = end
         self.store = store
         self.wrapper = wrapper
-        // The clock of this machine may be behind that of the cluster.
+        // This machine's clock may be behind the cluster's clock.
         let now = HybridTimestamp(WallTime.now)
         restoration = Restoration(
-            Incarnation(cluster: manifest.cluster, number: manifest.incarnation + 1),
+            Timeline(cluster: manifest.cluster, number: manifest.incarnation + 1),
             as: NodeID(manifest.lastNode.raw + 1),
             clock: max(now, HybridTimestamp(manifest.clock.raw + 1))
         )
     }
 
-    // MARK: Keys
+    // MARK: =
 
     mutating func take(_ more: [SnapshotKey]) throws {
         keys += more
         while keys.count > Self.keysMax {
-            try restate(Array(keys.prefix(Self.keysMax)), isLast: false)
+            try rewrap(Array(keys.prefix(Self.keysMax)), isLast: false)
             keys.removeFirst(Self.keysMax)
             if batch.byteSize > Self.batchBytes { try write() }
         }
     }
 
-    private mutating func restate(_ keys: [SnapshotKey], isLast: Bool) throws {
-        var fact = KeysRestated(
+    private mutating func rewrap(_ keys: [SnapshotKey], isLast: Bool) throws {
+        var fact = KeysRewrapped(
             epoch: wrapper.epoch.number,
             through: isLast ? manifest.nextKeyID - 1 : keys.last?.id ?? 0,
             isLast: isLast,
@@ -112,7 +114,7 @@ struct RestoredLogs {
                 with: wrapper.key,
                 nonce: Entropy.bytes(Cipher.nonceCount)
             )
-            fact.keys.append(KeysRestated.Key(id: key.id, wrapped: wrapped))
+            fact.keys.append(KeysRewrapped.Key(id: key.id, wrapped: wrapped))
         }
         var log =
             try keyLog
@@ -127,7 +129,7 @@ struct RestoredLogs {
         keyLog = log
     }
 
-    // MARK: Records
+    // MARK: Log entries
 
     private mutating func append(_ entries: ArraySlice<LogEntry>, to partition: PartitionID) throws
     {
@@ -138,15 +140,16 @@ struct RestoredLogs {
         records += UInt64(entries.count)
     }
 
-    /// Of the newest history, to its end: the audit partition's log, and what others owe it.
-    mutating func takeRecord(from entries: [LogEntry], of partition: PartitionID) throws {
-        for entry in entries { try record.owed.take(entry, of: partition) }
+    /// Copies the audit partition's log, and collects pending audit entries from other partitions.
+    /// It reads the newest timeline to its end.
+    mutating func takeAudit(from entries: [LogEntry], of partition: PartitionID) throws {
+        for entry in entries { try audit.pending.take(entry, of: partition) }
         if partition == .audit { try append(entries[...], to: partition) }
         if batch.byteSize > Self.batchBytes { try write() }
     }
 
     mutating func take(_ entries: [LogEntry], of partition: PartitionID) throws {
-        // Clocks never go back in a log.
+        // Timestamps never decrease within a log.
         let kept = entries.prefix { $0.clock <= end }
         try noteRoles(in: kept, of: partition)
         try append(kept, to: partition)
@@ -160,12 +163,12 @@ struct RestoredLogs {
         if batch.byteSize > Self.batchBytes { try write() }
     }
 
-    /// Records of what the cluster was after a restore that is undone.
+    /// Collects revocations from a later timeline, whose restore is being undone.
     mutating func noteLater(_ entries: [LogEntry], of partition: PartitionID) throws {
         try noteRevocations(in: entries[...], of: partition)
     }
 
-    /// Nothing is shipped from here before somebody says so again.
+    /// Collects the backup targets, which stay disabled until an administrator starts them again.
     private mutating func noteTargets(in entries: ArraySlice<LogEntry>) throws {
         for entry in entries {
             for case .backupPlanSet(let fact) in try entry.facts {
@@ -182,7 +185,7 @@ struct RestoredLogs {
         where partition == .control || EntryBody.firstKind(of: entry.body) == AccountCreated.kind {
             for fact in try entry.facts {
                 roles.keep(fact)
-                lists.note(fact, isKept: true)
+                ipRules.add(fact, isKept: true)
             }
         }
     }
@@ -191,8 +194,8 @@ struct RestoredLogs {
         in entries: ArraySlice<LogEntry>,
         of partition: PartitionID
     ) throws {
-        // Most records are messages, which nobody has to read for this. A dehydrated device takes the place of
-        // another one.
+        // Most entries are messages and need not be decoded. A dehydrated device replaces an
+        // earlier one.
         let kinds = [DeviceKeysUploaded.kind, DehydratedDeviceSet.kind, DevicesRemoved.kind]
         for entry in entries where entry.kind == .facts && !entry.isBlank {
             guard let kind = EntryBody.firstKind(of: entry.body), kinds.contains(kind) else {
@@ -212,9 +215,9 @@ struct RestoredLogs {
             for fact in try entry.facts {
                 switch fact {
                 case .accountCreated(let one) where revived.contains(one.keyID):
-                    comesBack.append(ByteString(one.userID))
+                    revivedOwners.append(ByteString(one.userID))
                 case .roomCreated(let one) where revived.contains(one.keyID):
-                    comesBack.append(ByteString(one.roomID))
+                    revivedOwners.append(ByteString(one.roomID))
                 default: break
                 }
             }
@@ -228,7 +231,7 @@ struct RestoredLogs {
         for entry in entries {
             for fact in try entry.facts {
                 switch fact {
-                case .accessListSet: lists.note(fact, isKept: false)
+                case .ipRulesChanged: ipRules.add(fact, isKept: false)
                 case .roleSet: roles.undo(fact)
                 case .accountDeactivated(let one):
                     revocations[partition, default: [:]]["a\(one.userID)"] = fact
@@ -254,7 +257,8 @@ struct RestoredLogs {
         }
     }
 
-    /// What was lost before, and what has no body any more, is an empty record here: it folds to the same.
+    /// Replaces a lost or compacted entry with an empty entry, which has the same effect when
+    /// applied.
     private static func withoutLosses(_ entry: LogEntry) -> LogEntry {
         guard entry.isBlank else { return entry }
         return LogEntry(term: entry.term, index: entry.index, clock: entry.clock, body: [])
@@ -271,13 +275,13 @@ struct RestoredLogs {
             )
         }
         let restored = ClusterRestored(
-            incarnation: manifest.incarnation + 1,
-            history: Entropy.bytes(8).reduce(0) { $0 << 8 | UInt64($1) } | 1,
+            timeline: manifest.incarnation + 1,
+            historyID: Entropy.bytes(8).reduce(0) { $0 << 8 | UInt64($1) } | 1,
             at: WallTime.now,
-            moment: (agreed?.moment ?? end).wallTime,
+            restorePoint: (agreed?.moment ?? end).wallTime,
             ends: logs.keys.sorted().map { partition in
-                // Nothing says how much of another history's record this one's had.
-                let isForeign = partition == .audit && record.isOfLaterHistory
+                // It is unknown how much of another timeline's audit log this timeline shared.
+                let isForeign = partition == .audit && audit.isOfLaterTimeline
                 let last = isForeign ? .zero : logs[partition]!.lastIndex
                 return .init(partition, min(agreed?.ends[partition] ?? last, last))
             }
@@ -293,21 +297,21 @@ struct RestoredLogs {
                 )
             }
             if partition == .control {
-                // They belong to the cluster as it was. Their numbers are not given out again.
+                // The old nodes belong to the previous cluster. Their IDs are not reused.
                 facts = (1...manifest.lastNode.raw).map {
                     .nodeChanged(
-                        NodeChanged(node: NodeID($0), standing: .erased, description: .unknown)
+                        NodeChanged(node: NodeID($0), state: .erased, description: .unknown)
                     )
                 }
                 facts.append(.clusterRestored(restored))
-                facts += roles.facts + lists.facts
+                facts += roles.facts + ipRules.facts
                 facts += backupTargets.sorted().map {
                     .backupPlanSet(BackupPlanSet(target: $0.raw, plan: nil))
                 }
             }
-            facts += try record.owed.settlement(in: partition)
+            facts += try audit.pending.settlementFacts(in: partition)
             if partition == .audit {
-                facts += record.lines(
+                facts += audit.entries(
                     of: restored,
                     isRecovery: agreed != nil,
                     keysRevived: revived.count
@@ -324,11 +328,11 @@ struct RestoredLogs {
         if let tail = keyLog?.tail { keyLog?.markDurable(tail) }
     }
 
-    mutating func finish() throws -> [MarkEntry] {
+    mutating func finish() throws -> [WatermarkEntry] {
         try endLogs()
-        try restate(keys, isLast: true)
+        try rewrap(keys, isLast: true)
         if let keyLog { restoration.finish(keyLog) }
         try store.write(batch, sync: false)
-        return restoration.marks
+        return restoration.watermarks
     }
 }

@@ -2,39 +2,41 @@ import Backups
 import Blobs
 import Encryption
 
-/// Uploaded files on their way back into a data folder. Those that no row names go by themselves later.
+/// A writer that restores uploaded files into a data directory. Unreferenced files are deleted
+/// later by the sweep.
 struct RestoredMedia: ~Copyable {
     private let path: String
-    private var folder: BlobFolder?
+    private var blobs: BlobDirectory?
     private var current: BlobCopy?
-    /// Files that were not what was written.
-    private(set) var damaged = 0
+    /// The number of corrupt files.
+    private(set) var corruptCount = 0
 
     init(_ directory: String) { path = directory + "/media" }
 
-    private mutating func made() throws -> BlobFolder {
-        let folder = try folder ?? BlobFolder(path)
-        self.folder = folder
-        return folder
+    private mutating func openDirectory() throws -> BlobDirectory {
+        let blobs = try blobs ?? BlobDirectory(path)
+        self.blobs = blobs
+        return blobs
     }
 
-    /// Takes the next piece of a file that stands among the records.
+    /// Appends the next chunk of a file that is embedded among the log entries.
     mutating func take(_ bytes: [UInt8], of name: Digest, isLast: Bool) throws {
-        if current == nil { current = try made().copy(name) }
+        if current == nil { current = try openDirectory().copy(name) }
         try current?.append(bytes)
         guard isLast else { return }
         do throws(BlobError) { try current?.finish() } catch {
-            guard error.cause == .damaged else { throw error }
-            damaged += 1
+            guard error.cause == .corrupt else { throw error }
+            corruptCount += 1
         }
         current = nil
     }
 
-    /// Copies those that lie apart from the records. Returns how many are damaged.
+    /// Copies the files that are stored separately from the log, and returns the number of corrupt
+    /// ones.
     mutating func copy<Source: RestoreSource & ~Copyable>(
         from source: borrowing Source,
-        _ told: (_ percent: Int) -> Void
+        _ progress: (_ percent: Int) -> Void
     ) throws -> Int {
-        try source.copyMedia(to: made(), told)
+        try source.copyMedia(to: openDirectory(), progress)
     }
 }

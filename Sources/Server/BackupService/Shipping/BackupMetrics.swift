@@ -3,7 +3,7 @@ import MultiRaft
 package import Observability
 import Primitives
 
-/// What an alarm needs to know of backups.
+/// The metrics for alerting on backups and restore drills.
 package struct BackupMetrics {
     let source: SnapshotSource
     let shipper: BackupShipper
@@ -19,7 +19,7 @@ package struct BackupMetrics {
         }
         family(.backupDrillTime, of: metrics) { Double($0.beganAt.milliseconds) / 1_000 }
         family(.backupDrillSeconds, of: metrics) { Double($0.milliseconds) / 1_000 }
-        family(.backupDrillSuccess, of: metrics) { $0.isGood ? 1 : 0 }
+        family(.backupDrillSuccess, of: metrics) { $0.succeeded ? 1 : 0 }
     }
 
     private func family(

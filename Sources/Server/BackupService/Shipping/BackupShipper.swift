@@ -10,62 +10,66 @@ import Projections
 import Synchronization
 import Platform
 
-/// Ships the log to every target that the cluster has, as long as this node leads the control plane (architecture 2.8).
-/// Chat never waits for it, and no target for another.
+/// A service that ships the log to every backup target while this node leads the control partition.
+/// Writes never wait for it, and no target waits for another.
 ///
-/// `@unchecked Sendable`: `timer` is written once by `start`, before anybody else has this object, and `targets` belongs
-/// to the queue.
+/// `@unchecked Sendable`: `start` writes `timer` once, before the object is shared, and `targets`
+/// is accessed only on the queue.
 package final class BackupShipper: @unchecked Sendable {
-    /// Between two looks for news.
+    /// The interval between checks for new entries.
     private static let pauseSeconds = 2
-    /// A target that hangs does not keep a node from stopping.
+    /// The longest wait in `stop`, so that a hung target cannot block shutdown.
     private static let stopSeconds = 5
-    /// Whoever ships says so with each look. Who hears nothing for so long says that nobody does.
-    private static let silenceMilliseconds: UInt64 = 15_000
+    /// The shipping node sends a report on every pass. After this long without one, a node reports
+    /// that no backup is running.
+    private static let reportTimeoutMilliseconds: UInt64 = 15_000
 
-    /// How the backups go on, as another node said last.
-    private struct Word {
-        /// Nil before any did.
+    /// The backup status that another node last reported.
+    private struct RemoteReport {
+        /// The reporting node, or nil before the first report.
         var node: NodeID?
-        var troubles: [ByteString: String] = [:]
-        var heardAt = MonotonicTime.now
+        var errors: [ByteString: String] = [:]
+        var receivedAt = MonotonicTime.now
     }
 
     private let source: SnapshotSource
-    private let partitions: @Sendable () -> [PartitionPicture]
+    private let partitions: @Sendable () -> [PartitionStatus]
     private let drills: BackupDrills
     private let retrySeconds: Int
-    private let tell: @Sendable (BackupTroubles) -> Void
+    private let broadcast: @Sendable (BackupErrors) -> Void
     private let logger: Logger
     private let queue = DispatchQueue(label: "wbl-backup")
     private var timer: (any DispatchSourceTimer)?
     private var targets: [ByteString: TargetShipper] = [:]
-    /// Those that were told to end, and may still be writing.
+    /// Shippers that were asked to stop and may still be writing.
     private var leaving: [ByteString: TargetShipper] = [:]
-    /// Of what this node ships.
-    private let troubles = Mutex<[ByteString: String]>([:])
-    /// Nil while this node ships.
-    private let word = Mutex<Word?>(Word())
-    private let looks = Mutex<Set<ByteString>>([])
+    /// The errors of the targets to which this node ships.
+    private let errors = Mutex<[ByteString: String]>([:])
+    /// The last report, or nil while this node ships.
+    private let report = Mutex<RemoteReport?>(RemoteReport())
+    private let activeProbes = Mutex<Set<ByteString>>([])
     private let erasures = Atomic(0)
-    /// Of what is shipped, on every node: any is asked how it stands.
-    package let ages = RecordAges()
+    /// The ages of log entries. Every node tracks them, because any node can be asked for the
+    /// backup status.
+    package let ages = LogEntryAgeTracker()
     private let work = DispatchGroup()
 
-    /// - Parameter tell: has all other nodes hear how the backups go on.
+    /// Creates the service.
+    ///
+    /// - Parameter broadcast: Sends the backup status to all other nodes.
     package init(
         _ source: SnapshotSource,
-        partitions: @escaping @Sendable () -> [PartitionPicture],
+        partitions: @escaping @Sendable () -> [PartitionStatus],
         drills: BackupDrills,
         retrySeconds: Int,
-        tell: @escaping @Sendable (BackupTroubles) -> Void,
+        broadcast: @escaping @Sendable (BackupErrors) -> Void,
         logger: Logger
     ) {
         self.source = source
         self.partitions = partitions
         self.drills = drills
         self.retrySeconds = retrySeconds
-        self.tell = tell
+        self.broadcast = broadcast
         self.logger = logger
     }
 
@@ -78,10 +82,10 @@ package final class BackupShipper: @unchecked Sendable {
         self.timer = timer
     }
 
-    /// There is something new to do. Where another node ships, that one sees it within two seconds.
+    /// Starts a pass immediately. If another node ships, it notices the change within two seconds.
     package func wake() { queue.async { [self] in pass() } }
 
-    /// Ships what was said last, too: nobody may be there to do so later.
+    /// Ships the remaining entries and stops, because no other node may be left to ship them.
     package func stop() {
         timer?.cancel()
         let end = DispatchTime.now() + .seconds(Self.stopSeconds)
@@ -89,81 +93,88 @@ package final class BackupShipper: @unchecked Sendable {
             queue.sync { pass(isLast: true) }
             _ = work.wait(timeout: end)
         }
-        queue.sync { leave(where: { _ in true }) }
+        queue.sync { stopShippers(where: { _ in true }) }
         _ = work.wait(timeout: .now() + .seconds(1))
     }
 
-    /// A key is gone for good: what is shipped from now on must not hold it.
+    /// Records that a key was erased, so that later shipments do not contain it.
     package func noteErasure() { erasures.add(1, ordering: .relaxed) }
 
-    /// Whether nobody looks at a target already: one that hangs shall not hold up more threads.
-    package func beginLook(at target: String) -> Bool {
-        looks.withLock { $0.insert(ByteString(target)).inserted }
+    /// Returns false if the target is already being queried, so that a hung target blocks only one
+    /// thread.
+    package func beginProbe(at target: String) -> Bool {
+        activeProbes.withLock { $0.insert(ByteString(target)).inserted }
     }
-    package func endLook(at target: String) { _ = looks.withLock { $0.remove(ByteString(target)) } }
+    package func endProbe(at target: String) {
+        _ = activeProbes.withLock { $0.remove(ByteString(target)) }
+    }
 
-    /// Those that this node ships to, and whether the backup goes on there.
+    /// The targets to which this node ships, and whether each is healthy.
     var shipped: [(target: String, isGood: Bool)] {
         let names = queue.sync { targets.keys.sorted() }
-        return troubles.withLock { troubles in names.map { ($0.raw, troubles[$0] == nil) } }
+        return errors.withLock { errors in names.map { ($0.raw, errors[$0] == nil) } }
     }
 
-    /// What keeps a backup from going on, whichever node ships it; nil where all is well.
-    package func trouble(of target: String) -> String? {
+    /// Returns the error that stalls the backup to a target, whichever node ships it, or nil if
+    /// there is none.
+    package func failure(of target: String) -> String? {
         let target = ByteString(target)
-        guard let word = word.withLock({ $0 }) else { return troubles.withLock { $0[target] } }
-        guard MonotonicTime.now < word.heardAt.adding(milliseconds: Self.silenceMilliseconds) else {
+        guard let report = report.withLock({ $0 }) else { return errors.withLock { $0[target] } }
+        guard
+            MonotonicTime.now
+                < report.receivedAt.adding(milliseconds: Self.reportTimeoutMilliseconds)
+        else {
             return "no node is running the backup, because partition 0 has no leader or this "
                 + "node cannot reach the leader; run `warbler cluster status`"
         }
-        return word.troubles[target].map { trouble in
-            word.node.map { "node \($0): \(trouble)" } ?? trouble
+        return report.errors[target].map { failure in
+            report.node.map { "node \($0): \(failure)" } ?? failure
         }
     }
 
-    package func hear(_ told: BackupTroubles, from node: NodeID) {
-        word.withLock { word in
-            // Who ships knows better than one that has just lost the lead.
-            if word != nil { word = Word(node: node, troubles: told.troubles) }
+    package func receive(_ message: BackupErrors, from node: NodeID) {
+        report.withLock { report in
+            // While this node ships, it ignores reports from a former leader.
+            if report != nil { report = RemoteReport(node: node, errors: message.errors) }
         }
     }
 
-    // MARK: On the queue
+    // MARK: =
 
-    private func leave(where isOver: (ByteString) -> Bool) {
-        for (name, target) in targets where isOver(name) {
+    private func stopShippers(where shouldStop: (ByteString) -> Bool) {
+        for (name, target) in targets where shouldStop(name) {
             target.end()
             leaving[name] = target
             targets[name] = nil
-            troubles.withLock { $0[name] = nil }
+            errors.withLock { $0[name] = nil }
         }
     }
 
     private func pass(isLast: Bool = false) {
-        ages.note(source.shippedEnds, now: .now)
+        ages.record(source.shippedEnds, now: .now)
         let seen = isLast ? source.node.partitions() : partitions()
         guard let control = seen.first(where: { $0.partition == .control }), control.isLeader else {
-            word.withLock { $0 = $0 ?? Word() }
-            return leave(where: { _ in true })
+            report.withLock { $0 = $0 ?? RemoteReport() }
+            return stopShippers(where: { _ in true })
         }
-        word.withLock { $0 = nil }
-        defer { tell(BackupTroubles(troubles.withLock { $0 })) }
+        report.withLock { $0 = nil }
+        defer { broadcast(BackupErrors(errors.withLock { $0 })) }
         let plans: [(target: String, plan: BackupPlan)]
         do { plans = try source.node.view().reader(.control).backupPlans() } catch {
-            return logger.record(
+            return logger.log(
                 .error,
                 "cannot read backup targets",
                 [.code: "E-BACKUP-TARGET", .reason: LogValue("\(error)")]
             )
         }
-        // Another node may have shipped since an earlier term.
-        leave { name in
+        // A shipper from an earlier term is stale, because another node may have shipped since.
+        stopShippers { name in
             !plans.contains {
                 ByteString($0.target) == name
                     && targets[name]?.isFor($0.plan, control.term.raw) == true
             }
         }
-        leaving = leaving.filter { $0.value.isAtWork }
+        leaving = leaving.filter { $0.value.isRunning }
         for (location, plan) in plans {
             let name = ByteString(location)
             guard leaving[name] == nil else { continue }
@@ -176,31 +187,31 @@ package final class BackupShipper: @unchecked Sendable {
                     term: control.term.raw,
                     retrySeconds: retrySeconds,
                     erasures: { [self] in erasures.load(ordering: .relaxed) },
-                    note: { [self] in note($0, of: name) }
+                    report: { [self] in setFailure($0, of: name) }
                 )
             targets[name] = target
             target.ship(seen, in: work)
         }
         guard !isLast else { return }
-        // What stands still has trouble enough.
-        let halted = troubles.withLock { $0 }
-        drills.look(at: plans.filter { halted[ByteString($0.target)] == nil })
+        // Stalled targets are not drilled.
+        let halted = errors.withLock { $0 }
+        drills.startIfDue(at: plans.filter { halted[ByteString($0.target)] == nil })
     }
 
-    /// What became of a target, nil for good.
-    private func note(_ trouble: String?, of target: ByteString) {
-        let before = troubles.withLock { troubles in
-            defer { troubles[target] = trouble }
-            return troubles[target]
+    /// Records the result of shipping to a target. Nil means success.
+    private func setFailure(_ failure: String?, of target: ByteString) {
+        let before = errors.withLock { errors in
+            defer { errors[target] = failure }
+            return errors[target]
         }
-        guard (before == nil) != (trouble == nil) else { return }
-        guard let trouble else {
-            return logger.record(.notice, "backup resumed", [.target: LogValue(target.raw)])
+        guard (before == nil) != (failure == nil) else { return }
+        guard let failure else {
+            return logger.log(.notice, "backup resumed", [.target: LogValue(target.raw)])
         }
-        logger.record(
+        logger.log(
             .error,
             "backup stalled; retrying",
-            [.code: "E-BACKUP-TARGET", .target: LogValue(target.raw), .reason: LogValue(trouble)]
+            [.code: "E-BACKUP-TARGET", .target: LogValue(target.raw), .reason: LogValue(failure)]
         )
     }
 }

@@ -8,99 +8,109 @@ import NodeRuntime
 import Primitives
 import Platform
 
-/// Has one target hold the uploaded files that the records there name. Of one target's queue.
+/// A shipper that makes one backup target hold the uploaded files that its log entries reference.
+/// It is used only on that target's queue.
 struct MediaShipper {
-    /// At a time: what people say does not wait for their pictures.
+    /// The time budget of one pass, so that media does not delay the backup of messages.
     private static let milliseconds: UInt64 = 10_000
-    /// What is damaged here, and on no other node any better, is tried again after this.
-    private static let damagedMilliseconds: UInt64 = 600_000
+    /// The delay before retrying a file that is corrupt here and could not be repaired from another
+    /// node.
+    private static let corruptRetryMilliseconds: UInt64 = 600_000
 
     private let source: SnapshotSource
-    /// Up to where each partition's notes were heeded; empty before the first look.
+    /// The index up to which each partition's blob changes have been processed. Empty before the
+    /// first pass.
     private var seen: [PartitionID: LogIndex] = [:]
-    private struct Owed {
+    private struct PendingBlob {
         let blob: Digest
         let since: WallTime
     }
 
-    /// Files that are to go there, the newest last.
-    private var owed: [Owed] = []
-    /// Files that are to go from there.
-    private var gone: [Digest] = []
-    /// Files that wait for a good copy, and until when.
-    private let damaged = Shared<[Digest: MonotonicTime]>([:])
+    /// The files to upload, newest last.
+    private var pending: [PendingBlob] = []
+    /// The files to delete from the target.
+    private var deleted: [Digest] = []
+    /// The files that need an intact copy, and the time at which to retry each.
+    private let corrupt = Shared<[Digest: MonotonicTime]>([:])
 
     init(_ source: SnapshotSource) { self.source = source }
 
-    /// Whether there is anything to do, but for what this node lacks.
-    var isBehind: Bool { !gone.isEmpty || owed.contains { isReady($0.blob) } }
+    /// Whether there is work to do, ignoring files that this node lacks.
+    var isBehind: Bool { !deleted.isEmpty || pending.contains { isReady($0.blob) } }
 
-    /// Files that the target is still to get. What no node has can be waited for by nobody.
+    /// The files that the target still lacks, excluding those that no node has.
     var waiting: BackupManifest.Files {
-        let waiting = owed.filter { source.keeper?.isLost($0.blob) != true }
+        let waiting = pending.filter { source.replicator?.isLost($0.blob) != true }
         return .init(waiting: waiting.count, since: waiting.map(\.since).min() ?? .zero)
     }
 
     private func isReady(_ blob: Digest) -> Bool {
         source.media.has(blob)
-            && damaged.withLock { $0[blob] ?? .zero } <= MonotonicTime.now
+            && corrupt.withLock { $0[blob] ?? .zero } <= MonotonicTime.now
     }
 
-    /// Ships what came, and removes what went, as far as there is time.
-    mutating func ship(to target: BackupTarget, _ goOn: () throws -> Void) throws {
-        var there: [Digest: Int]?
+    /// Uploads new files and removes deleted ones, within the time budget.
+    mutating func ship(to target: BackupTarget, _ checkNotStopped: () throws -> Void) throws {
+        var listing: [Digest: Int]?
         if seen.isEmpty {
             try target.prepareMedia()
-            there = try target.media()
+            listing = try target.media()
         }
-        try look(there)
+        try collectChanges(listing)
         let end = MonotonicTime.now.adding(milliseconds: Self.milliseconds)
-        while let blob = gone.last, MonotonicTime.now < end {
-            try goOn()
+        while let blob = deleted.last, MonotonicTime.now < end {
+            try checkNotStopped()
             try target.remove(blob)
-            gone.removeLast()
+            deleted.removeLast()
         }
-        // It may still be on its way from another node.
-        var lacking: [Owed] = []
-        while let next = owed.last, MonotonicTime.now < end {
-            try goOn()
+        // A missing file may still be arriving from another node.
+        var lacking: [PendingBlob] = []
+        while let next = pending.last, MonotonicTime.now < end {
+            try checkNotStopped()
             if try !isReady(next.blob) || !put(next.blob, to: target) { lacking.append(next) }
-            owed.removeLast()
+            pending.removeLast()
         }
-        owed = lacking + owed
+        pending = lacking + pending
     }
 
-    /// One file that cannot be read keeps nothing else from being shipped.
+    /// Uploads a file and returns whether that succeeded. An unreadable file does not block other
+    /// shipments.
     private func put(_ blob: Digest, to target: BackupTarget) throws -> Bool {
         do {
             try target.put(blob, from: source.media)
             return true
         } catch let error as BlobError {
-            // A disk that cannot read it is no better than one that has something else.
+            // A read error is treated like corruption.
             guard error.cause != .missing else { return false }
-            let later = MonotonicTime.now.adding(milliseconds: Self.damagedMilliseconds)
-            damaged.withLock { $0[blob] = later }
-            source.keeper?.mend(blob) { [damaged] isMended in
-                if isMended { damaged.withLock { $0[blob] = nil } }
+            let later = MonotonicTime.now.adding(milliseconds: Self.corruptRetryMilliseconds)
+            corrupt.withLock { $0[blob] = later }
+            source.replicator?.repair(blob) { [corrupt] isRepaired in
+                if isRepaired { corrupt.withLock { $0[blob] = nil } }
             }
             return false
         }
     }
 
-    /// - Parameter there: What the target has, at the first look.
-    private mutating func look(_ there: [Digest: Int]?) throws {
+    /// Queues new uploads and deletions.
+    ///
+    /// - Parameter listing: The target's files, on the first pass only.
+    private mutating func collectChanges(_ listing: [Digest: Int]?) throws {
         let now = WallTime.now
         for partition in source.node.map.all {
             let behind = seen[partition] ?? .zero
-            try source.node.readBlobNotes(of: partition, behind: behind) { notes, end in
-                for note in notes {
-                    guard let size = note.size else {
-                        owed.removeAll { $0.blob == note.blob }
-                        if there.map({ $0[note.blob] != nil }) ?? true { gone.append(note.blob) }
+            try source.node.readBlobChanges(of: partition, after: behind) { changes, end in
+                for change in changes {
+                    guard let size = change.size else {
+                        pending.removeAll { $0.blob == change.blob }
+                        if listing.map({ $0[change.blob] != nil }) ?? true {
+                            deleted.append(change.blob)
+                        }
                         continue
                     }
-                    let bytes = BlobFolder.fileSize(of: Int(clamping: size))
-                    if there?[note.blob] != bytes { owed.append(Owed(blob: note.blob, since: now)) }
+                    let bytes = BlobDirectory.fileSize(of: Int(clamping: size))
+                    if listing?[change.blob] != bytes {
+                        pending.append(PendingBlob(blob: change.blob, since: now))
+                    }
                 }
                 seen[partition] = end
                 return true

@@ -9,10 +9,10 @@ import Projections
 package import RocksKeyValue
 import Platform
 
-/// Who goes on with a backup must have what the cluster had that wrote it. A server may have lost some of that, or be an
-/// older copy of itself: then what lies there is worth more than what would take its place.
+/// The check that a server has everything in a backup before it continues that backup. If the
+/// server has lost data or was rolled back, the backup is more valuable than what would replace it.
 extension SnapshotSource {
-    /// When the last records were recorded that are there now.
+    /// Returns the timestamp of the last shipped entry of each partition.
     func clocks(
         of ends: [PartitionID: LogIndex],
         in cut: LogCut<RocksView>
@@ -24,15 +24,16 @@ extension SnapshotSource {
         return clocks
     }
 
-    /// Throws where something that was shipped is not here. Returns false where nobody can say so yet: this node has not
-    /// caught up.
+    /// Throws if the backup contains data that this node lacks. Returns false if the node has not
+    /// caught up enough to decide.
     package func checkProof(of newest: BackupManifest, in cut: LogCut<RocksView>) throws -> Bool {
-        // What a restore left out is told by the lineage, and new keys are waited for.
+        // The lineage accounts for data that a restore omitted, and missing new keys are awaited
+        // elsewhere.
         guard try newest.lineage == lineage(), try node.keys.nextKeyID() >= newest.state.nextKeyID
         else { return true }
-        let latest = newest.proof.clocks.values.max() ?? .zero
-        guard node.isAlone || cut.clock >= latest else { return false }
-        for (partition, clock) in newest.proof.clocks {
+        let latest = newest.writerSummary.clocks.values.max() ?? .zero
+        guard node.isSingleNode || cut.clock >= latest else { return false }
+        for (partition, clock) in newest.writerSummary.clocks {
             let last = newest.ends[partition] ?? .zero
             let own = try cut.knownClock(of: partition, at: last)
             guard try cut.end(of: partition).index >= last, own ?? clock == clock else {
@@ -45,11 +46,11 @@ extension SnapshotSource {
             }
         }
         let keys = try node.view().reader(.keys).countKeys(below: newest.state.nextKeyID)
-        guard keys >= newest.proof.keys else {
+        guard keys >= newest.writerSummary.keys else {
             throw CutFailure(
                 description:
                     "the backup contains keys that this server has lost "
-                    + "(\(newest.proof.keys - keys) in total). "
+                    + "(\(newest.writerSummary.keys - keys) in total). "
                     + Self.choice(until: newest)
             )
         }
@@ -64,13 +65,14 @@ extension SnapshotSource {
 }
 
 extension BackupManifest {
-    /// Takes the newest checkpoint among the records that it names, where there is one behind this index.
+    /// Stores the newest audit checkpoint among the manifest's entries after `searched`, if there
+    /// is one.
     mutating func noteCheckpoint(in cut: LogCut<RocksView>, behind searched: LogIndex) {
         var index = ends[.audit] ?? .zero
         while index > searched {
             index = index.previous
-            // What was damaged here since it was shipped holds up no backup.
-            let facts = try? cut.entries(of: .audit, behind: index, maxBytes: 1).first?.facts
+            // An entry that became corrupt locally after it was shipped must not stall the backup.
+            let facts = try? cut.entries(of: .audit, after: index, maxBytes: 1).first?.facts
             for case .checkpointSigned(let signed) in facts ?? [] {
                 checkpoint = signed.note
                 return

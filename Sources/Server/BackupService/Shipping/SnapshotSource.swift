@@ -13,40 +13,41 @@ package import Primitives
 import Projections
 package import RocksKeyValue
 
-/// A running node as what its logs and keys are written from.
+/// A reader of a running node's logs, keys and media, from which snapshots and backups are written.
 package struct SnapshotSource: Sendable {
     package let node: RocksNode
     let directory: String
-    /// Of a node that serves.
-    package var keeper: BlobKeeper?
+    /// The blob replicator, which exists only on a serving node.
+    package var replicator: BlobReplicator?
 
-    package init(node: RocksNode, directory: String, keeper: BlobKeeper? = nil) {
+    package init(node: RocksNode, directory: String, replicator: BlobReplicator? = nil) {
         self.node = node
         self.directory = directory
-        self.keeper = keeper
+        self.replicator = replicator
     }
 
     private static let chunkBytes = 1 << 20
-    static let keysTogether = 4_096
+    static let keyBatchSize = 4_096
 
     package var signer: BackupSigner { BackupSigner(node.serverSecret(.tokenMAC)) }
 
-    /// Opens the records that were shipped, which this node holds anyway, and no keys.
-    var opener: ArchiveOpener {
-        get throws { ArchiveOpener(.servers(recordsKey), signer: try signer.publicKey) }
+    /// An opener that decrypts shipped log entries, which this node holds anyway, but not keys.
+    var opener: ArchiveCredentials {
+        get throws { ArchiveCredentials(.servers(recordsKey), signer: try signer.publicKey) }
     }
 
     var recordsKey: SecretKey {
         Cipher.derive(from: node.serverSecret(.tokenMAC), for: .backupRecords)
     }
 
-    // MARK: Targets
+    // MARK: =
 
     private var accessKey: SecretKey {
         Cipher.derive(from: node.serverSecret(.tokenMAC), for: .backupCredentials)
     }
 
-    /// What opens a target, for the log: nobody but the servers reads it there.
+    /// Encrypts a target's credentials for storage in the log, so that only the cluster's nodes can
+    /// read them.
     package func seal(access: String) -> [UInt8] {
         guard !access.isEmpty else { return [] }
         let nonce = Entropy.bytes(Cipher.nonceCount)
@@ -68,13 +69,13 @@ package struct SnapshotSource: Sendable {
     var spool: String { directory + "/spool" }
 
     /// The uploaded files of this node.
-    var media: BlobFolder { BlobFolder(of: directory + "/media") }
+    var media: BlobDirectory { BlobDirectory(of: directory + "/media") }
 
     package func open(_ target: String, access: String) throws -> BackupTarget {
         guard let remote = RecoveryFile.remote(of: target) else {
-            return BackupTarget(FolderStorage(target))
+            return BackupTarget(DirectoryStorage(target))
         }
-        try makeFolder(spool)
+        try ensureDirectory(spool)
         return BackupTarget(
             RemoteStorage(
                 Rclone(section: access),
@@ -84,25 +85,25 @@ package struct SnapshotSource: Sendable {
         )
     }
 
-    /// The last record of each partition that backups ship, as far as it is applied here.
+    /// The last applied index of each partition that backups include.
     package var shippedEnds: [PartitionID: LogIndex] {
         let partitions = node.map.shipped
         return Dictionary(uniqueKeysWithValues: partitions.map { ($0, node.applied($0)) })
     }
 
-    /// When the log begins: every moment since can be restored.
+    /// Returns the timestamp of the first log entry. Any later point in time can be restored.
     package func beginning() throws -> HybridTimestamp {
         let view = node.logStore.view()
-        let log = try MessageLog.recover(.control, from: view, mark: nil).log
+        let log = try MessageLog.recover(.control, from: view, watermark: nil).log
         return try log.tail(at: log.firstIndex).clock
     }
 
-    /// How often this cluster was restored.
-    package func lineage() throws -> [BackupManifest.Restored] {
+    /// Returns the restores in this cluster's history.
+    package func lineage() throws -> [BackupManifest.RestorePoint] {
         try node.view().reader(.control).restorations().map { restored in
             .init(
-                history: restored.history,
-                moment: restored.moment,
+                history: restored.historyID,
+                moment: restored.restorePoint,
                 ends: Dictionary(
                     restored.ends.map { ($0.partition, $0.last) },
                     uniquingKeysWith: { $1 }
@@ -111,21 +112,22 @@ package struct SnapshotSource: Sendable {
         }
     }
 
-    // MARK: What is written
+    // MARK: Writing
 
-    /// Everything that anybody could be told by then is behind this clock. Keys that were made since do no harm.
+    /// Returns the manifest for a cut at `clock`, which covers everything that clients could have
+    /// seen by then. Including newer keys is harmless.
     package func manifest(at clock: HybridTimestamp) throws -> SnapshotManifest {
         let erasure = try node.keyErasure()
         guard erasure.begunAt == .zero || erasure.isComplete else {
-            // A new replica may not have all of them before that.
+            // A new replica may not have all keys until the erasure is complete.
             throw CutFailure(description: "Key erasure is in progress. Try again shortly.")
         }
-        return try describe(at: clock, history: node.history())
+        return try describe(at: clock, history: node.historyID())
     }
 
-    /// The same whatever is under way.
+    /// Returns the manifest without checking for an erasure in progress.
     func describe(at clock: HybridTimestamp, history: UInt64) throws -> SnapshotManifest {
-        let identity = try FolderIdentity.read(in: directory)
+        let identity = try DataDirectoryIdentity.read(in: directory)
         let known = try node.storedView().reader(.control).nodes().last?.id
         let incarnation = try node.storedIncarnation()
         return SnapshotManifest(
@@ -143,7 +145,7 @@ package struct SnapshotSource: Sendable {
         )
     }
 
-    /// Returns how many there were.
+    /// Writes the keys in a range of IDs and returns their number.
     @discardableResult
     package func writeKeys(_ ids: Range<UInt64>, into archive: inout ArchiveWriter) throws -> UInt64
     {
@@ -158,10 +160,10 @@ package struct SnapshotSource: Sendable {
         return count
     }
 
-    /// The first of these; nil where there is none.
+    /// Returns the first batch of keys in a range, or nil if there are none.
     func keys(_ ids: Range<UInt64>) throws -> [SnapshotKey]? {
         guard !ids.isEmpty else { return nil }
-        let rows = try node.view().reader(.keys).wrappedKeys(ids, limit: Self.keysTogether)
+        let rows = try node.view().reader(.keys).wrappedKeys(ids, limit: Self.keyBatchSize)
         return rows.isEmpty ? nil : try rows.map(open)
     }
 
@@ -181,26 +183,27 @@ package struct SnapshotSource: Sendable {
         )
     }
 
-    /// Writes the uploaded files that are named now. Returns how many this node lacks, or has damaged.
+    /// Writes the currently referenced uploaded files. Returns the number that are missing or
+    /// corrupt on this node.
     package func writeMedia(into archive: inout ArchiveWriter) throws -> Int {
-        var lacking = 0
+        var missing = 0
         for partition in node.map.all {
-            try node.readBlobNotes(of: partition) { notes, _ in
-                for note in notes where note.size != nil {
-                    guard let file = try? media.file(note.blob) else {
-                        lacking += 1
+            try node.readBlobChanges(of: partition) { changes, _ in
+                for change in changes where change.size != nil {
+                    guard let file = try? media.file(change.blob) else {
+                        missing += 1
                         continue
                     }
-                    guard (try? file.digest()) == note.blob else {
-                        keeper?.mend(note.blob) { _ in }
-                        lacking += 1
+                    guard (try? file.digest()) == change.blob else {
+                        replicator?.repair(change.blob) { _ in }
+                        missing += 1
                         continue
                     }
                     var offset = 0
                     while offset < file.count {
                         let bytes = try file.read(Self.chunkBytes, at: offset)
                         let isLast = bytes.isEmpty || offset + bytes.count == file.count
-                        let piece = SnapshotItem.blob(note.blob, isLast: isLast, bytes)
+                        let piece = SnapshotItem.blob(change.blob, isLast: isLast, bytes)
                         try archive.write(piece.encoded)
                         offset = isLast ? file.count : offset + bytes.count
                     }
@@ -208,17 +211,19 @@ package struct SnapshotSource: Sendable {
                 return true
             }
         }
-        return lacking
+        return missing
     }
 
+    /// The result of writing log entries to an archive.
     package struct Written {
         package var records: UInt64 = 0
-        /// The last record of each partition that is there now.
+        /// The last written index of each partition.
         var ends: [PartitionID: LogIndex]
-        var isWhole = true
+        var isComplete = true
     }
 
-    /// Writes the records up to the cut that follow `ends`, in order of partitions, until so many bytes are reached.
+    /// Writes the entries from after `ends` up to the cut, in partition order, until the archive
+    /// reaches `bytesMax`.
     package func write(
         _ cut: LogCut<RocksView>,
         behind ends: [PartitionID: LogIndex],
@@ -232,12 +237,12 @@ package struct SnapshotSource: Sendable {
                 let last = written.ends[partition] ?? .zero
                 let entries = try cut.entries(
                     of: partition,
-                    behind: last,
+                    after: last,
                     maxBytes: Self.chunkBytes
                 )
                 guard let end = entries.last?.index else { break }
                 guard archive.count < bytesMax else {
-                    written.isWhole = false
+                    written.isComplete = false
                     return written
                 }
                 try archive.write(SnapshotItem.records(partition, entries).encoded)

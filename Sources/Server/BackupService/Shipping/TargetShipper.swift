@@ -12,71 +12,77 @@ import RocksKeyValue
 import Synchronization
 import Platform
 
-/// Ships to one target, as long as this node leads the control plane in one term.
+/// A shipper for one backup target, valid for one term in which this node leads the control
+/// partition.
 ///
-/// `@unchecked Sendable`: what varies belongs to the queue, but for the two flags.
+/// `@unchecked Sendable`: apart from the two atomic flags, mutable state is accessed only on the
+/// queue.
 final class TargetShipper: @unchecked Sendable {
-    /// Without news, a manifest says that there was none.
+    /// The interval at which a manifest is written even if nothing has changed.
     private static let idleMilliseconds: UInt64 = 300_000
-    /// What this node waits for comes by itself, as a rule. Only what takes longer is told.
-    private static let patienceMilliseconds: UInt64 = 10_000
-    /// While much is shipped, what counts is told so often.
+    /// Waits usually end on their own, so only those longer than this are reported.
+    private static let waitReportMilliseconds: UInt64 = 10_000
+    /// The interval between manifests during a large shipment, in milliseconds.
     private static let manifestPause: UInt64 = 10_000
     private static let objectBytes = 32 << 20
-    /// So many small objects are shipped again as a large one.
+    /// The number of small objects at which they are merged into a large one.
     private static let smallMax: UInt64 = 1_800
-    /// More records than this make an object that is large by itself.
-    private static let largeRecords: UInt64 = 20_000
-    /// All keys are written anew when some were destroyed, and no more often than this.
+    /// The number of entries above which they are written directly as a large object.
+    private static let largeEntryCount: UInt64 = 20_000
+    /// The minimum interval, in milliseconds, between rewrites of all keys after key destructions.
     private static let basePause: UInt64 = 60_000
-    /// A key that was destroyed is in a target for a week at most.
-    private static let keysKept: UInt64 = 7 * 24 * 3_600_000
-    /// Whoever restores meanwhile may still read small objects that were merged.
-    private static let smallKept: UInt64 = 2 * 24 * 3_600_000
+    /// The time for which replaced keys stay in the target: one week, in milliseconds.
+    private static let keyRetention: UInt64 = 7 * 24 * 3_600_000
+    /// The time for which merged small objects are kept, because a running restore may still read
+    /// them.
+    private static let smallObjectRetention: UInt64 = 2 * 24 * 3_600_000
 
-    private static let removedTogether = 50
+    private static let deleteBatchSize = 50
 
-    /// Somebody else ships from here on.
-    private struct IsOver: Error {}
+    /// The error that ends shipping when another shipper takes over.
+    private struct Stopped: Error {}
 
-    /// What was shipped so far holds. More goes there once something has come about in the cluster.
-    private struct Waits: Error {
+    /// The error that pauses shipping until the cluster makes progress. The data shipped so far
+    /// remains valid.
+    private struct NotReady: Error {
         let reason: String
         init(_ reason: String) { self.reason = reason }
     }
 
     private let source: SnapshotSource
     private let name: String
-    /// Opened by the queue.
+    /// The target, which is opened on the queue.
     private var opened: BackupTarget?
     private let plan: BackupPlan
-    /// Of the control plane's leader.
+    /// The term of the control partition's leader.
     private let raftTerm: UInt64
-    /// The same, and before it which of those that shipped there this cluster is.
+    /// The Raft term, prefixed with the era that distinguishes the timelines that have shipped to
+    /// this target.
     private var term: UInt64
     /// The delay before a target that failed is retried.
     private let retryMilliseconds: UInt64
     private let erasures: @Sendable () -> Int
-    private let note: @Sendable (String?) -> Void
+    private let report: @Sendable (String?) -> Void
     private let queue: DispatchQueue
     private let isBusy = Atomic(false)
-    private let isOver = Atomic(false)
+    private let isStopped = Atomic(false)
 
     private var newest: BackupManifest?
     private var retryAt = MonotonicTime.zero
-    /// Since when it has waited for anything.
+    /// The time at which the current wait began.
     private var waitsSince: MonotonicTime?
-    /// How many times keys had been destroyed when all of them were written last.
-    private var based: Int?
-    /// No manifest names what was shipped last.
-    private var isUntold = false
-    /// When the last manifest was written.
-    private var toldAt = MonotonicTime.zero
-    /// Objects that are to go.
-    private var doomed: [(BackupTarget.Kind, UInt64)] = []
-    /// When that was done because some were.
+    /// The erasure count at the time when all keys were last written.
+    private var erasuresAtBase: Int?
+    /// Whether objects have been shipped that no manifest lists yet.
+    private var needsManifest = false
+    /// The time at which the last manifest was written.
+    private var manifestWrittenAt = MonotonicTime.zero
+    /// The objects to delete.
+    private var pendingDeletions: [(BackupTarget.Kind, UInt64)] = []
+    /// The time at which all keys were last rewritten because of an erasure.
     private var erasedAt: MonotonicTime?
-    /// What an earlier incarnation shipped counts until this one's is there.
+    /// Whether a new timeline is being shipped. The previous timeline's backup stays valid until
+    /// that is complete.
     private var isBranching = false
     private var media: MediaShipper
 
@@ -87,7 +93,7 @@ final class TargetShipper: @unchecked Sendable {
         term: UInt64,
         retrySeconds: Int,
         erasures: @escaping @Sendable () -> Int,
-        note: @escaping @Sendable (String?) -> Void
+        report: @escaping @Sendable (String?) -> Void
     ) {
         self.source = source
         media = MediaShipper(source)
@@ -96,7 +102,7 @@ final class TargetShipper: @unchecked Sendable {
         self.term = BackupManifest.firstTerm(of: 1) | term
         retryMilliseconds = UInt64(retrySeconds) * 1_000
         self.erasures = erasures
-        self.note = note
+        self.report = report
         name = target
         queue = DispatchQueue(label: "wbl-backup-target", qos: .utility)
     }
@@ -105,12 +111,12 @@ final class TargetShipper: @unchecked Sendable {
         self.plan == plan && raftTerm == term
     }
 
-    var isAtWork: Bool { isBusy.load(ordering: .acquiring) }
+    var isRunning: Bool { isBusy.load(ordering: .acquiring) }
 
-    func end() { isOver.store(true, ordering: .relaxed) }
+    func end() { isStopped.store(true, ordering: .relaxed) }
 
-    /// Ships what is new, unless it is still at it.
-    func ship(_ seen: [PartitionPicture], in work: DispatchGroup) {
+    /// Ships new data, unless a shipment is already running.
+    func ship(_ seen: [PartitionStatus], in work: DispatchGroup) {
         guard !isBusy.exchange(true, ordering: .acquiring) else { return }
         queue.async(group: work) { [self] in
             defer { isBusy.store(false, ordering: .releasing) }
@@ -118,145 +124,159 @@ final class TargetShipper: @unchecked Sendable {
             do {
                 try ship(seen)
                 waitsSince = nil
-                note(nil)
-            } catch is IsOver {
+                report(nil)
+            } catch is Stopped {
                 return
-            } catch let wait as Waits {
+            } catch let wait as NotReady {
                 let since = waitsSince ?? MonotonicTime.now
                 waitsSince = since
                 let isLong =
-                    since.adding(milliseconds: Self.patienceMilliseconds) <= MonotonicTime.now
-                if isLong, !isOver.load(ordering: .relaxed) { note(wait.reason) }
+                    since.adding(milliseconds: Self.waitReportMilliseconds) <= MonotonicTime.now
+                if isLong, !isStopped.load(ordering: .relaxed) { report(wait.reason) }
             } catch {
-                // It is read anew: the last write may have got through.
-                (newest, based, isBranching, isUntold) = (nil, nil, false, false)
+                // Read the target again, because the last write may have succeeded.
+                (newest, erasuresAtBase, isBranching, needsManifest) = (nil, nil, false, false)
                 media = MediaShipper(source)
                 waitsSince = nil
                 retryAt = MonotonicTime.now.adding(milliseconds: retryMilliseconds)
-                if !isOver.load(ordering: .relaxed) { note("\(error)") }
+                if !isStopped.load(ordering: .relaxed) { report("\(error)") }
             }
         }
     }
 
-    private func goOn() throws {
-        if isOver.load(ordering: .relaxed) { throw IsOver() }
+    private func checkNotStopped() throws {
+        if isStopped.load(ordering: .relaxed) { throw Stopped() }
     }
 
-    private func ship(_ seen: [PartitionPicture]) throws {
+    private func ship(_ seen: [PartitionStatus]) throws {
         let recipient = try RecoveryRecipient(plan.recipient)
-        let folder = try opened ?? source.open(name, by: plan)
-        opened = folder
-        try folder.check(id: plan.id)
+        let destination = try opened ?? source.open(name, by: plan)
+        opened = destination
+        try destination.check(id: plan.id)
         if newest == nil {
-            try folder.storage.removeLeftovers(in: BackupTarget.Kind.allCases.map(\.rawValue))
-            newest = try takeUp(folder, for: recipient)
+            try destination.storage.removeLeftovers(in: BackupTarget.Kind.allCases.map(\.rawValue))
+            newest = try resume(destination, for: recipient)
         }
         while true {
-            try goOn()
+            try checkNotStopped()
             let now = WallTime.now
-            // Before the keys are read: what is destroyed meanwhile is told by the next look.
+            // Read the count before the keys, so that the next pass detects a concurrent erasure.
             let erasures = self.erasures()
             let mayWriteAll =
                 erasedAt.map { $0.adding(milliseconds: Self.basePause) < MonotonicTime.now } ?? true
-            let wantsBase = based.map { $0 != erasures && mayWriteAll } ?? true
-            let isIdle = seen.allSatisfy { picture in
-                picture.partition == .keys
-                    || picture.applied <= newest?.ends[picture.partition] ?? .zero
+            let wantsBase = erasuresAtBase.map { $0 != erasures && mayWriteAll } ?? true
+            let isIdle = seen.allSatisfy { status in
+                status.partition == .keys
+                    || status.applied <= newest?.ends[status.partition] ?? .zero
             }
             let isFresh =
                 newest.map { $0.writtenAt.adding(milliseconds: Self.idleMilliseconds) > now }
                 ?? false
-            guard !isIdle || !isFresh || wantsBase || isUntold || media.isBehind else { return }
-            guard let cut = try source.node.cutClosedLogs() else { throw waitsForTime() }
-            // Before anything takes the place of what lies there.
-            if based == nil, let newest {
-                guard try source.checkProof(of: newest, in: cut) else { throw waitsForTime() }
+            guard !isIdle || !isFresh || wantsBase || needsManifest || media.isBehind else {
+                return
+            }
+            guard let cut = try source.node.cutClosedLogs() else { throw closedTimestampPending() }
+            // Verify this before replacing anything in the target.
+            if erasuresAtBase == nil, let newest {
+                guard try source.checkProof(of: newest, in: cut) else {
+                    throw closedTimestampPending()
+                }
             }
             let last = newest?.state.clock
-            // Before a manifest says that the records are there which name them.
-            try media.ship(to: folder) { try goOn() }
+            // Ship media before a manifest lists the entries that reference it.
+            try media.ship(to: destination) { try checkNotStopped() }
             var next: BackupManifest
             do { next = try manifest(of: cut, for: recipient, at: now) } catch let missing
                 as CutFailure
-            { throw Waits(missing.description) }
+            { throw NotReady(missing.description) }
             next.files = media.waiting
-            try shipKeys(all: wantsBase, to: folder, recipient, &next)
-            // Who has just begun to lead tidies up after the one before.
-            if next.log.count >= Self.smallMax || based == nil {
-                try merge(cut, to: folder, recipient, &next)
+            try shipKeys(all: wantsBase, to: destination, recipient, &next)
+            // A new leader also merges its predecessor's small objects.
+            if next.log.count >= Self.smallMax || erasuresAtBase == nil {
+                try merge(cut, to: destination, recipient, &next)
             }
             let searched = next.checkpoint.isEmpty ? nil : next.ends[.audit]
-            let isWhole = try shipLog(cut, to: folder, recipient, &next)
+            let isComplete = try shipLog(cut, to: destination, recipient, &next)
             next.noteCheckpoint(in: cut, behind: searched ?? .zero)
-            // What is there only in part is there up to where it was whole before.
+            // After a partial shipment, the backup is complete only up to the previous time.
             let before = isBranching ? .zero : newest?.state.clock ?? .zero
-            next.state.clock = isWhole ? max(next.state.clock, before) : before
-            // While much is shipped, the next object is sealed as this one travels: a manifest would wait for it.
+            next.state.clock = isComplete ? max(next.state.clock, before) : before
+            // During a large shipment, the next object is encrypted while this one uploads. Writing
+            // a manifest would wait for the upload.
             guard
-                isWhole
+                isComplete
                     || !isBranching
-                        && toldAt.adding(milliseconds: Self.manifestPause) < MonotonicTime.now
+                        && manifestWrittenAt.adding(milliseconds: Self.manifestPause)
+                            < MonotonicTime.now
             else {
-                (newest, isUntold) = (next, true)
+                (newest, needsManifest) = (next, true)
                 if wantsBase { noteBase(erasures) }
                 continue
             }
-            doomed += expire(&next)
-            next.proof.clocks = try source.clocks(of: next.ends, in: cut)
-            try folder.check(id: plan.id)
-            try goOn()
-            try folder.write(next, signedBy: source.signer)
-            (newest, isBranching, isUntold, toldAt) = (next, false, false, MonotonicTime.now)
+            pendingDeletions += expire(&next)
+            next.writerSummary.clocks = try source.clocks(of: next.ends, in: cut)
+            try destination.check(id: plan.id)
+            try checkNotStopped()
+            try destination.write(next, signedBy: source.signer)
+            (newest, isBranching, needsManifest, manifestWrittenAt) = (
+                next, false, false, MonotonicTime.now
+            )
             if wantsBase { noteBase(erasures) }
-            // Nothing names them any more. A few at a time: what is new does not wait for it.
-            if let (kind, below) = doomed.first {
-                let isDone = try folder.remove(kind, below: below, countMax: Self.removedTogether)
-                if isDone { doomed.removeFirst() }
+            // No manifest references these objects now. Delete a few at a time, so that new data is
+            // not delayed.
+            if let (kind, below) = pendingDeletions.first {
+                let isDone = try destination.remove(
+                    kind,
+                    below: below,
+                    countMax: Self.deleteBatchSize
+                )
+                if isDone { pendingDeletions.removeFirst() }
             }
-            guard !isWhole else {
-                let isBehind = seen.contains { picture in
-                    picture.partition != .keys
-                        && picture.applied > next.ends[picture.partition] ?? .zero
+            guard !isComplete else {
+                let isBehind = seen.contains { status in
+                    status.partition != .keys
+                        && status.applied > next.ends[status.partition] ?? .zero
                 }
-                // While people talk there is always more. But time must go on.
+                // A busy server always has more entries, but the cut's timestamp must advance.
                 guard isBehind, cut.clock == last else { return }
-                throw waitsForTime()
+                throw closedTimestampPending()
             }
         }
     }
 
-    /// This node cannot say that it has everything up to now: one partition is enough to hold up all.
-    private func waitsForTime() -> Waits {
+    /// Returns the reason why this node cannot confirm that it is up to date. One lagging partition
+    /// delays all of them.
+    private func closedTimestampPending() -> NotReady {
         let node = source.node
-        let closed = node.map.groups.map { ($0, node.closed($0)) }
+        let closed = node.map.groups.map { ($0, node.closedTimestamp($0)) }
         let last = closed.min { $0.1 < $1.1 }
         let partition = "partition \(last?.0 ?? .control)"
-        guard let moment = last?.1, moment > .zero else {
-            return Waits("this node has not yet confirmed that \(partition) is up to date")
+        guard let closedAt = last?.1, closedAt > .zero else {
+            return NotReady("this node has not yet confirmed that \(partition) is up to date")
         }
-        return Waits(
-            "this node has confirmed \(partition) only up to \(utc(moment))"
+        return NotReady(
+            "this node has confirmed \(partition) only up to \(utc(closedAt))"
         )
     }
 
-    /// All keys were written anew.
+    /// Records that all keys were rewritten.
     private func noteBase(_ erasures: Int) {
-        if based != nil { erasedAt = MonotonicTime.now }
-        based = erasures
+        if erasuresAtBase != nil { erasedAt = MonotonicTime.now }
+        erasuresAtBase = erasures
     }
 
-    /// What an earlier leader shipped there. Nil for a new target.
-    private func takeUp(
-        _ folder: BackupTarget,
+    /// Returns the manifest that an earlier leader shipped, or nil for a new target.
+    private func resume(
+        _ destination: BackupTarget,
         for recipient: RecoveryRecipient
     ) throws -> BackupManifest? {
-        let found = try folder.newestManifest(signedBy: source.signer.publicKey)
+        let found = try destination.newestManifest(signedBy: source.signer.publicKey)
         guard let newest = found else { return nil }
         let lineage = try source.lineage()
         guard newest.state.cluster == source.node.incarnation.cluster,
             BackupManifest.common(lineage, newest.lineage) != nil
         else {
-            throw ArchiveError.foreign(
+            throw ArchiveError.unrecognized(
                 "the target is now used by another cluster, such as one that was "
                     + "restored from it; choose an empty directory"
             )
@@ -264,12 +284,12 @@ final class TargetShipper: @unchecked Sendable {
         let era = newest.era + (lineage == newest.lineage ? 0 : 1)
         term = BackupManifest.firstTerm(of: era) | raftTerm
         guard newest.recipient == recipient.fingerprint else {
-            throw ArchiveError.otherKey(wanted: newest.recipient.description)
+            throw ArchiveError.wrongKey(wanted: newest.recipient.description)
         }
-        // What an earlier leader was about to remove.
+        // Resume the deletions that an earlier leader may not have finished.
         let keys = newest.replacedKeys.first?.chain ?? newest.keys
         let log = newest.replacedLog.first?.chain ?? newest.log
-        doomed = [(.keys, keys.first), (.log, log.first)]
+        pendingDeletions = [(.keys, keys.first), (.log, log.first)]
         return newest
     }
 
@@ -300,7 +320,7 @@ final class TargetShipper: @unchecked Sendable {
         next.replacedKeys = newest.replacedKeys
         next.replacedLog = newest.replacedLog
         next.branches = newest.branches
-        next.proof = newest.proof
+        next.writerSummary = newest.writerSummary
         next.checkpoint = newest.checkpoint
         if !isOwn {
             let restored = try source.node.view().reader(.control).restorations().last
@@ -313,11 +333,11 @@ final class TargetShipper: @unchecked Sendable {
         return next
     }
 
-    /// Keys that came since; or all of them, which take the place of those that lie there: what was destroyed since is
-    /// not among them.
+    /// Ships the new keys or, if `all` is true, a complete set that replaces the previous one and
+    /// omits destroyed keys.
     private func shipKeys(
         all: Bool,
-        to folder: BackupTarget,
+        to destination: BackupTarget,
         _ recipient: RecoveryRecipient,
         _ next: inout BackupManifest
     ) throws {
@@ -326,10 +346,10 @@ final class TargetShipper: @unchecked Sendable {
             next.replacedKeys.append(.init(next.keys, at: next.writtenAt))
             next.keys = .init(from: next.keys.last + 1)
         }
-        if all { next.proof.keys = 0 }
+        if all { next.writerSummary.keys = 0 }
         guard first < next.state.nextKeyID else { return }
         let name = BackupTarget.object(.keys, next.keys.last + 1, term: term)
-        let (count, digest) = try folder.storage.put(name) { path in
+        let (count, digest) = try destination.storage.put(name) { path in
             var archive = try ArchiveWriter(
                 path,
                 as: name,
@@ -340,27 +360,28 @@ final class TargetShipper: @unchecked Sendable {
             let end = SnapshotItem.end(records: 0, clock: .zero)
             return (count, try archive.finish(end.encoded))
         }
-        next.proof.keys += count
+        next.writerSummary.keys += count
         next.keys.add(digest, term: term)
     }
 
-    /// Writes what is in small objects into a large one, from this node's own log.
+    /// Rewrites the contents of the small objects as large objects, using this node's own log.
     private func merge(
         _ cut: LogCut<RocksView>,
-        to folder: BackupTarget,
+        to destination: BackupTarget,
         _ recipient: RecoveryRecipient,
         _ next: inout BackupManifest
     ) throws {
-        // This node may still lack what the leader before it has shipped.
+        // This node may not have all entries that the previous leader shipped.
         guard next.log.count > 0, cut.reaches(next.ends) else { return }
-        // What was shipped is there up to the moment that the last manifest names.
+        // The shipped data is complete up to the time in the last manifest.
         let shipped = cut.ending(at: next.ends, clock: newest?.state.clock ?? .zero)
-        // What this node has lost is in the small objects: they stay.
-        guard !shipped.hasLosses(behind: next.mergedEnds) else { return }
+        // Keep the small objects if they contain entries that this node has lost.
+        guard !shipped.hasLosses(after: next.mergedEnds) else { return }
         var (merged, ends) = (next.merged, next.mergedEnds)
         do {
-            while shipped.hasNews(behind: ends) {
-                ends = try write(shipped, behind: ends, .merged, folder, recipient, &merged).ends
+            while shipped.hasEntries(after: ends) {
+                ends = try write(shipped, behind: ends, .merged, destination, recipient, &merged)
+                    .ends
             }
         } catch is LogError { return }
         (next.merged, next.mergedEnds) = (merged, ends)
@@ -368,42 +389,42 @@ final class TargetShipper: @unchecked Sendable {
         next.log = .init(from: next.log.last + 1)
     }
 
-    /// Returns whether everything up to the cut is there now.
+    /// Ships log entries and returns whether the target now has everything up to the cut.
     private func shipLog(
         _ cut: LogCut<RocksView>,
-        to folder: BackupTarget,
+        to destination: BackupTarget,
         _ recipient: RecoveryRecipient,
         _ next: inout BackupManifest
     ) throws -> Bool {
-        guard cut.hasNews(behind: next.ends) else { return true }
+        guard cut.hasEntries(after: next.ends) else { return true }
         let shipped = next.ends.values.reduce(0) { $0 + $1.raw }
-        guard next.log.count > 0 || cut.records < shipped + Self.largeRecords else {
+        guard next.log.count > 0 || cut.entryCount < shipped + Self.largeEntryCount else {
             let written = try write(
                 cut,
                 behind: next.ends,
                 .merged,
-                folder,
+                destination,
                 recipient,
                 &next.merged
             )
             (next.ends, next.mergedEnds) = (written.ends, written.ends)
-            return written.isWhole
+            return written.isComplete
         }
-        let written = try write(cut, behind: next.ends, .log, folder, recipient, &next.log)
+        let written = try write(cut, behind: next.ends, .log, destination, recipient, &next.log)
         next.ends = written.ends
-        return written.isWhole
+        return written.isComplete
     }
 
     private func write(
         _ cut: LogCut<RocksView>,
         behind ends: [PartitionID: LogIndex],
         _ kind: BackupTarget.Kind,
-        _ folder: BackupTarget,
+        _ destination: BackupTarget,
         _ recipient: RecoveryRecipient,
         _ chain: inout BackupManifest.Chain
     ) throws -> SnapshotSource.Written {
         let name = BackupTarget.object(kind, chain.last + 1, term: term)
-        let (written, digest) = try folder.storage.put(name) { path in
+        let (written, digest) = try destination.storage.put(name) { path in
             var archive = try ArchiveWriter(
                 path,
                 as: name,
@@ -416,10 +437,10 @@ final class TargetShipper: @unchecked Sendable {
                 behind: ends,
                 into: &archive,
                 bytesMax: Self.objectBytes
-            ) { _ in try goOn() }
+            ) { _ in try checkNotStopped() }
             let end = SnapshotItem.end(
                 records: written.records,
-                clock: written.isWhole ? cut.clock : .zero
+                clock: written.isComplete ? cut.clock : .zero
             )
             return (written, try archive.finish(end.encoded))
         }
@@ -427,7 +448,8 @@ final class TargetShipper: @unchecked Sendable {
         return written
     }
 
-    /// What was replaced long enough ago, and is to go once the manifest says so.
+    /// Removes expired replaced objects from the manifest and returns them, for deletion once the
+    /// manifest is written.
     private func expire(_ next: inout BackupManifest) -> [(BackupTarget.Kind, UInt64)] {
         func take(_ replaced: inout [BackupManifest.Replaced], _ kept: UInt64) -> UInt64? {
             let old = replaced.prefix { $0.at.adding(milliseconds: kept) <= next.writtenAt }
@@ -436,7 +458,7 @@ final class TargetShipper: @unchecked Sendable {
         }
         var (keys, log) = (next.replacedKeys, next.replacedLog)
         let expired: [(BackupTarget.Kind, UInt64?)] = [
-            (.keys, take(&keys, Self.keysKept)), (.log, take(&log, Self.smallKept)),
+            (.keys, take(&keys, Self.keyRetention)), (.log, take(&log, Self.smallObjectRetention)),
         ]
         (next.replacedKeys, next.replacedLog) = (keys, log)
         return expired.compactMap { kind, below in below.map { (kind, $0) } }

@@ -1,35 +1,39 @@
 import KeyFiles
 
-/// Where a target's files are. Names have one folder in front, and each file is there whole or not at all.
+/// A file store that holds a backup target. Names have at most one directory component, and files
+/// are written atomically.
 package protocol BackupStorage: Sendable {
-    /// Makes the folders where they have to be made.
-    func prepare(_ folders: [String]) throws
+    /// Creates the directories, if the store requires them.
+    func prepare(_ directories: [String]) throws
     func write(_ bytes: [UInt8], as name: String) throws
-    /// Nil where there is none.
+    /// Returns the contents of a small file, or nil if it does not exist.
     func read(_ name: String) throws -> [UInt8]?
     func remove(_ name: String) throws
-    /// Clears away what a process left that was killed while it wrote.
-    func removeLeftovers(in folders: [String]) throws
-    /// In order, with sizes; none where there is no such folder.
-    func files(in folder: String) throws -> [(name: String, bytes: Int)]
-    /// A large file that will be read next: it may come beside other work.
-    func expect(_ name: String)
-    /// Has `body` write a large file to a path on this machine. It may still be on its way when this returns: whatever is
-    /// written or read after it waits for that, and throws where it failed.
+    /// Removes partial files left by a process that was killed while writing.
+    func removeLeftovers(in directories: [String]) throws
+    /// Lists the files of a directory in name order, with their sizes. Returns an empty array if
+    /// the directory does not exist.
+    func files(in directory: String) throws -> [(name: String, bytes: Int)]
+    /// Announces that a large file will be read next, so that it can be downloaded in the
+    /// background.
+    func prefetch(_ name: String)
+    /// Stores a large file that `body` writes to a local path. The upload may still be in flight
+    /// when this method returns. The next read or write waits for the upload and throws if it
+    /// failed.
     func put<Result>(_ name: String, _ body: (_ path: String) throws -> Result) throws -> Result
-    /// Has `body` read a large file from a path on this machine.
+    /// Calls `body` with a local path from which it can read a large file.
     func get<Result>(_ name: String, _ body: (_ path: String) throws -> Result) throws -> Result
 }
 
-/// A folder of this machine: its own, or mounted.
-package struct FolderStorage: BackupStorage {
+/// Backup storage in a local or mounted directory.
+package struct DirectoryStorage: BackupStorage {
     package let path: String
 
     package init(_ path: String) { self.path = path }
 
-    package func prepare(_ folders: [String]) throws {
-        try makeFolder(path)
-        for folder in folders { try makeFolder("\(path)/\(folder)") }
+    package func prepare(_ directories: [String]) throws {
+        try ensureDirectory(path)
+        for directory in directories { try ensureDirectory("\(path)/\(directory)") }
     }
 
     package func write(_ bytes: [UInt8], as name: String) throws {
@@ -39,19 +43,19 @@ package struct FolderStorage: BackupStorage {
     package func read(_ name: String) throws -> [UInt8]? { try readSmallFile("\(path)/\(name)") }
     package func remove(_ name: String) throws { try removeFile("\(path)/\(name)") }
 
-    package func expect(_ name: String) {}
+    package func prefetch(_ name: String) {}
 
-    package func removeLeftovers(in folders: [String]) throws {
-        for folder in folders {
-            for name in try fileNames(in: "\(path)/\(folder)") where name.hasSuffix(".part") {
-                try removeFile("\(path)/\(folder)/\(name)")
+    package func removeLeftovers(in directories: [String]) throws {
+        for directory in directories {
+            for name in try fileNames(in: "\(path)/\(directory)") where name.hasSuffix(".part") {
+                try removeFile("\(path)/\(directory)/\(name)")
             }
         }
     }
 
-    package func files(in folder: String) throws -> [(name: String, bytes: Int)] {
-        try fileNames(in: "\(path)/\(folder)").filter { !$0.hasSuffix(".part") }
-            .map { ($0, fileSize("\(path)/\(folder)/\($0)")) }
+    package func files(in directory: String) throws -> [(name: String, bytes: Int)] {
+        try fileNames(in: "\(path)/\(directory)").filter { !$0.hasSuffix(".part") }
+            .map { ($0, fileSize("\(path)/\(directory)/\($0)")) }
     }
 
     package func put<Result>(

@@ -6,16 +6,16 @@ import Primitives
 import Synchronization
 import Platform
 
-/// What rclone says where it cannot do something.
+/// An error from rclone.
 package struct RcloneError: Error, CustomStringConvertible {
     package let message: String
     package var description: String { message }
 }
 
-/// One rclone process, asked over loopback, for one remote. Its configuration goes to it in the environment and lies in no
-/// file.
+/// An rclone process for one remote, controlled over HTTP on the loopback interface. Its
+/// configuration is passed in the environment and is never written to a file.
 package final class Rclone: Sendable {
-    /// What the remote is called there.
+    /// The name of the remote within the rclone process.
     static let remote = "target:"
     private static let startSeconds = 20
 
@@ -25,7 +25,7 @@ package final class Rclone: Sendable {
         // rclone's own timeouts for the remote are shorter.
         settings.timeoutMilliseconds = 600_000
         // A directory listing grows with the backup.
-        settings.answerBytesMax = .max
+        settings.responseBytesMax = .max
         return EgressClient(settings)
     }()
 
@@ -35,11 +35,13 @@ package final class Rclone: Sendable {
         var password: String
     }
 
-    /// `key = value` lines of the remote's section.
+    /// The `key = value` lines of the remote's section.
     private let settings: [(key: String, value: String)]
     private let process = Mutex<Process?>(nil)
 
-    /// - Parameter section: Of rclone's configuration, as `rclone config show NAME` prints it.
+    /// Creates an instance. The process starts on first use.
+    ///
+    /// - Parameter section: The remote's configuration, as printed by `rclone config show NAME`.
     package init(section: String) {
         settings = section.split(whereSeparator: \.isNewline).compactMap { line in
             guard !line.hasPrefix("["), !line.hasPrefix("#"), let equals = line.firstIndex(of: "=")
@@ -50,7 +52,8 @@ package final class Rclone: Sendable {
         }
     }
 
-    /// The section of a remote in the configuration of whoever runs this. Nil where there is none.
+    /// Returns a remote's section from the current user's rclone configuration, or nil if there is
+    /// none.
     package static func section(of remote: String) -> String? {
         let isName = remote.utf8.allSatisfy {
             (0x30...0x39).contains($0) || (0x41...0x5A).contains($0) || (0x61...0x7A).contains($0)
@@ -71,7 +74,7 @@ package final class Rclone: Sendable {
         return String(text)
     }
 
-    // MARK: Asking
+    // MARK: Requests
 
     func call(_ command: String, _ arguments: AdminValue) throws -> AdminValue {
         let running = try process.withLock { process in
@@ -80,16 +83,16 @@ package final class Rclone: Sendable {
             process = started
             return started
         }
-        let (status, body) = try ask(running, command, arguments.json())
-        let answer = try? AdminValue(parsing: body)
-        guard status == 200, let answer else {
-            let why = answer?["error"]?.string ?? "rclone returned HTTP status \(status)"
-            throw RcloneError(message: why)
+        let (status, body) = try send(running, command, arguments.json())
+        let response = try? AdminValue(parsing: body)
+        guard status == 200, let response else {
+            let reason = response?["error"]?.string ?? "rclone returned HTTP status \(status)"
+            throw RcloneError(message: reason)
         }
-        return answer
+        return response
     }
 
-    private func ask(
+    private func send(
         _ process: Process,
         _ command: String,
         _ body: String
@@ -98,11 +101,11 @@ package final class Rclone: Sendable {
             throw RcloneError(message: "\(command) is not a valid rclone command")
         }
         var request = EgressRequest(.post(Array(body.utf8), type: "application/json"), url)
-        request.mayBeInside = true
+        request.allowsPrivateAddress = true
         let key = Base64.encode(Array("warbler:\(process.password)".utf8))
         request.headers = [("Authorization", "Basic \(key)")]
         // A callback, unlike a task, does not depend on a free thread in the cooperative pool.
-        let result = Mutex<Result<EgressAnswer, EgressFailure>>(.failure(.stopped))
+        let result = Mutex<Result<EgressResponse, EgressFailure>>(.failure(.stopped))
         let isDone = Semaphore()
         Self.client.call(request) { outcome in
             result.withLock { $0 = outcome }
@@ -110,7 +113,7 @@ package final class Rclone: Sendable {
         }
         isDone.wait()
         switch result.withLock({ $0 }) {
-        case .success(let answer): return (answer.status, answer.body)
+        case .success(let response): return (response.status, response.body)
         case .failure(let failure):
             throw RcloneError(message: "rclone is not responding: \(failure)")
         }
@@ -120,14 +123,15 @@ package final class Rclone: Sendable {
 
     private func start() throws -> Process {
         let port = try Self.freePort()
-        // With the user's name a multiple of three: `Base64.encode` pads nothing.
+        // The length of `warbler:<password>` must be a multiple of three, because `Base64.encode`
+        // adds no padding.
         let password = hexadecimal(Entropy.bytes(17))
-        let words = [
+        let commandLine = [
             "rclone", "rcd", "--rc-addr", "127.0.0.1:\(port)",
             "--rc-user", "warbler", "--config", "/dev/null", "--contimeout", "10s", "--timeout",
             "30s", "--retries", "1", "--low-level-retries", "2", "--transfers", "1",
             "--buffer-size", "1M", "--log-level", "ERROR",
-            // Sealed anew, an object has the same size and other bytes.
+            // An object that is encrypted again has the same size but different content.
             "--ignore-times",
         ]
         var variables = ["RCLONE_RC_PASS=\(password)", "RCLONE_S3_NO_CHECK_BUCKET=true"]
@@ -137,25 +141,25 @@ package final class Rclone: Sendable {
         for (key, value) in settings {
             variables.append("RCLONE_CONFIG_TARGET_\(key.uppercased())=\(value)")
         }
-        let made = Mutex<Subprocess?>(nil)
-        let isMade = Semaphore()
+        let spawned = Mutex<Subprocess?>(nil)
+        let didSpawn = Semaphore()
         // rclone is killed when the thread that started it ends, so that thread waits for rclone.
-        let thread = OwnThread { [variables] in
+        let thread = DedicatedThread { [variables] in
             // A SIGHUP that reloads the node's configuration must not abort a transfer.
             let child = try? Subprocess(
-                words,
+                commandLine,
                 environment: variables,
                 preservedSignals: [SIGHUP],
                 diesWithThread: true
             )
-            made.withLock { $0 = child }
-            isMade.signal()
+            spawned.withLock { $0 = child }
+            didSpawn.signal()
             child?.wait()
         }
         thread.start()
         thread.detach()
-        isMade.wait()
-        guard let child = made.withLock({ $0 }) else {
+        didSpawn.wait()
+        guard let child = spawned.withLock({ $0 }) else {
             throw RcloneError(
                 message: "cannot run rclone; install the packages rclone and util-linux (for "
                     + "setpriv)"
@@ -163,7 +167,7 @@ package final class Rclone: Sendable {
         }
         let process = Process(child: child, port: port, password: password)
         for _ in 0..<(Self.startSeconds * 20) {
-            if let (status, _) = try? ask(process, "rc/noop", "{}"), status == 200 {
+            if let (status, _) = try? send(process, "rc/noop", "{}"), status == 200 {
                 return process
             }
             guard child.exists else {
@@ -178,7 +182,7 @@ package final class Rclone: Sendable {
         throw RcloneError(message: "rclone did not start within \(Self.startSeconds) seconds")
     }
 
-    /// That nobody listens on.
+    /// Returns a loopback TCP port that is currently unused.
     package static func freePort() throws -> UInt16 {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
         defer { close(descriptor) }

@@ -1,16 +1,20 @@
 import AdminProtocol
 import KeyFiles
 
-/// A remote of rclone: S3 and compatible stores, SFTP, WebDAV and some thirty more. rclone may leave a cut file under its
-/// final name, so each is there only once its size was read back.
+/// Backup storage on an rclone remote, such as an S3-compatible store, SFTP or WebDAV.
+///
+/// rclone may leave a truncated file under its final name, so an upload is complete only after its
+/// size has been read back.
 package struct RemoteStorage: BackupStorage {
     private let rclone: Rclone
     private let path: String
-    /// Where large files are on their way.
+    /// The temporary directory for files in transit.
     private let spool: Spool
     private let transfers = Transfer()
 
-    /// - Parameter path: In the remote, such as a bucket and a folder in it.
+    /// Creates the storage.
+    ///
+    /// - Parameter path: The path within the remote, such as a bucket and a directory in it.
     package init(_ rclone: Rclone, path: String, spool: Spool) {
         self.rclone = rclone
         self.path = path
@@ -19,22 +23,22 @@ package struct RemoteStorage: BackupStorage {
 
     private var remote: AdminValue { .string(Rclone.remote + path) }
 
-    package func prepare(_ folders: [String]) throws {
+    package func prepare(_ directories: [String]) throws {
         _ = try rclone.call("operations/mkdir", ["fs": remote, "remote": ""])
     }
 
-    private func place(of name: String) -> String {
+    private func spoolPath(of name: String) -> String {
         spool.path + "/" + String(name.map { $0 == "/" ? "-" : $0 })
     }
 
-    /// rclone would compute another digest of each file than the one that it has.
+    /// Disables rclone's checksums, because each file already has its own digest.
     private static let settings: AdminValue = ["IgnoreChecksum": true]
 
     package func put<Result>(
         _ name: String,
         _ body: (_ path: String) throws -> Result
     ) throws -> Result {
-        let file = place(of: name)
+        let file = spoolPath(of: name)
         let result: Result
         do {
             result = try body(file)
@@ -63,13 +67,13 @@ package struct RemoteStorage: BackupStorage {
             "item"
         ]
         guard item?["Size"]?.integer == Int64(fileSize(file)) else {
-            throw ArchiveError.damaged(
+            throw ArchiveError.corrupt(
                 "the upload of \(name) is incomplete: the remote object has the wrong size"
             )
         }
     }
 
-    package func expect(_ name: String) {
+    package func prefetch(_ name: String) {
         transfers.begin(name) { [self] in try download(name) }
     }
 
@@ -79,7 +83,7 @@ package struct RemoteStorage: BackupStorage {
             [
                 "srcFs": remote, "srcRemote": .string(name),
                 "dstFs": .string(spool.path),
-                "dstRemote": .string(String(place(of: name).dropFirst(spool.path.count + 1))),
+                "dstRemote": .string(String(spoolPath(of: name).dropFirst(spool.path.count + 1))),
                 "_config": Self.settings,
             ]
         )
@@ -89,7 +93,7 @@ package struct RemoteStorage: BackupStorage {
         _ name: String,
         _ body: (_ path: String) throws -> Result
     ) throws -> Result {
-        let file = place(of: name)
+        let file = spoolPath(of: name)
         defer { try? removeFile(file) }
         if try transfers.finish() != name { try download(name) }
         return try body(file)
@@ -112,16 +116,17 @@ package struct RemoteStorage: BackupStorage {
         _ = try rclone.call("operations/deletefile", ["fs": remote, "remote": .string(name)])
     }
 
-    /// rclone uploads from a spool of this machine, and stores show nothing half.
-    package func removeLeftovers(in folders: [String]) {}
+    /// Does nothing, because rclone uploads from a local spool and remote stores do not list
+    /// partial uploads.
+    package func removeLeftovers(in directories: [String]) {}
 
-    package func files(in folder: String) throws -> [(name: String, bytes: Int)] {
+    package func files(in directory: String) throws -> [(name: String, bytes: Int)] {
         let options: AdminValue = ["noModTime": true, "noMimeType": true, "filesOnly": true]
         let found: AdminValue
         do {
             found = try rclone.call(
                 "operations/list",
-                ["fs": remote, "remote": .string(folder), "opt": options]
+                ["fs": remote, "remote": .string(directory), "opt": options]
             )
         } catch let error as RcloneError where error.message.contains("directory not found") {
             return []

@@ -1,25 +1,30 @@
 import Glibc
 import KeyFiles
 
-/// A folder for files that are on their way to or from one target. It goes with its last user.
+/// A temporary directory for files in transit to or from one target. It is deleted when the last
+/// reference is released.
 package final class Spool: Sendable {
     let path: String
 
-    /// - Parameter place: Nil for where this machine keeps such things.
-    package init(in place: String? = nil) throws {
-        let place = place ?? getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
-        var template = Array("\(place)/warbler-XXXXXX".utf8CString)
+    /// Creates the directory.
+    ///
+    /// - Parameter parent: The parent directory, or nil for the system's temporary directory.
+    package init(in parent: String? = nil) throws {
+        let parent = parent ?? getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
+        var template = Array("\(parent)/warbler-XXXXXX".utf8CString)
         guard mkdtemp(&template) != nil else {
-            let why = String(cString: strerror(errno))
-            throw RcloneError(message: "cannot create a temporary directory in \(place): \(why)")
+            let reason = String(cString: strerror(errno))
+            throw RcloneError(
+                message: "cannot create a temporary directory in \(parent): \(reason)"
+            )
         }
         path = String(decoding: template.dropLast().map(UInt8.init(bitPattern:)), as: UTF8.self)
     }
 
     deinit { try? removeTree(path) }
 
-    /// What a process that was killed has left.
-    package static func removeLeftovers(in place: String) {
-        for name in (try? fileNames(in: place)) ?? [] { try? removeTree("\(place)/\(name)") }
+    /// Removes the spools that a killed process left in `parent`.
+    package static func removeLeftovers(in parent: String) {
+        for name in (try? fileNames(in: parent)) ?? [] { try? removeTree("\(parent)/\(name)") }
     }
 }

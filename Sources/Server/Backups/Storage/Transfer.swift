@@ -1,7 +1,7 @@
 import Dispatch
 import Synchronization
 
-/// One file on its way to a target or from there, beside other work.
+/// A single background upload to or download from a backup target.
 final class Transfer: Sendable {
     private struct State {
         var name: String?
@@ -11,7 +11,7 @@ final class Transfer: Sendable {
     private let state = Mutex(State())
     private let group = DispatchGroup()
 
-    /// Nothing else may be on its way.
+    /// Starts a transfer. No other transfer may be in flight.
     func begin(_ name: String, _ body: @escaping @Sendable () throws -> Void) {
         state.withLock { $0 = State(name: name) }
         DispatchQueue.global(qos: .utility).async(group: group) { [self] in
@@ -19,7 +19,8 @@ final class Transfer: Sendable {
         }
     }
 
-    /// Waits for it, and says which it was, once. Throws where it failed.
+    /// Waits for the transfer and returns its file name, or nil if there was none since the last
+    /// call. Throws if the transfer failed.
     @discardableResult
     func finish() throws -> String? {
         group.wait()

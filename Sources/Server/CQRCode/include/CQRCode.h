@@ -1,10 +1,10 @@
-// QR codes, as libqrencode makes them.
+// QR code generation with libqrencode.
 #ifndef WARBLER_CQRCODE_H
 #define WARBLER_CQRCODE_H
 #include <stddef.h>
 #include <stdint.h>
 
-/// Writes one byte for each dot, row by row: 1 for a dark one. Returns how many dots a side has, or 0 where the text is
-/// too long for a code, or `capacity` too small for its dots.
+/// Writes one byte per module (dot), row by row, with 1 for dark. Returns the side length in
+/// modules, or 0 if the text is too long for a QR code or `capacity` is too small.
 size_t WQR_draw(const char *text, uint8_t *dots, size_t capacity);
 #endif

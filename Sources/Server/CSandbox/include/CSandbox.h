@@ -18,12 +18,12 @@ void warbler_sandbox_destroy(warbler_sandbox *sandbox);
 
 /// Executes `arguments[0]`, an absolute path, in the sandbox.
 ///
-/// The program gets `input` and `output` as its standard input and output, /dev/null as its standard
-/// error, and no other descriptor. If `arguments[0]` is NULL, the child enters the sandbox and exits
-/// with status 0, which tests the policy on this kernel.
+/// The program gets `input` and `output` as its standard input and output, /dev/null as its
+/// standard error, and no other descriptor. If `arguments[0]` is NULL, the child enters the sandbox
+/// and exits with status 0, which tests the policy on this kernel.
 ///
-/// Returns the child's process ID and stores a pidfd for it, which the caller must close. On failure,
-/// the function returns -1, sets `errno` and `failed_step`, and the program has not run.
+/// Returns the child's process ID and stores a pidfd for it, which the caller must close. On
+/// failure, the function returns -1, sets `errno` and `failed_step`, and the program has not run.
 pid_t warbler_sandbox_spawn(const warbler_sandbox *sandbox, char *const *arguments,
                             char *const *environment, int input, int output, int *pidfd,
                             const char **failed_step);

@@ -1,9 +1,10 @@
-// gzip, as zlib packs it.
+// gzip compression with zlib.
 #ifndef WARBLER_CZLIB_H
 #define WARBLER_CZLIB_H
 #include <stddef.h>
 
-/// Packs `count` bytes; returns how many `packed` then holds, or 0 where `capacity` is too small for them.
-/// Level 1 is quick, 9 is thorough. What it needs meanwhile, a quarter of a megabyte, it gives back.
+/// Compresses `count` bytes into `packed`. Returns the compressed size, or 0 if `capacity` is too
+/// small. Level 1 is fastest and level 9 compresses best. The function allocates about 256 KiB and
+/// frees it before returning.
 size_t WGZ_pack(const void *bytes, size_t count, void *packed, size_t capacity, int level);
 #endif

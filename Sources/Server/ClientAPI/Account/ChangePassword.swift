@@ -5,7 +5,7 @@ import Homeserver
 import Identity
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
 /// `POST /_matrix/client/v3/account/password`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3accountpassword>
@@ -18,7 +18,7 @@ extension Endpoint {
             let password = try body.text("new_password")
             if let password { try call.settings.checkNewPassword(password) }
             let logsOutOthers = try body.flag("logout_devices") ?? true
-            // The same for who repeats the request with its session.
+            // A retry with the same session gets the same command ID.
             let command = try body.object("auth")?.text("session").flatMap { session in
                 // An empty ID means no session. It would make every later change look like a retry.
                 session.isEmpty
@@ -29,8 +29,9 @@ extension Endpoint {
             do {
                 account = try await call.confirm(body)
             } catch let error as MatrixError where error.code == .forbidden {
-                // Who did not hear that it went through asks again, and by then the old password is wrong.
-                guard let command, try await call.ownAccount().hasAnswer(to: command) else {
+                // A client that missed the response retries with the old password, which is now
+                // wrong.
+                guard let command, try await call.ownAccount().hasResult(to: command) else {
                     throw error
                 }
                 return .empty
@@ -48,7 +49,7 @@ extension Endpoint {
                 confirmedBy: account,
                 as: command
             )
-            if hasOthers { call.tell(call.user, .passwordChanged) }
+            if hasOthers { call.notify(call.user, .passwordChanged) }
             return .empty
         }
     )

@@ -6,7 +6,7 @@ import Identity
 import Keyspace
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
 /// `POST /_matrix/client/v3/account/deactivate`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3accountdeactivate>

@@ -6,13 +6,13 @@ import Homeserver
 import Identity
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
 /// `POST /_matrix/client/v3/register`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3register>
 extension Endpoint {
-    /// Tells whether a name is taken and a registration token right: as dear as the routes that are
-    /// there for that.
+    /// Uses the login rate limit, because it reveals whether a name is taken and whether a
+    /// registration token is valid, as the dedicated endpoints do.
     static let register = Endpoint(
         .post,
         "/register",
@@ -33,39 +33,46 @@ extension Endpoint {
                 )
             }
             var challenge = try call.registrationChallenge(body)
-            var wanted = try Registration(body, after: challenge.memory)
-            // All that has to be random follows from the session: who repeats the request gets the same.
+            var registration = try Registration(body, after: challenge.sessionData)
+            // All random values derive from the session, so a retry gets the same result.
             let session = challenge.session ?? Base64.encode(call.gateway.node.random(16))
-            let user = try call.base.newUser(wanted.name ?? call.freshName(in: session))
+            let user = try call.base.newUser(registration.name ?? call.generatedName(in: session))
             let password = try body.text("password")
             if let password { try call.settings.checkNewPassword(password) }
             let account = try await call.gateway.account(user)
-            // Taken names are told before anything is asked of the person. Who has a session may have taken it.
+            // Report a taken name before authentication begins. A client with a session may have
+            // created the account itself.
             guard account == nil || challenge.session != nil && account?.passwordVersion == 0 else {
                 throw MatrixError(.userInUse, "User ID already taken")
             }
             let network = ByteString(call.request.remoteAddress.network.description)
             if let password, account == nil {
-                // Before it costs a hash. It is taken once there will be an account.
+                // Check the limit before the expensive hash. The limit is charged only when the
+                // account is created.
                 try call.gateway.checkLimit(.registration, network)
-                wanted.passwordHash = try await call.accounts.passwords.hash(
+                registration.passwordHash = try await call.accounts.passwords.hash(
                     password,
                     from: call.site
                 )
             }
-            challenge.memory = wanted.encoded
-            guard try call.isProven(challenge, body) else { throw challenge.ask() }
+            challenge.sessionData = registration.encoded
+            guard try call.isAuthenticated(challenge, body) else {
+                throw challenge.authenticationRequired()
+            }
             if account == nil {
-                guard wanted.passwordHash != nil else { throw MatrixError.missingParam("password") }
+                guard registration.passwordHash != nil else {
+                    throw MatrixError.missingParam("password")
+                }
                 try call.gateway.limit(.registration, network)
             }
-            return try await call.createAccount(user, as: wanted, in: session)
+            return try await call.createAccount(user, as: registration, in: session)
         }
     )
 }
 
 extension AccountCall {
-    /// Asks for what registration asks for: nothing, or the registration token.
+    /// Returns the user-interactive authentication challenge for registration: the dummy stage or a
+    /// registration token.
     fileprivate func registrationChallenge(_ body: JSONView) throws(MatrixError) -> Challenge {
         switch settings.registration {
         case .closed: throw .forbidden("Registration is disabled on this server")
@@ -74,13 +81,13 @@ extension AccountCall {
         }
     }
 
-    fileprivate func isProven(
+    fileprivate func isAuthenticated(
         _ challenge: Challenge,
         _ body: JSONView
     ) throws(MatrixError) -> Bool {
-        guard let auth = try challenge.answer(in: body) else { return false }
+        guard let auth = try challenge.authData(in: body) else { return false }
         if case .token(let expected) = settings.registration {
-            guard Call.isEqual(try auth.needText("token"), expected) else {
+            guard Call.isEqual(try auth.requiredText("token"), expected) else {
                 throw challenge.refuse(
                     MatrixError(.unauthorized, "Invalid registration token")
                 )
@@ -89,10 +96,11 @@ extension AccountCall {
         return true
     }
 
-    /// Makes an account, once for each session: the answer to a repeated request is that to the first.
+    /// Creates the account once per session. A retry receives the same response as the first
+    /// request.
     fileprivate func createAccount(
         _ user: UserID,
-        as wanted: Registration,
+        as registration: Registration,
         in session: String
     ) async throws -> Reply {
         func tokens(_ device: NewDevice) -> DeviceTokens {
@@ -106,20 +114,20 @@ extension AccountCall {
             )
         }
         var device = NewDevice(
-            id: wanted.deviceID
+            id: registration.deviceID
                 ?? NewDevice.freshID(of: accounts.interactive.secret("device", of: session)),
-            name: wanted.deviceName,
-            renewsTokens: wanted.renewsTokens ?? false
+            name: registration.deviceName,
+            usesRefreshTokens: registration.renewsTokens ?? false
         )
-        let isLoginInhibited = wanted.isLoginInhibited ?? false
+        let isLoginInhibited = registration.isLoginInhibited ?? false
         let command = Command(
             id: CommandID(of: Array("register \(user) \(session)".utf8)),
-            answerLifetime: InteractiveSessions.lifetime,
+            resultLifetime: InteractiveSessions.lifetime,
             action: .createAccount(
                 CreateAccount(
                     userID: user,
-                    // None where the name is taken: then nothing is made.
-                    passwordHash: wanted.passwordHash ?? "",
+                    // The hash is empty only if the name is taken, and then no account is created.
+                    passwordHash: registration.passwordHash ?? "",
                     isAdministrator: false,
                     device: isLoginInhibited ? nil : login(device, tokens(device), of: user)
                 )
@@ -136,8 +144,8 @@ extension AccountCall {
         return Reply(reply)
     }
 
-    /// A name for who did not choose one.
-    fileprivate func freshName(in session: String) -> String {
+    /// Returns a username for a client that did not choose one.
+    fileprivate func generatedName(in session: String) -> String {
         let bytes = accounts.interactive.secret("name", of: session).prefix(8)
         return "u" + Base64.encode(bytes, urlSafe: true).lowercased()
     }

@@ -2,7 +2,7 @@ import Accounts
 import GatewayCore
 import HTTPService
 import MatrixModel
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v3/register/available`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3registeravailable>

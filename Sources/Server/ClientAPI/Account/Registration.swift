@@ -3,17 +3,20 @@ import Identity
 import MatrixModel
 import Primitives
 
-/// What somebody who registers asked for. Its session remembers that: the request that finishes may leave it out.
+/// The parameters of a registration. The authentication session stores them, so the final request
+/// may omit them.
 struct Registration: Sendable, Equatable {
     var name: String?
     var deviceID: DeviceID?
     var deviceName: String?
     var isLoginInhibited: Bool?
     var renewsTokens: Bool?
-    /// Of the password only this is kept.
+    /// The password hash. The password itself is not stored.
     var passwordHash: String?
 
-    /// - Parameter memory: What the session remembers of the first request; the latest word counts.
+    /// Merges a request with earlier requests of its session. The newest value of each field wins.
+    ///
+    /// - Parameter memory: The encoded parameters that the session has stored.
     init(_ body: JSONView, after memory: [UInt8]) throws(MatrixError) {
         let first = try? Registration(memory)
         let device = try body.newDevice()

@@ -5,18 +5,18 @@ import Homeserver
 import Identity
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
 /// `POST /_matrix/client/v3/keys/device_signing/upload`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3keysdevice_signingupload>
 extension Endpoint {
-    /// The first keys, and the same again, need no password: clients upload them right after the login.
-    /// Element Web asks for it below `unstable` still, as it was when the engine learned it.
+    /// The first upload, and a repeat of it, need no password, because clients upload the keys
+    /// right after login. Element Web still uses the `unstable` prefix.
     static let uploadCrossSigningKeys = Endpoint(
         .post,
         "/keys/device_signing/upload",
         prefixes: APIPrefixes.releases + ["/_matrix/client/unstable"],
-        work: .answer { call, services in
+        work: .json { call, services in
             let body = try call.body()
             let keys = CrossSigningKeys(
                 master: try call.crossSigningKey(body, "master_key", for: "master"),
@@ -28,21 +28,25 @@ extension Endpoint {
                 userSigning: try call.crossSigningKey(body, "user_signing_key", for: "user_signing")
             )
             guard keys != CrossSigningKeys() else { throw MatrixError.missingParam("master_key") }
-            try await call.gateway.replacing {
+            try await call.gateway.retryingOnConflict {
                 let stored =
                     try await call.latest(call.user).crossSigningKeys(of: call.user)
                     ?? CrossSigningKeys()
-                try call.checkVouched(keys, beside: stored)
-                let isGuarded = stored.isGuarded(from: keys)
+                try call.checkSignedByMaster(keys, beside: stored)
+                let needsAuthentication = stored.requiresAuthentication(from: keys)
                 let account =
-                    isGuarded
+                    needsAuthentication
                     ? try await AccountCall(call, services.accounts).confirm(
                         body,
                         approvedAs: .crossSigningReset
                     ) : nil
-                if stored.replaced(by: keys) != stored { try await call.payForSpread() }
+                if stored.replaced(by: keys) != stored { try await call.chargeKeyChange() }
                 let command = Command.Action.setCrossSigningKeys(
-                    SetCrossSigningKeys(userID: call.user, keys: keys, mayReplace: isGuarded)
+                    SetCrossSigningKeys(
+                        userID: call.user,
+                        keys: keys,
+                        mayReplace: needsAuthentication
+                    )
                 )
                 if let account {
                     try await call.perform(command, confirmedBy: account)
@@ -56,16 +60,16 @@ extension Endpoint {
 }
 
 extension Call {
-    /// Canonical JSON; empty where there is none.
+    /// Validates a cross-signing key and returns it as canonical JSON, or no bytes if it is absent.
     fileprivate func crossSigningKey(
         _ body: JSONView,
         _ name: StaticString,
         for usage: String
     ) throws(MatrixError) -> [UInt8] {
         guard let key = try body.object(name) else { return [] }
-        guard try UserID(key.needText("user_id")) == user,
+        guard try UserID(key.requiredText("user_id")) == user,
             try key.texts("usage")?.contains(usage) == true,
-            try key.needObject("keys").count == 1, key.rawBytes.count <= vouchingBytesMax
+            try key.requiredObject("keys").count == 1, key.rawBytes.count <= crossSigningKeyBytesMax
         else {
             throw .invalidParam(
                 "\(name) must contain exactly one key that belongs to this user and has the usage \(usage)"
@@ -76,7 +80,7 @@ extension Call {
             throw MatrixError(error)
         }
         guard let id = CrossSigningKeys.id(of: bytes), Base64.decode(id.raw)?.count == 32,
-            try key.needObject("keys")[KeySignature.name(id).raw] != nil
+            try key.requiredObject("keys")[KeySignature.name(id).raw] != nil
         else {
             throw .invalidParam(
                 "\(name) must contain one Ed25519 key whose ID is ed25519:<public key>"
@@ -85,8 +89,9 @@ extension Call {
         return bytes
     }
 
-    /// The other keys must be signed by the master key, or nobody could trust them.
-    fileprivate func checkVouched(
+    /// Throws unless the master key has signed the other keys, which clients could otherwise not
+    /// trust.
+    fileprivate func checkSignedByMaster(
         _ keys: CrossSigningKeys,
         beside stored: CrossSigningKeys
     ) throws(MatrixError) {
@@ -107,12 +112,15 @@ extension Call {
     }
 }
 
-/// Everybody who encrypts for the user reads them. A few hundred bytes are usual.
-private let vouchingBytesMax = 16 << 10
+/// The size limit of a cross-signing key, which every client that encrypts for the user downloads.
+/// Keys are usually a few hundred bytes.
+private let crossSigningKeyBytesMax = 16 << 10
 
-/// An object of keys, as it lies in the rows.
+/// Signature verification for stored key objects.
 enum SignedKey {
-    /// - Parameter key: The public key that made the signature; both are in base64.
+    /// Returns whether `text` is a valid Base64 signature of the key object `published`.
+    ///
+    /// - Parameter key: The Base64 public key of the signer.
     static func isSignature(_ text: String, by key: String, of published: [UInt8]) -> Bool {
         guard let bytes = Base64.decode(key), let verifier = VerifyKey(bytes),
             let signature = Base64.decode(text),

@@ -4,14 +4,14 @@ import Homeserver
 import Identity
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
 /// `POST /_matrix/client/v3/keys/signatures/upload`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3keyssignaturesupload>
 extension Endpoint {
     static let uploadSignatures = Endpoint(.post, "/keys/signatures/upload") { call in
         let body = try call.body()
-        // Before any is looked at: those that fail cost as well.
+        // Check the count first, because invalid entries also cost time.
         guard body.members.reduce(0, { $0 + max(1, $1.value.count) }) <= AddSignatures.countMax
         else {
             throw MatrixError.tooLarge(
@@ -53,7 +53,7 @@ extension Endpoint {
                 "A request may contain at most \(AddSignatures.countMax) signatures"
             )
         }
-        if good.contains(where: { $0.target == call.user }) { try await call.payForSpread() }
+        if good.contains(where: { $0.target == call.user }) { try await call.chargeKeyChange() }
         if !good.isEmpty {
             try await call.perform(
                 .addSignatures(AddSignatures(userID: call.user, signatures: good)),
@@ -68,7 +68,7 @@ extension Endpoint {
 /// signatures that a key already has, and checking each one parses a stored key.
 private let signatureLimit = 4 * AddSignatures.countMax
 
-/// Somebody who signs keys, with the keys they may do it with.
+/// A user who uploads signatures, with that user's cross-signing keys.
 private struct Signer {
     let user: UserID
     let view: ReadView
@@ -80,8 +80,9 @@ private struct Signer {
         keys = try view.crossSigningKeys(of: user) ?? CrossSigningKeys()
     }
 
-    /// The good signatures of an object, whose content must be what is stored. Clients send those along that it
-    /// had already, by devices that may be gone.
+    /// Returns the valid signatures of an object, checked against its stored content. Invalid ones
+    /// are skipped, because clients also send existing signatures from devices that may have been
+    /// deleted.
     func check(
         _ object: JSONView,
         of target: UserID,
@@ -117,12 +118,15 @@ private struct Signer {
 
     private enum Signers {
         case key([UInt8])
-        /// Of the user who signs.
+        /// Any device of the signing user.
         case devices
     }
 
-    /// Devices are vouched for by the self-signing key, other people by the user-signing key, and the own
-    /// master key by devices. Were devices to vouch for each other, whoever has one could make others.
+    /// Returns a stored key object and the keys that may sign it.
+    ///
+    /// The self-signing key signs devices, the user-signing key signs other users, and devices sign
+    /// the user's own master key. Devices cannot sign each other, because one compromised device
+    /// could then create trusted devices.
     private func stored(
         _ target: UserID,
         _ id: ByteString
@@ -138,14 +142,14 @@ private struct Signer {
         return (master, target == user ? .devices : .key(keys.userSigning))
     }
 
-    /// In base64; nil where a key of this name may not sign it.
+    /// Returns the Base64 public key with this ID, or nil if that key may not sign the object.
     private func publicKey(
         _ keyID: ByteString,
         of signers: Signers
     ) throws(MatrixError) -> String? {
         switch signers {
-        case .key(let vouching):
-            return CrossSigningKeys.id(of: vouching).flatMap {
+        case .key(let signingKey):
+            return CrossSigningKeys.id(of: signingKey).flatMap {
                 keyID == KeySignature.name($0) ? $0.raw : nil
             }
         case .devices:

@@ -9,11 +9,11 @@ import Primitives
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3keysclaim>
 extension Endpoint {
     static let claimKeys = Endpoint(.post, "/keys/claim") { call in
-        let commands = try call.claims(try call.body().needObject("one_time_keys"))
+        let commands = try call.claims(try call.body().requiredObject("one_time_keys"))
         let outcomes = await call.forEach(commands) { command in
             (command.userID, try await call.claim(command))
         }
-        // Who cannot be served is left out: the keys of the others are handed out already.
+        // Omit users whose claims failed, because the other users' keys have already been claimed.
         let claimed = outcomes.compactMap { try? $0.get() }
         if claimed.isEmpty, let outcome = outcomes.first { _ = try outcome.get() }
         return Reply { writer in
@@ -31,27 +31,29 @@ extension Endpoint {
 }
 
 extension Call {
-    /// One command for each user: their keys are in partitions of their own.
+    /// Returns one command per user, because users' keys are in different partitions.
     fileprivate func claims(_ wanted: JSONView) throws(MatrixError) -> [ClaimKeys] {
         var commands: [ClaimKeys] = []
         var count = 0
         for user in wanted.members {
             let owner = try UserID.parse(user.key, in: "one_time_keys")
-            var wishes: [ClaimKeys.Wish] = []
+            var requests: [ClaimKeys.DeviceKeyRequest] = []
             for device in user.value.members {
                 guard let algorithm = device.value.string else {
                     throw .badJSON("one_time_keys must specify an algorithm for each device")
                 }
                 try MatrixError.checkKey(algorithm, "An algorithm name")
                 let deviceID = try DeviceID.parse(device.key, in: "one_time_keys")
-                wishes.append(ClaimKeys.Wish(deviceID: deviceID, algorithm: ByteString(algorithm)))
+                requests.append(
+                    ClaimKeys.DeviceKeyRequest(deviceID: deviceID, algorithm: ByteString(algorithm))
+                )
             }
-            count += wishes.count
-            guard wishes.count <= SendToDevice.messagesMax, count <= devicesMax else {
+            count += requests.count
+            guard requests.count <= SendToDevice.messagesMax, count <= devicesMax else {
                 throw .tooLarge("A request may specify at most \(devicesMax) devices")
             }
-            guard !wishes.isEmpty else { continue }
-            commands.append(ClaimKeys(userID: owner, wishes: wishes, claimant: self.user))
+            guard !requests.isEmpty else { continue }
+            commands.append(ClaimKeys(userID: owner, requests: requests, claimant: self.user))
         }
         return commands
     }
@@ -61,8 +63,8 @@ extension Call {
         guard case .text(let keys) = try await perform(.claimKeys(command), in: partition) else {
             return "{}"
         }
-        // The answer is recorded, too, and only now is it known how large it is.
-        gateway.limiter.owe(
+        // The result is also stored in the log, and its size is known only now.
+        gateway.limiter.charge(
             .bytesPerDay,
             user,
             cost: Double(keys.utf8.count),

@@ -5,11 +5,11 @@ import Homeserver
 import Identity
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 import Sync
 
-/// `/dehydrated_device`: a device that nobody holds, which takes in message keys while its user is logged out everywhere
-/// <https://github.com/matrix-org/matrix-spec-proposals/pull/3814>
+/// `/dehydrated_device`: a server-stored device that receives message keys while its user is signed
+/// out everywhere. <https://github.com/matrix-org/matrix-spec-proposals/pull/3814>
 extension Endpoint {
     private static let unstable = ["/_matrix/client/unstable/org.matrix.msc3814.v1"]
 
@@ -19,9 +19,9 @@ extension Endpoint {
         prefixes: unstable
     ) { call in
         let body = try call.body()
-        let id = DeviceID(try body.needText("device_id"))
+        let id = DeviceID(try body.requiredText("device_id"))
         let name = try body.text("initial_device_display_name") ?? "Dehydrated device"
-        let data = Array(try body.needObject("device_data").rawBytes)
+        let data = Array(try body.requiredObject("device_data").rawBytes)
         guard let id, name.utf8.count <= NewDevice.nameBytesMax else {
             throw MatrixError.invalidParam(
                 "device_id must be 1 to 255 bytes long, and initial_device_display_name at most 256 bytes"
@@ -40,7 +40,7 @@ extension Endpoint {
             fallbacks: try body.fallbackKeys()
         )
         guard !command.published.isEmpty else { throw MatrixError.missingParam("device_keys") }
-        try await call.payForSpread()
+        try await call.chargeKeyChange()
         try await call.performUnlessRevoked(.setDehydratedDevice(command))
         return Reply(["device_id": .string(id.raw)])
     }
@@ -70,7 +70,8 @@ extension Endpoint {
         return Reply(["device_id": .string(id.raw)])
     }
 
-    /// Takes nothing away: who wakes the device up may be cut off half-way, and begin again.
+    /// Deletes no messages, because a client that rehydrates the device may be interrupted and
+    /// start again.
     static let dehydratedMessages = Endpoint(
         .post,
         "/dehydrated_device/{deviceId}/events",
@@ -113,5 +114,5 @@ extension Call {
     }
 }
 
-/// A few kilobytes are usual.
+/// The size limit of `device_data`, which is usually a few kilobytes.
 private let dataBytesMax = 64 << 10

@@ -2,15 +2,15 @@ import GatewayCore
 import HTTPService
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 import Sync
 
 /// `POST /_matrix/client/v3/keys/query`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3keysquery>
 extension Endpoint {
     static let queryKeys = Endpoint(.post, "/keys/query") { call in
-        let wanted = try call.body().needObject("device_keys")
-        // Bots ask for all members of a room at once.
+        let wanted = try call.body().requiredObject("device_keys")
+        // Bots query all members of a room at once.
         guard wanted.count <= 10_000 else {
             throw MatrixError.tooLarge("A request may specify at most 10,000 users")
         }
@@ -32,7 +32,8 @@ extension Endpoint {
         if let view = try? await reading.latest(users.map(\.id) + [call.user]) {
             found = try users.compactMap { try call.keys(of: $0, in: view) }
         } else {
-            // Somebody cannot be served right now. The others can be written to.
+            // Some partition is unavailable. Return the keys from the others, so that their users
+            // can receive messages.
             for some in Dictionary(grouping: users, by: { call.partition(of: $0.id) }).values {
                 let view = try? await reading.latest(some.map(\.id) + [call.user])
                 guard let view else { continue }

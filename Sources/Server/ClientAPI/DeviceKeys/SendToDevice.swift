@@ -16,12 +16,13 @@ extension Endpoint {
         try MatrixError.checkKey(type, "The event type")
         let transaction = try call.transactionID()
         let body = try call.body(bytesMax: call.settings.limits.toDeviceBodyBytes)
-        let messages = try call.messages(of: ByteString(type), try body.needObject("messages"))
+        let messages = try call.messages(of: ByteString(type), try body.requiredObject("messages"))
         let sent = await call.forEach(messages) { message in
-            // One for each user: who repeats the request reaches those who were missed, and nobody twice.
+            // Each recipient has its own command ID, so a retry reaches the missed recipients and
+            // none twice.
             let command = Command(
                 id: call.commandID("sendToDevice/" + type, message.target, transaction),
-                answerLifetime: Command.clientLifetime,
+                resultLifetime: Command.clientLifetime,
                 action: .sendToDevice(message)
             )
             return try await call.perform(command, in: call.partition(of: message.target))
@@ -45,7 +46,7 @@ extension Call {
                 guard device.value.isObject else {
                     throw .badJSON("messages must contain a JSON object for each device")
                 }
-                // It could never be told.
+                // A larger message could never be delivered.
                 guard device.value.rawBytes.count <= PDU.bytesMax else {
                     throw .tooLarge(
                         "A to-device message must not be larger than \(PDU.bytesMax) bytes"

@@ -4,7 +4,7 @@ import Homeserver
 import Identity
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 import Sync
 
 /// `POST /_matrix/client/v3/keys/upload`
@@ -23,12 +23,12 @@ extension Endpoint {
             try await call.latest(call.user).deviceKeys(of: call.user, command.deviceID)
                 != command.published
         {
-            try await call.payForSpread()
+            try await call.chargeKeyChange()
         }
-        // Clients ask how many are left by uploading none.
+        // Clients query the remaining key counts by uploading no keys.
         if !command.published.isEmpty || !command.oneTime.isEmpty || !command.fallbacks.isEmpty {
-            let answer = try await call.perform(.uploadKeys(command), in: call.session.partition)
-            if case .text(let name) = answer {
+            let result = try await call.perform(.uploadKeys(command), in: call.session.partition)
+            if case .text(let name) = result {
                 throw MatrixError.invalidParam(
                     "One-time key \(name) already exists with a different value. The other keys were stored."
                 )
@@ -43,24 +43,25 @@ extension Endpoint {
 }
 
 extension Call {
-    /// All encrypted rooms hear of other keys, and all who are there look at them.
-    func payForSpread() async throws {
+    /// Charges the rate limits for a key change, which is announced in every encrypted room and
+    /// causes all members to fetch the keys.
+    func chargeKeyChange() async throws {
         try gateway.limit(.deviceKeys, user)
         let rooms = try await ownAccount().joinedRoomCount()
-        try gateway.limit(.bytesPerDay, user, cost: Double(rooms * Command.bytesAround))
+        try gateway.limit(.bytesPerDay, user, cost: Double(rooms * Command.entryOverheadBytes))
     }
 
-    /// A device's identity keys as it signed them; empty where there are none.
+    /// Returns a device's signed identity keys as canonical JSON, or no bytes if they are absent.
     func identityKeys(_ body: JSONView, of device: DeviceID) throws(MatrixError) -> [UInt8] {
         guard let keys = try body.object("device_keys") else { return [] }
-        guard try UserID(keys.needText("user_id")) == user,
-            try DeviceID(keys.needText("device_id")) == device
+        guard try UserID(keys.requiredText("user_id")) == user,
+            try DeviceID(keys.requiredText("device_id")) == device
         else {
             throw .invalidParam(
                 "The user_id and device_id in device_keys must match the logged-in user and device"
             )
         }
-        _ = try keys.needObject("keys")
+        _ = try keys.requiredObject("keys")
         guard keys.rawBytes.count <= identityBytesMax else {
             throw .tooLarge("device_keys must not be larger than \(identityBytesMax) bytes")
         }
@@ -82,7 +83,7 @@ extension JSONView {
         return keys
     }
 
-    /// `{"algorithm:id": key}`
+    /// Parses a field of the form `{"algorithm:id": key}`.
     func namedKeys(_ name: StaticString) throws(MatrixError) -> [NamedKey] {
         guard let keys = try object(name) else { return [] }
         guard keys.count <= UploadKeys.oneTimeMax else {
@@ -110,6 +111,7 @@ extension JSONView {
     }
 }
 
-/// Everybody in a room is handed them; a few hundred bytes are usual.
+/// The size limit of a key, which every member of a room may download. Keys are usually a few
+/// hundred bytes.
 private let keyBytesMax = 4 << 10
 private let identityBytesMax = 32 << 10

@@ -21,7 +21,7 @@ extension Endpoint {
             }
             let unique = Set(try devices.map { try DeviceID.parse($0, in: "devices") })
             let account = try await call.confirm(body)
-            // An empty list would mean all of them to the account.
+            // The command would interpret an empty list as all devices.
             guard !devices.isEmpty else { return .empty }
             try await call.perform(
                 .removeDevices(RemoveDevices(userID: call.user, deviceIDs: unique.sorted())),

@@ -4,7 +4,7 @@ import Homeserver
 import Identity
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v3/devices`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3devices>
@@ -16,7 +16,8 @@ extension Endpoint {
 }
 
 extension Call {
-    /// A device as its owner sees it. Clients want every key there, if only as null.
+    /// Returns a device as its owner sees it. Clients expect every field to be present, even if it
+    /// is null.
     func describe(_ device: AccountView.Device) -> JSONValue {
         let seen = gateway.lastSeen[user, device.id]
         return [

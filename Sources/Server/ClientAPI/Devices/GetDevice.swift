@@ -2,7 +2,7 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import MatrixModel
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v3/devices/{deviceId}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3devicesdeviceid>

@@ -4,7 +4,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
-import Reading
+import Queries
 
 /// `PUT /_matrix/client/v3/devices/{deviceId}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#put_matrixclientv3devicesdeviceid>
@@ -13,7 +13,7 @@ extension Endpoint {
         let device = try call.deviceID()
         let name = try call.body().text("display_name")
         guard let name else {
-            // Nothing to change, but the device must be there.
+            // There is nothing to change, but the device must exist.
             guard try await call.ownAccount().device(device) != nil else {
                 throw MatrixError.notFound("Device not found")
             }

@@ -5,7 +5,7 @@ import Identity
 import MatrixModel
 import MatrixRules
 import Primitives
-import Reading
+import Queries
 
 /// `DELETE /_matrix/client/v3/directory/room/{roomAlias}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#delete_matrixclientv3directoryroomroomalias>
@@ -19,13 +19,13 @@ extension Endpoint {
         guard let known = try await call.latest(alias).alias(alias) else {
             throw MatrixError.notFound("Room alias not found")
         }
-        let isOwn = try await call.mayDeleteAsCreator(known.creator, in: known.roomID)
-        let isRoomsOwn = try await call.mayManageAliases(of: known.roomID)
-        guard isOwn || isRoomsOwn else {
+        let isCreator = try await call.mayDeleteAsCreator(known.creator, in: known.roomID)
+        let mayManage = try await call.mayManageAliases(of: known.roomID)
+        guard isCreator || mayManage else {
             throw MatrixError.forbidden("You do not have permission to delete this room alias")
         }
-        // While it still points there: a retry finds it.
-        if isRoomsOwn { try await call.withdraw(alias, from: known.roomID) }
+        // Update the room first, so that a retry still finds the alias.
+        if mayManage { try await call.withdraw(alias, from: known.roomID) }
         try await call.perform(
             .removeAlias(RemoveAlias(alias: alias)),
             in: call.partition(of: alias)
@@ -53,7 +53,7 @@ extension Call {
             .permits(user, sending: "m.room.canonical_alias", isState: true) ?? false
     }
 
-    /// A room stops calling itself by an alias that will point to nothing.
+    /// Removes an alias that is being deleted from the room's `m.room.canonical_alias` event.
     fileprivate func withdraw(_ alias: RoomAlias, from roomID: RoomID) async throws {
         let type: ByteString = "m.room.canonical_alias"
         let state: [UInt8]
@@ -70,16 +70,18 @@ extension Call {
         }
         let before = try JSONValue(parsing: state)
         var content = before
-        func isIt(_ value: JSONValue?) -> Bool { value?.string.flatMap { RoomAlias($0) } == alias }
-        if isIt(content["alias"]) { content["alias"] = nil }
+        func matches(_ value: JSONValue?) -> Bool {
+            value?.string.flatMap { RoomAlias($0) } == alias
+        }
+        if matches(content["alias"]) { content["alias"] = nil }
         if let others = content["alt_aliases"]?.elements {
-            content["alt_aliases"] = .array(others.filter { !isIt($0) })
+            content["alt_aliases"] = .array(others.filter { !matches($0) })
         }
         guard content != before else { return }
         do throws(MatrixError) {
-            try await record(type, try content.canonicalContent(), in: roomID)
+            try await sendStateEvent(type, try content.canonicalContent(), in: roomID)
         } catch {
-            // Whoever may delete an alias does, whatever the room takes.
+            // The alias is deleted even if the room rejects the event.
             guard error.status < 500 else { throw error }
         }
     }

@@ -1,7 +1,7 @@
 import GatewayCore
 import HTTPService
 import MatrixModel
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v3/directory/room/{roomAlias}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3directoryroomroomalias>
@@ -25,7 +25,7 @@ extension Call {
         return alias
     }
 
-    /// An alias that this server gives out.
+    /// Returns the alias in the path, which must belong to this server.
     func localAlias() throws(MatrixError) -> RoomAlias {
         let alias = try alias()
         guard alias.serverName == settings.serverName else {

@@ -2,7 +2,7 @@ import GatewayCore
 import HTTPService
 import Keyspace
 import MatrixModel
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v3/publicRooms`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3publicrooms>

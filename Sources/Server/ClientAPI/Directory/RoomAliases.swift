@@ -1,14 +1,14 @@
 import GatewayCore
 import HTTPService
 import MatrixModel
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v3/rooms/{roomId}/aliases`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3roomsroomidaliases>
 extension Endpoint {
     static let roomAliases = Endpoint(.get, "/rooms/{roomId}/aliases") { call in
         let roomID: RoomID = call.lookupKey("roomId")
-        // They lie in as many partitions.
+        // A room's aliases can be in any partition.
         let view = try await call.gateway.reading.latestOfAll()
         return Reply(try view.aliases(roomID: roomID, by: call.requester))
     }

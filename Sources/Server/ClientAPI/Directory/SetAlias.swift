@@ -3,20 +3,20 @@ import HTTPService
 import Homeserver
 import MatrixModel
 import MatrixRules
-import Reading
+import Queries
 
 /// `PUT /_matrix/client/v3/directory/room/{roomAlias}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#put_matrixclientv3directoryroomroomalias>
 extension Endpoint {
     static let setAlias = Endpoint(.put, "/directory/room/{roomAlias}", rate: .message) { call in
         let alias = try call.localAlias()
-        guard let roomID = RoomID(try call.body().needText("room_id")) else {
+        guard let roomID = RoomID(try call.body().requiredText("room_id")) else {
             throw MatrixError.invalidParam("room_id is not a valid room ID")
         }
         guard try await call.room(roomID).membership(of: call.user) == .join else {
             throw MatrixError.forbidden("You are not in this room")
         }
-        // Aliases of one room lie in as many partitions.
+        // A room's aliases can be in any partition.
         try await call.gateway.reading.latestOfAll().checkAliasCount(of: roomID)
         try await call.perform(
             .reserveAlias(

@@ -8,11 +8,11 @@ import Primitives
 /// `GET /_matrix/client/v3/voip/turnServer`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv3voipturnserver>
 ///
-/// The relay knows nobody: it believes a name that holds when it ends, and a code over it under the secret that it
-/// shares with this server.
+/// The TURN server has no accounts. It accepts a username that contains an expiry time, with an
+/// HMAC of that username under the shared secret as the password.
 extension Endpoint {
     static let turnServer = Endpoint(.get, "/voip/turnServer") { call in
-        guard let relay = call.settings.relay else { return .empty }
+        guard let relay = call.settings.turnServer else { return .empty }
         let end = call.time.milliseconds / 1_000 + UInt64(relay.seconds)
         let name = "\(end):\(call.user)"
         let code = Cipher.hmacSHA1(key: Array(relay.secret.utf8), Array(name.utf8))

@@ -13,17 +13,17 @@ extension Endpoint {
         ])
     }
 
-    /// What clients look for before they use something that the versions below do not promise, each with an endpoint that
-    /// it needs: true exactly where that is served.
+    /// The feature flags that clients check before using features outside the advertised versions.
+    /// Each is true exactly if its endpoint is served.
     static let features: [(name: String, endpoint: String)] = [
-        // Threads, their receipts and their counts.
+        // Threads, with their receipts and notification counts.
         ("org.matrix.msc3440.stable", "GET /_matrix/client/v1/rooms/{roomId}/threads"),
         (
             "org.matrix.msc3771",
             "POST /_matrix/client/v3/rooms/{roomId}/receipt/{receiptType}/{eventId}"
         ),
         ("org.matrix.msc3773", "GET /_matrix/client/v1/rooms/{roomId}/threads"),
-        // Relations of relations.
+        // Recursive relations.
         ("org.matrix.msc3981", "GET /_matrix/client/v1/rooms/{roomId}/relations/{eventId}"),
         // Private receipts.
         (
@@ -33,17 +33,17 @@ extension Endpoint {
         // Public rooms by type.
         ("org.matrix.msc3827.stable", "POST /_matrix/client/v3/publicRooms"),
         ("org.matrix.msc3952_intentional_mentions", "GET /_matrix/client/v3/pushrules/"),
-        // Sliding sync: Element X refuses a server without it.
+        // Sliding sync, which Element X requires.
         (
             "org.matrix.simplified_msc3575",
             "POST /_matrix/client/unstable/org.matrix.simplified_msc3575/sync"
         ),
-        // Media for whoever shows a token.
+        // Authenticated media.
         (
             "org.matrix.msc3916.stable",
             "GET /_matrix/client/v1/media/download/{serverName}/{mediaId}"
         ),
-        // Any field in a profile.
+        // Custom profile fields.
         ("uk.tcpip.msc4133.stable", "PUT /_matrix/client/v3/profile/{userId}/{keyName}"),
         ("uk.half-shot.msc2666.query_mutual_rooms.stable", "GET /_matrix/client/v1/mutual_rooms"),
         // Dehydrated devices.

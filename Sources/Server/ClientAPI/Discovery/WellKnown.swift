@@ -14,12 +14,12 @@ extension Endpoint {
         guard let url = call.settings.publicBaseURL else {
             throw MatrixError.notFound("This server has no public base URL configured")
         }
-        var answer: JSONValue = ["m.homeserver": ["base_url": .string(url)]]
+        var response: JSONValue = ["m.homeserver": ["base_url": .string(url)]]
         if let calls = call.settings.callsURL {
-            answer["org.matrix.msc4143.rtc_foci"] = [
+            response["org.matrix.msc4143.rtc_foci"] = [
                 ["type": "livekit", "livekit_service_url": .string(calls)]
             ]
         }
-        return Reply(answer)
+        return Reply(response)
     }
 }

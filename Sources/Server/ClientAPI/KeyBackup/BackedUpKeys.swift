@@ -4,18 +4,18 @@ import Homeserver
 import Identity
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
-/// `/_matrix/client/v3/room_keys/keys`, of all rooms, of one, or of one session
+/// `/_matrix/client/v3/room_keys/keys`, for all rooms, one room or one session.
 /// <https://spec.matrix.org/v1.19/client-server-api/#server-side-key-backups>
 extension Endpoint {
     static let putAllKeys = Endpoint(.put, "/room_keys/keys", body: .toDevice) { call in
         let body = try call.largeBody()
         var keys: [BackUpKeys.Key] = []
         // A backup accepts any text as a room ID; only its length is checked.
-        for room in try body.needObject("rooms").members {
+        for room in try body.requiredObject("rooms").members {
             keys += try call.keys(
-                try room.value.needObject("sessions"),
+                try room.value.requiredObject("sessions"),
                 in: RoomID(trusted: room.key)
             )
         }
@@ -23,7 +23,7 @@ extension Endpoint {
     }
 
     static let putRoomKeys = Endpoint(.put, "/room_keys/keys/{roomId}", body: .toDevice) { call in
-        let sessions = try call.largeBody().needObject("sessions")
+        let sessions = try call.largeBody().requiredObject("sessions")
         return try await call.backUp(try call.keys(sessions, in: call.lookupKey("roomId")))
     }
 
@@ -64,7 +64,7 @@ extension Endpoint {
     }
 }
 
-/// One kilobyte is usual.
+/// The size limit of `session_data`, which is usually about one kilobyte.
 private let dataBytesMax = 4 << 10
 
 extension Call {
@@ -117,7 +117,7 @@ extension Call {
             let forwarded = try key.integer("forwarded_count"), forwarded >= 0,
             let isVerified = try key.flag("is_verified")
         else { throw .missingParam("first_message_index, forwarded_count or is_verified") }
-        let data = Array(try key.needObject("session_data").rawBytes)
+        let data = Array(try key.requiredObject("session_data").rawBytes)
         guard data.count <= dataBytesMax else {
             throw .tooLarge("session_data must not be larger than \(dataBytesMax) bytes")
         }
@@ -132,7 +132,8 @@ extension Call {
         )
     }
 
-    /// Answers with what the backup holds then. What goes into more than one record counts as more than one request.
+    /// Stores or deletes keys and returns the backup's new count and ETag. Each log entry after the
+    /// first counts as another request for rate limiting.
     fileprivate func backUp(_ keys: [BackUpKeys.Key]) async throws -> Reply {
         let version = try wantedVersion()
         for start in stride(from: 0, to: keys.count, by: BackUpKeys.keysMax) {
@@ -146,7 +147,7 @@ extension Call {
         guard let backup = try await latest(user).keyBackup(of: user, version) else {
             throw MatrixError.noKeyBackup
         }
-        return Reply { $0.tally(backup) }
+        return Reply { $0.countAndETag(backup) }
     }
 
     fileprivate func deleteKeys(in room: RoomID?) async throws -> Reply {

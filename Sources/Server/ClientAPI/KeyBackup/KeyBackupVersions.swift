@@ -4,7 +4,7 @@ import Homeserver
 import Identity
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
 /// `/_matrix/client/v3/room_keys/version`
 /// <https://spec.matrix.org/v1.19/client-server-api/#server-side-key-backups>
@@ -47,7 +47,7 @@ extension Endpoint {
 }
 
 extension Call {
-    /// Of a backup: a decimal number to us, any text to clients.
+    /// Parses a backup version, which is a decimal number here and an opaque string to clients.
     func version(_ text: String) throws(MatrixError) -> UInt64 {
         guard let version = UInt64(text), version > 0 else { throw .noKeyBackup }
         return version
@@ -57,9 +57,9 @@ extension Call {
         _ version: UInt64,
         _ body: JSONView
     ) async throws -> String {
-        let algorithm = try body.needText("algorithm")
+        let algorithm = try body.requiredText("algorithm")
         try MatrixError.checkKey(algorithm, "algorithm")
-        let authData = Array(try body.needObject("auth_data").rawBytes)
+        let authData = Array(try body.requiredObject("auth_data").rawBytes)
         guard authData.count <= PDU.bytesMax else {
             throw MatrixError.tooLarge("auth_data must not be larger than \(PDU.bytesMax) bytes")
         }
@@ -82,15 +82,15 @@ extension Call {
         return Reply { writer in
             writer.member("algorithm", backup.row.algorithm)
             writer.member("auth_data", raw: backup.row.authData)
-            writer.tally(backup)
+            writer.countAndETag(backup)
             writer.member("version", "\(backup.version)")
         }
     }
 }
 
 extension JSONWriter {
-    /// By which clients notice that another device changed something.
-    mutating func tally(_ backup: ReadView.KeyBackup) {
+    /// Writes the fields from which clients detect that another device changed the backup.
+    mutating func countAndETag(_ backup: ReadView.KeyBackup) {
         member("count", Int64(clamping: backup.row.count))
         member("etag", "\(backup.row.changes)")
     }

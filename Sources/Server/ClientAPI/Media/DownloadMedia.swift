@@ -7,7 +7,7 @@ import MatrixModel
 import Media
 import Platform
 import Primitives
-import Reading
+import Queries
 import Synchronization
 
 /// `GET /_matrix/client/v1/media/download/{serverName}/{mediaId}`
@@ -35,7 +35,8 @@ extension Endpoint {
 }
 
 extension Call {
-    /// The file in the path. Waits for one that has an ID and is still to be uploaded.
+    /// Returns the media named in the path. Waits if the ID is reserved and the upload is still
+    /// pending.
     func storedMedia(in files: FileTransfers) async throws -> (id: MediaID, view: MediaView) {
         let id = try mediaID()
         let reading = gateway.reading
@@ -43,7 +44,7 @@ extension Call {
         guard let wanted else {
             throw MatrixError.invalidParam("timeout_ms must be a non-negative integer")
         }
-        let view = try await files.mediaNews.first(
+        let view = try await files.uploadWaiters.first(
             about: id.text,
             for: user,
             withinMilliseconds: min(wanted, settings.limits.uploadWaitMilliseconds)
@@ -89,7 +90,7 @@ extension Call {
                 headers: headers,
                 source: source(file, range, view, in: files)
             )
-        case .nowhere:
+        case .unsatisfiable:
             var response = gateway.response(
                 to: MatrixError(
                     .invalidParam,
@@ -106,13 +107,13 @@ extension Call {
         do throws(BlobError) {
             return try await files.media.open(view.media.blob, with: view.key)
         } catch {
-            // Whoever asks again may find it: another node may be back.
-            gateway.note(error, request.template)
+            // A retry may succeed once another node is back.
+            gateway.reportError(error, request.template)
             throw .unavailable("The media is temporarily unavailable. Try again later.")
         }
     }
 
-    /// Opens a piece at a time, as the client takes them.
+    /// Returns a body source that decrypts one chunk at a time, as the client reads.
     func source(
         _ file: BlobReader,
         _ range: Range<Int>,
@@ -122,17 +123,17 @@ extension Call {
         let next = Mutex(range.lowerBound)
         let (gateway, user, template) = (gateway, user, request.template)
         return BodySource(count: range.count) { take in
-            files.fileTurns.submit(for: ByteString(user)) {
+            files.fileQueue.submit(for: ByteString(user)) {
                 let start = next.withLock { $0 }
-                // In steps of whole frames, wherever it began.
-                let end = min((start / pieceBytes + 1) * pieceBytes, range.upperBound)
+                // End each chunk on a frame boundary, wherever the range began.
+                let end = min((start / chunkBytes + 1) * chunkBytes, range.upperBound)
                 do throws(BlobError) {
                     let bytes = try file.read(start..<end)
                     next.withLock { $0 = end }
                     take(bytes)
                 } catch {
-                    gateway.note(error, template)
-                    files.media.mend(view.media.blob)
+                    gateway.reportError(error, template)
+                    files.media.repair(view.media.blob)
                     take(nil)
                 }
             }
@@ -140,16 +141,17 @@ extension Call {
     }
 }
 
-private let pieceBytes = 256 * 1024
-/// Where the client does not say how long it waits for an upload.
+private let chunkBytes = 256 * 1024
+/// The time to wait for a pending upload if the client specifies none.
 private let waitMilliseconds: UInt64? = 20_000
 
-/// What of a file is wanted (RFC 9110 §14). Several parts at once are answered with all of it.
+/// The requested range of a file (RFC 9110 §14). A request for several ranges receives the whole
+/// file.
 enum ByteRange: Equatable {
     case whole
     case part(Range<Int>)
-    /// It begins behind the end.
-    case nowhere
+    /// The range starts after the end of the file.
+    case unsatisfiable
 
     init(_ header: String?, of size: Int) {
         self = .whole
@@ -162,9 +164,9 @@ enum ByteRange: Equatable {
         if let first {
             let end = min(last ?? .max, size - 1)
             guard last.map({ $0 >= first }) ?? true else { return }
-            self = first < size ? .part(first..<(end + 1)) : .nowhere
+            self = first < size ? .part(first..<(end + 1)) : .unsatisfiable
         } else if let last {
-            self = last > 0 && size > 0 ? .part(max(0, size - last)..<size) : .nowhere
+            self = last > 0 && size > 0 ? .part(max(0, size - last)..<size) : .unsatisfiable
         }
     }
 }

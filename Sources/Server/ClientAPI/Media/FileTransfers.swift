@@ -5,25 +5,25 @@ import MatrixModel
 import Media
 import Platform
 import Primitives
-import Reading
+import Queries
 
 /// The state that uploads and large downloads share.
 final class FileTransfers: Sendable {
     let media: MediaLibrary
-    let mediaNews: MediaNews
+    let uploadWaiters: UploadWaiters
     /// The bytes that each user is uploading.
-    let uploads = AmountsUnderWay()
-    /// The `TransferPlace`s that each user holds.
-    let transfers = AmountsUnderWay()
+    let uploads = InFlightCounters()
+    /// The number of `TransferSlot`s that each user holds.
+    let transfers = InFlightCounters()
     /// Shares the file threads fairly between users.
-    let fileTurns: TurnTaking
+    let fileQueue: FairQueue
 
     init(_ media: MediaLibrary, _ gateway: Gateway) {
         self.media = media
-        fileTurns = TurnTaking(on: { job in if !media.submit(job) { job() } })
-        let news = MediaNews(gateway.alarms)
-        mediaNews = news
-        gateway.reading.whenMediaChanges { news.tell($0) }
+        fileQueue = FairQueue(on: { job in if !media.submit(job) { job() } })
+        let waiters = UploadWaiters(gateway.timers)
+        uploadWaiters = waiters
+        gateway.reading.whenMediaChanges { waiters.notify($0) }
     }
 }
 
@@ -35,10 +35,10 @@ extension EndpointWork where Services == ClientServices {
         .startWithServices { call, responder, services in
             let files = services.files
             // An upload may take minutes, so it must not delay the user's other requests.
-            let executor = PersonExecutor(for: call.user, files.fileTurns)
+            let executor = PerUserExecutor(for: call.user, files.fileQueue)
             let caller = ByteString(call.user)
             call.gateway.run(call.request.template, responder, for: caller, on: executor) {
-                try await TransferPlace(for: call, files).hold { try await respond(call, files) }
+                try await TransferSlot(for: call, files).hold { try await respond(call, files) }
             }
         }
     }

@@ -4,7 +4,7 @@ import HTTPService
 import Homeserver
 import MatrixModel
 import Media
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v1/media/thumbnail/{serverName}/{mediaId}`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv1mediathumbnailservernamemediaid>
@@ -34,19 +34,19 @@ extension Call {
             isCropped: method == "crop"
         )
         let (_, view) = try await storedMedia(in: files)
-        let whole = try await open(view, in: files)
-        let small: BlobReader
+        let original = try await open(view, in: files)
+        let thumbnailFile: BlobReader
         do {
-            small = try await files.media.thumbnails.thumbnail(
+            thumbnailFile = try await files.media.thumbnails.thumbnail(
                 of: view.media.blob,
-                whole,
+                original,
                 size,
-                moves: request.query("animated") == "true",
+                isAnimated: request.query("animated") == "true",
                 for: user
             )
         } catch let failure as Thumbnailer.Failure {
             switch failure {
-            case .noPicture:
+            case .invalidImage:
                 throw MatrixError(
                     .unknown,
                     "Cannot create a thumbnail: the file is not a supported image.",
@@ -61,16 +61,19 @@ extension Call {
                 throw MatrixError.notFound(
                     "Thumbnails are disabled on this server. Download the original file instead."
                 )
-            // It was looked at: it begins like a picture that browsers show.
-            case .noProgram: small = whole
+            // Serve the original, whose header has been verified to be an image format that
+            // browsers display.
+            case .noProgram: thumbnailFile = original
             }
         }
-        let beginning = try small.read(0..<min(small.size, ImageKind.beginning))
+        let beginning = try thumbnailFile.read(
+            0..<min(thumbnailFile.size, ImageKind.signatureLength)
+        )
         let type = ImageKind(beginning)?.rawValue ?? "application/octet-stream"
         let name = "thumbnail." + type.split(separator: "/")[1]
         return HTTPResponse(
             headers: MediaHeaders.all(type: type, name: name),
-            source: source(small, 0..<small.size, view, in: files)
+            source: source(thumbnailFile, 0..<thumbnailFile.size, view, in: files)
         )
     }
 }

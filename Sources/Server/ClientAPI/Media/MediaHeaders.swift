@@ -1,9 +1,11 @@
 import HTTPService
 
-/// What stands before a file that somebody uploaded: a browser must not take it for a page of this server.
+/// The response headers for uploaded files, which prevent a browser from treating a file as a page
+/// of this server.
 enum MediaHeaders {
-    /// What may be shown in a page (specification, "Serving inline content"); the rest is saved.
-    private static let shown: Set<String> = [
+    /// The types that may be displayed inline (Client-Server API, "Serving inline content"). All
+    /// others are attachments.
+    private static let inlineTypes: Set<String> = [
         "text/css", "text/plain", "text/csv", "application/json", "application/ld+json",
         "image/jpeg", "image/gif", "image/png", "image/apng", "image/webp", "image/avif",
         "video/mp4", "video/webm", "video/ogg", "video/quicktime", "audio/mp4", "audio/webm",
@@ -31,9 +33,9 @@ enum MediaHeaders {
 
     static func disposition(type: String, name: String) -> String {
         let essence = type.prefix { $0 != ";" }.lowercased().filter { $0 != " " }
-        // Of several types, browsers take the last.
+        // If the header lists several types, browsers use the last one.
         let isOne = !type.utf8.drop { $0 != UInt8(ascii: ",") }.contains(UInt8(ascii: "/"))
-        let disposition = isOne && shown.contains(essence) ? "inline" : "attachment"
+        let disposition = isOne && inlineTypes.contains(essence) ? "inline" : "attachment"
         guard !name.isEmpty else { return disposition }
         let isPlain = name.utf8.allSatisfy { byte in
             0x20..<0x7f ~= byte && byte != UInt8(ascii: "\"") && byte != UInt8(ascii: "\\")
@@ -43,8 +45,8 @@ enum MediaHeaders {
         let digits = Array("0123456789ABCDEF".utf8)
         var encoded: [UInt8] = []
         for byte in name.utf8 {
-            let isLetter = 0x41...0x5a ~= byte || 0x61...0x7a ~= byte || 0x30...0x39 ~= byte
-            if isLetter || "-._~".utf8.contains(byte) {
+            let isAlphanumeric = 0x41...0x5a ~= byte || 0x61...0x7a ~= byte || 0x30...0x39 ~= byte
+            if isAlphanumeric || "-._~".utf8.contains(byte) {
                 encoded.append(byte)
             } else {
                 encoded += [UInt8(ascii: "%"), digits[Int(byte >> 4)], digits[Int(byte & 15)]]

@@ -8,7 +8,7 @@ import MatrixModel
 import Media
 import Platform
 import Primitives
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v1/media/config`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv1mediaconfig>
@@ -56,7 +56,7 @@ extension Endpoint {
         ])
     }
 
-    /// A day, as the specification recommends.
+    /// One day, as the specification recommends.
     private static var uploadMilliseconds: UInt64 { 24 * 3_600_000 }
 }
 
@@ -71,7 +71,7 @@ extension Endpoint {
         body: .upload,
         work: .transfer { call, files in
             let id = try call.mediaID()
-            // Before any of the body is stored.
+            // Check before storing any of the body.
             try await call.checkAwaited(id)
             try await call.store(as: id, in: files, isAwaited: true)
             return HTTPResponse(json: Reply.empty.body)
@@ -79,7 +79,7 @@ extension Endpoint {
     )
 }
 
-/// Names of types and of files.
+/// The length limit of content types and file names.
 private let textBytesMax = 1_024
 
 extension Call {
@@ -90,7 +90,7 @@ extension Call {
 
     fileprivate func uri(of id: MediaID) -> String { "mxc://\(settings.serverName)/\(id.text)" }
 
-    /// The file in the path, of this server.
+    /// Returns the media ID in the path, which must belong to this server.
     func mediaID() throws(MatrixError) -> MediaID {
         guard path("serverName") == settings.serverName, let id = MediaID(path("mediaId")) else {
             throw .noMedia
@@ -98,7 +98,8 @@ extension Call {
         return id
     }
 
-    /// Takes the body in, brings it to the disks of a majority, and only then records it.
+    /// Receives the body, makes it durable on a majority of nodes, and only then records it in the
+    /// log.
     fileprivate func store(as id: MediaID, in files: FileTransfers, isAwaited: Bool) async throws {
         let type = request.header("content-type") ?? "application/octet-stream"
         let name = request.query("filename") ?? ""
@@ -107,27 +108,28 @@ extension Call {
                 "The content type and the file name must not be longer than \(textBytesMax) bytes each"
             )
         }
-        // The partition has the last word; until it is asked, this spares disks what it would refuse.
-        let space = MediaSpace(gateway, files, user)
-        try space.take(upTo: request.header("content-length").flatMap { UInt64($0) } ?? 0)
+        // The partition enforces the quota. This early check avoids storing data that it would
+        // reject.
+        let space = MediaReservation(gateway, files, user)
+        try space.reserve(upTo: request.header("content-length").flatMap { UInt64($0) } ?? 0)
         let key = SecretKey(drawnBy: gateway.node.random)
         var writer = try files.media.begin(under: key)
         while let bytes = try await request.incoming?.next() {
-            // Of a body without a length nothing was known before.
-            try space.take(upTo: UInt64(writer.size + bytes.count))
+            // Without a Content-Length header, the size is known only as the body arrives.
+            try space.reserve(upTo: UInt64(writer.size + bytes.count))
             try files.media.checkSpace()
             try writer.append(bytes)
         }
         let size = UInt64(writer.size)
-        // Of several uploads to one ID the others end here, and leave nothing.
+        // Of several uploads to one ID, all but the first fail here and leave no data.
         if isAwaited { try await checkAwaited(id) }
         let blob = try writer.finish()
-        do { try await files.media.keep(blob, for: id.partition) } catch {
-            files.media.giveUp(blob)
+        do { try await files.media.replicate(blob, for: id.partition) } catch {
+            files.media.discard(blob)
             throw error
         }
-        // From here on it is counted by who records it.
-        space.giveBack()
+        // From here on, the partition accounts for the size.
+        space.release()
         do throws(MatrixError) {
             try await perform(
                 .storeMedia(
@@ -143,13 +145,13 @@ extension Call {
                 in: id.partition
             )
         } catch {
-            // Without an answer, it may have been recorded.
-            if 400..<500 ~= error.status || error == .storageFull { files.media.giveUp(blob) }
+            // If the outcome is unknown, the upload may have been recorded, so the file is kept.
+            if 400..<500 ~= error.status || error == .storageFull { files.media.discard(blob) }
             throw error
         }
     }
 
-    /// Whether this ID waits for a file of the caller.
+    /// Throws unless the ID is reserved for an upload by the caller.
     fileprivate func checkAwaited(_ id: MediaID) async throws {
         let row = try await gateway.reading.mediaRow(id)
         let now = time
@@ -159,8 +161,8 @@ extension Call {
     }
 }
 
-/// What an upload takes of a person's space, until it has ended.
-private final class MediaSpace {
+/// A reservation of part of a user's media quota for the duration of an upload.
+private final class MediaReservation {
     private let gateway: Gateway
     private let files: FileTransfers
     private let user: UserID
@@ -172,20 +174,20 @@ private final class MediaSpace {
         self.user = user
     }
 
-    deinit { giveBack() }
+    deinit { release() }
 
-    func take(upTo size: UInt64) throws(MatrixError) {
+    func reserve(upTo size: UInt64) throws(MatrixError) {
         guard size > taken else { return }
-        let used = try gateway.reading.mediaTally(of: user).bytes
+        let used = try gateway.reading.mediaUsage(of: user).bytes
         let limit = gateway.settings.mediaBytesPerUser
-        guard used <= limit, files.uploads.take(size - taken, for: user, of: limit - used) else {
+        guard used <= limit, files.uploads.reserve(size - taken, for: user, of: limit - used) else {
             throw .noMediaSpace
         }
         taken = size
     }
 
-    func giveBack() {
-        files.uploads.giveBack(taken, of: user)
+    func release() {
+        files.uploads.release(taken, of: user)
         taken = 0
     }
 }

@@ -4,7 +4,7 @@ import Homeserver
 import MatrixModel
 import MatrixRules
 import Primitives
-import Reading
+import Queries
 
 /// `POST /_matrix/client/v3/join/{roomIdOrAlias}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3joinroomidoralias>
@@ -35,8 +35,9 @@ extension Call {
         ).roomReply
     }
 
-    /// For a restricted room: a member who may let others in, if the caller is in one of the rooms
-    /// that open it. The evidence rides the command; the room's leader checks the rest.
+    /// For a restricted room, returns a member who may authorise the join, if the caller is in one
+    /// of the allowed rooms. The command carries this user, and the room's leader checks the
+    /// remaining rules.
     func authoriser(of room: RoomView) async throws -> UserID? {
         let rules = try room.joinRules()
         guard rules.rule?.isRestricted == true else { return nil }
@@ -56,7 +57,7 @@ extension Call {
         {
             if try room.membership(of: candidate) == .join { return candidate }
         }
-        // Where the default level will do, any member does.
+        // If the default power level is sufficient, any member qualifies.
         let any = try room.firstJoined { user in
             user.serverName == settings.serverName && power.permitsAuthorisingJoins(user)
         }

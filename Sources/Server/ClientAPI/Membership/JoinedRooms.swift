@@ -1,6 +1,6 @@
 import GatewayCore
 import HTTPService
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v3/joined_rooms`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3joined_rooms>

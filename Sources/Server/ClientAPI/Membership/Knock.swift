@@ -3,7 +3,7 @@ import HTTPService
 import Homeserver
 import MatrixModel
 import MatrixRules
-import Reading
+import Queries
 
 /// `POST /_matrix/client/v3/knock/{roomIdOrAlias}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3knockroomidoralias>

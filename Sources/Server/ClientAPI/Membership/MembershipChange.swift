@@ -5,21 +5,22 @@ import MatrixModel
 import MatrixRules
 import Primitives
 
-/// A member event that the caller sends, about themselves or about somebody else.
+/// An `m.room.member` event that the caller sends, about the caller or another user.
 struct MembershipChange: Sendable {
     var roomID: RoomID
     var target: UserID
     var content: MemberContents
-    /// Whose profile is in the content, when it is not the caller's.
+    /// The user whose profile is in the content, if that is not the caller.
     var subject: Member?
-    /// What the target must be now; empty for whatever the rules allow.
+    /// The memberships that the target may currently have. Empty allows any that the authorisation
+    /// rules permit.
     var required: [Membership] = []
 }
 
 extension Call {
-    /// The answer names the room.
+    /// Sends a membership event. The result contains the room ID.
     @discardableResult
-    func change(_ change: MembershipChange) async throws(MatrixError) -> CommandAnswer {
+    func change(_ change: MembershipChange) async throws(MatrixError) -> CommandResult {
         try await perform(
             .sendEvent(
                 SendEvent(
@@ -33,7 +34,7 @@ extension Call {
                         content: change.content.bytes,
                         subject: change.subject
                     ),
-                    answersRoom: true,
+                    returnsRoomID: true,
                     isDirect: change.content.isDirect,
                     requiredMemberships: change.required
                 )
@@ -42,9 +43,9 @@ extension Call {
         )
     }
 
-    /// `user_id` and `reason` of a body that is about somebody.
+    /// Parses the `user_id` and `reason` fields of a request body.
     func target(_ body: JSONView) throws(MatrixError) -> (user: UserID, reason: String?) {
-        guard let user = UserID(try body.needText("user_id")) else {
+        guard let user = UserID(try body.requiredText("user_id")) else {
             throw .invalidParam("user_id is not a valid user ID")
         }
         return (user, try body.text("reason"))

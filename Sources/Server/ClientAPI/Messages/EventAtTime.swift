@@ -2,7 +2,7 @@ import GatewayCore
 import HTTPService
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v1/rooms/{roomId}/timestamp_to_event`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv1roomsroomidtimestamp_to_event>

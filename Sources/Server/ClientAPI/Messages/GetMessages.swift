@@ -1,7 +1,7 @@
 import GatewayCore
 import HTTPService
 import MatrixModel
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v3/rooms/{roomId}/messages`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3roomsroomidmessages>

@@ -1,7 +1,7 @@
 import GatewayCore
 import HTTPService
 import Primitives
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v1/rooms/{roomId}/relations/{eventId}`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv1roomsroomidrelationseventid>

@@ -2,7 +2,7 @@ import GatewayCore
 import HTTPService
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v3/rooms/{roomId}/state/{eventType}/{stateKey}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3roomsroomidstateeventtypestatekey>

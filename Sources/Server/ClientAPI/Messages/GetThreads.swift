@@ -1,7 +1,7 @@
 import GatewayCore
 import HTTPService
 import MatrixModel
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v1/rooms/{roomId}/threads`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv1roomsroomidthreads>

@@ -39,11 +39,13 @@ extension Endpoint {
     }
 }
 
-/// A few sentences: it is read by a person.
+/// The length limit of a reason, which is a few sentences for a moderator to read.
 private let reasonBytesMax = 1_024
 
 extension Call {
-    /// - Parameter id: of a room or a user.
+    /// Records a report.
+    ///
+    /// - Parameter id: The reported room or user.
     fileprivate func report(
         _ id: some MatrixIdentifier,
         eventID: EventID? = nil

@@ -20,7 +20,8 @@ extension Endpoint {
                 guard error.code == .badJSON else {
                     return responder.respond(call.gateway.response(to: error))
                 }
-                // Old rooms take some of it: to read which is nothing for an event loop.
+                // Older room versions accept some such content. The room version must not be read
+                // on an event loop.
                 call.gateway.run(call.request.template, responder) {
                     let content = try await call.content(in: try call.roomID())
                     call.sendMessage(content, responder)
@@ -42,16 +43,18 @@ extension Call {
                 relation: Relation(of: content.view)
             )
             if draft.type == "m.room.redaction" {
-                let target = try content.view.needText("redacts")
+                let target = try content.view.requiredText("redacts")
                 draft.redacts = try EventID.parse(target, in: "redacts")
             }
             return (draft, "send/" + type)
         }
     }
 
-    /// Sends a room event under the client's transaction ID, from the event loop and without a
-    /// task: this is the road that most requests take.
-    /// - Parameter make: the event, and what besides the room the transaction ID is scoped to.
+    /// Sends a room event with the client's transaction ID. It runs on the event loop without a
+    /// task, because this is the most common request.
+    ///
+    /// - Parameter make: Returns the event and the route that, with the room, scopes the
+    ///   transaction ID.
     func send(
         _ responder: Responder,
         _ make: () throws(MatrixError) -> (draft: EventIntent, route: String)
@@ -62,7 +65,7 @@ extension Call {
             let (draft, route) = try make()
             let command = Command(
                 id: commandID(route, roomID, transactionID),
-                answerLifetime: Command.clientLifetime,
+                resultLifetime: Command.clientLifetime,
                 action: .sendEvent(
                     SendEvent(
                         roomID: roomID,
@@ -80,25 +83,26 @@ extension Call {
         }
     }
 
-    /// The command ID of a transaction: the same for every retry of the same device on the same
-    /// path, and for nobody else.
+    /// Returns the command ID of a transaction. It is the same only for retries from the same
+    /// device on the same path.
     func commandID(
         _ route: String,
-        _ place: some MatrixIdentifier,
+        _ scope: some MatrixIdentifier,
         _ transactionID: ByteString
     ) -> CommandID {
         var writer = ByteWriter(reserving: 256)
         writer.string(user)
         writer.string(session.deviceID)
         writer.string(route)
-        writer.string(place)
+        writer.string(scope)
         writer.string(transactionID)
         return CommandID(of: writer.bytes)
     }
 }
 
 extension Relation {
-    /// What `m.relates_to` says, in the shape that projections index; nil for none or another.
+    /// Parses `m.relates_to` into the form that projections index. Returns nil if it is absent or
+    /// has another form.
     init?(of content: JSONView) {
         guard let relates = content["m.relates_to"], let kind = relates["rel_type"]?.string,
             let text = relates["event_id"]?.string, kind.utf8.count <= 255,

@@ -6,7 +6,7 @@ import Identity
 import MatrixModel
 import MatrixRules
 import Primitives
-import Reading
+import Queries
 
 /// `PUT /_matrix/client/v3/rooms/{roomId}/state/{eventType}/{stateKey}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#put_matrixclientv3roomsroomidstateeventtypestatekey>
@@ -35,14 +35,15 @@ extension Endpoint {
 }
 
 extension Call {
-    /// Has the caller set what the server has made or checked: canonical JSON.
+    /// Sends a state event as the caller. The content must be canonical JSON that the server has
+    /// built or validated.
     @discardableResult
-    func record(
+    func sendStateEvent(
         _ type: ByteString,
         _ content: [UInt8],
         for stateKey: ByteString = "",
         in roomID: RoomID
-    ) async throws(MatrixError) -> CommandAnswer {
+    ) async throws(MatrixError) -> CommandResult {
         try await perform(
             .sendEvent(
                 SendEvent(
@@ -106,14 +107,15 @@ extension Call {
         ).eventReply
     }
 
-    /// Somebody else's profile in a member event is sealed under their own key. Who has no account
-    /// here can be banned, and has no profile that a client may make up.
+    /// Returns the other user whose profile is in a member event, so that it can be encrypted with
+    /// that user's key. A user without an account here can be banned, but a client may not invent a
+    /// profile for that user.
     private func subject(_ target: UserID, _ content: JSONView) async throws -> Member? {
-        let word = try content.needText("membership")
-        guard let membership = Membership(word) else {
+        let membershipText = try content.requiredText("membership")
+        guard let membership = Membership(membershipText) else {
             throw MatrixError.badJSON("Unknown membership value")
         }
-        // What a route of its own is for costs the same here.
+        // Apply the same rate limits as the dedicated endpoints.
         switch membership {
         case .join, .knock: try gateway.limit(.join, user)
         case .invite: try gateway.limit(.invite, user)
@@ -132,7 +134,7 @@ extension Call {
             return nil
         }
         if membership == .invite {
-            guard !account.isSpeaker else {
+            guard !account.isServerNoticesUser else {
                 throw MatrixError.notFound("User not found on this server")
             }
             try countInvitations(1)
@@ -147,8 +149,8 @@ extension Call {
         return member
     }
 
-    /// The content with whom the server found to let the caller into a restricted room. What a
-    /// client says of that is dropped: it would be believed.
+    /// Returns the content with the server's choice of authorising user for a restricted room. A
+    /// client-supplied value is removed, because it would be trusted.
     private func authorised(
         _ view: JSONView,
         _ content: [UInt8],
@@ -166,7 +168,7 @@ extension Call {
         return try changed.canonicalContent()
     }
 
-    /// Every alias that a room calls its own must point to it.
+    /// Throws unless every alias in an `m.room.canonical_alias` event points to the room.
     private func checkAliases(_ content: JSONView, of roomID: RoomID) async throws {
         var aliases = try content.texts("alt_aliases") ?? []
         if let alias = try content.text("alias"), !alias.isEmpty { aliases.append(alias) }

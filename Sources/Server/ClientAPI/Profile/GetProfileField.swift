@@ -2,9 +2,9 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import MatrixModel
-import Reading
+import Queries
 
-/// `GET /_matrix/client/v3/profile/{userId}/{keyName}`
+/// `GET /_matrix/client/v3/profile/{userId}/{keyID}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3profileuseriddisplayname>
 extension Endpoint {
     static let getProfileField = Endpoint(
@@ -17,7 +17,7 @@ extension Endpoint {
         case "displayname": return Reply { $0.optional("displayname", profile.displayName) }
         case "avatar_url": return Reply { $0.optional("avatar_url", profile.avatarURL) }
         case let name:
-            guard let field = profile.others.first(where: { $0.key == name }) else {
+            guard let field = profile.customFields.first(where: { $0.key == name }) else {
                 throw MatrixError.notFound("Profile field not found")
             }
             return Reply(JSONValue.object([field]))
@@ -26,7 +26,7 @@ extension Endpoint {
 }
 
 extension Call {
-    /// The profile of the user in the path: 404 where there is none.
+    /// Returns the profile of the user in the path, or throws a 404 error.
     func profile() async throws -> Profile {
         guard let user = UserID(path("userId")) else {
             throw MatrixError.invalidParam("Invalid user ID")

@@ -4,7 +4,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
-import Reading
+import Queries
 
 /// `PUT /_matrix/client/v3/profile/{userId}/displayname`
 /// <https://spec.matrix.org/v1.15/client-server-api/#put_matrixclientv3profileuseriddisplayname>
@@ -23,9 +23,9 @@ extension Endpoint {
 }
 
 extension Call {
-    /// Changes the caller's profile; it reaches every joined room by the outbox.
+    /// Changes the caller's profile. The outbox propagates the change to every joined room.
     func editProfile(_ edit: (inout Profile) -> Void) async throws {
-        try await gateway.replacing {
+        try await gateway.retryingOnConflict {
             let account = try await ownAccount()
             let stored = try account.storedProfile()
             var profile = stored.value
@@ -34,15 +34,19 @@ extension Call {
             guard profile.encoded.count <= Profile.bytesMax else {
                 throw MatrixError(.profileTooLarge, "A profile must not be larger than 64 KiB")
             }
-            let isSeen = profile.face != stored.value.face
+            let isSeen = profile.memberProfile != stored.value.memberProfile
             if isSeen {
-                // It is an event in each room that they are in.
+                // The change creates an event in every joined room.
                 let rooms = try account.joinedRoomCount()
-                try gateway.limit(.bytesPerDay, user, cost: Double(rooms * Command.bytesAround))
+                try gateway.limit(
+                    .bytesPerDay,
+                    user,
+                    cost: Double(rooms * Command.entryOverheadBytes)
+                )
             }
             try await perform(
                 .setProfile(
-                    SetProfile(userID: user, profile, isSeen: isSeen, replacing: stored.index)
+                    SetProfile(userID: user, profile, updatesRooms: isSeen, replacing: stored.index)
                 ),
                 in: session.partition
             )

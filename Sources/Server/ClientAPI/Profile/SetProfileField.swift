@@ -3,7 +3,8 @@ import HTTPService
 import Homeserver
 import MatrixModel
 
-/// `PUT /_matrix/client/v3/profile/{userId}/{keyName}`: all fields but those that rooms show.
+/// `PUT /_matrix/client/v3/profile/{userId}/{keyID}`, for all fields except the display name and
+/// avatar.
 /// <https://spec.matrix.org/v1.19/client-server-api/#put_matrixclientv3profileuseridkeyname>
 extension Endpoint {
     static let setProfileField = Endpoint(
@@ -15,17 +16,17 @@ extension Endpoint {
         guard let value = try call.body()[name] else { throw MatrixError.missingParam(name) }
         let field = JSONValue.Member(name, JSONValue(value))
         try await call.editProfile { profile in
-            if let place = profile.others.firstIndex(where: { $0.key == name }) {
-                profile.others[place] = field
+            if let index = profile.customFields.firstIndex(where: { $0.key == name }) {
+                profile.customFields[index] = field
             } else {
-                profile.others.append(field)
+                profile.customFields.append(field)
             }
         }
         return .empty
     }
 }
 
-/// `DELETE /_matrix/client/v3/profile/{userId}/{keyName}`
+/// `DELETE /_matrix/client/v3/profile/{userId}/{keyID}`
 /// <https://spec.matrix.org/v1.19/client-server-api/#delete_matrixclientv3profileuseridkeyname>
 extension Endpoint {
     static let deleteProfileField = Endpoint(
@@ -38,7 +39,7 @@ extension Endpoint {
             switch name {
             case "displayname": profile.displayName = nil
             case "avatar_url": profile.avatarURL = nil
-            default: profile.others.removeAll { $0.key == name }
+            default: profile.customFields.removeAll { $0.key == name }
             }
         }
         return .empty
@@ -46,7 +47,8 @@ extension Endpoint {
 }
 
 extension Call {
-    /// The field in the path, of the caller's own profile.
+    /// Validates and returns the field name in the path, which must refer to the caller's own
+    /// profile.
     fileprivate func profileField() throws(MatrixError) -> String {
         _ = try ownUser()
         let name = path("keyName")
@@ -58,7 +60,7 @@ extension Call {
         }
         let parts = name.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
         let isKnown = ["displayname", "avatar_url"].contains(name)
-        let isOwned =
+        let isNamespaced =
             parts.count > 1
             && parts.allSatisfy { part in
                 guard let first = part.first,
@@ -70,7 +72,7 @@ extension Call {
                         || $0 == UInt8(ascii: "_")
                 }
             }
-        guard isKnown || isOwned else {
+        guard isKnown || isNamespaced else {
             throw .invalidParam(
                 "A profile field name must be displayname, avatar_url, m.tz or a namespaced identifier such as org.example.name"
             )

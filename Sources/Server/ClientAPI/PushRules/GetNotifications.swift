@@ -1,13 +1,13 @@
 import GatewayCore
 import HTTPService
 import Primitives
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v3/notifications`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv3notifications>
 extension Endpoint {
     static let notifications = Endpoint(.get, "/notifications") { call in
-        // Of the account, then of the rooms that it names.
+        // Read the account first, then the rooms that it has joined.
         let rooms = try await call.ownAccount().roomsJoined()
         return Reply(
             try await call.gateway.reading.latest(

@@ -10,7 +10,7 @@ extension Endpoint {
         Reply(try await call.pushRules().content)
     }
 
-    /// The same without the slash, as some clients ask.
+    /// The same endpoint without the trailing slash, which some clients use.
     static let getPushRulesBare = Endpoint(.get, "/pushrules") { call in
         Reply(try await call.pushRules().content)
     }

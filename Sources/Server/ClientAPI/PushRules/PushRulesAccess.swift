@@ -4,13 +4,14 @@ import Identity
 import MatrixModel
 import MatrixRules
 import Primitives
-import Reading
+import Queries
 
-/// All rules of a user as they are stored: each sync compiles them, and each event meets them.
+/// The size limit of a user's stored rules. Every sync compiles them, and every event is matched
+/// against them.
 private let pushRulesBytesMax = 128 << 10
 
-/// Push rules are one item of account data, `m.push_rules`, holding what differs from the
-/// server's defaults.
+/// Access to push rules, which are stored in the account data item `m.push_rules` as differences
+/// from the server's defaults.
 extension Call {
     func pushRules() async throws -> PushRules { try await storedPushRules().value }
 
@@ -22,11 +23,12 @@ extension Call {
         return Stored(value: rules ?? PushRules(defaultsFor: user), index: stored.index)
     }
 
-    /// Two clients may change different rules at once: neither change is lost.
+    /// Edits the push rules with optimistic concurrency, so that concurrent changes to different
+    /// rules are both kept.
     func editPushRules(
         _ edit: (inout PushRules) throws(PushRuleError) -> Void
     ) async throws -> Reply {
-        try await gateway.replacing {
+        try await gateway.retryingOnConflict {
             let before = try await storedPushRules()
             var rules = before.value
             do throws(PushRuleError) {
@@ -64,7 +66,7 @@ extension Call {
         return kind
     }
 
-    /// The rule in the path: 404 where there is none.
+    /// Returns the rule in the path, or throws a 404 error.
     func pushRule() async throws -> (kind: PushRuleKind, rule: PushRule) {
         let kind = try pushRuleKind()
         guard let rule = try await pushRules().rule(kind, path("ruleId")) else {

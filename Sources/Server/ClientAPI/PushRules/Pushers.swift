@@ -5,7 +5,7 @@ import Homeserver
 import Identity
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v3/pushers`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv3pushers>
@@ -26,8 +26,8 @@ extension Endpoint {
 extension Endpoint {
     static let setPusher = Endpoint(.post, "/pushers/set") { call in
         let body = try call.body()
-        let app = try body.needText("app_id")
-        let pushKey = try body.needText("pushkey")
+        let app = try body.requiredText("app_id")
+        let pushKey = try body.requiredText("pushkey")
         guard (1...64).contains(app.utf8.count), (1...512).contains(pushKey.utf8.count) else {
             throw MatrixError.invalidParam(
                 "app_id must not be longer than 64 bytes, and pushkey must not be longer than 512 bytes"
@@ -40,7 +40,8 @@ extension Endpoint {
             return .empty
         }
         let content = try call.pusher(body)
-        // Who logs in on a device that somebody else had hears nothing meant for them, nor they for this one.
+        // Remove other users' pushers with this key, so that a device that changes hands receives
+        // only its new user's notifications.
         if try body.flag("append") != true {
             let owners = try await call.gateway.reading.latestOfAll().owners(of: id)
             for owner in owners where owner != call.user { try await call.set(id, [], of: owner) }
@@ -60,15 +61,16 @@ extension Call {
         )
     }
 
-    /// What is kept of a request, and told to its user again.
+    /// Validates a pusher and returns the fields that are stored and later returned to its user.
     fileprivate func pusher(_ body: JSONView) throws(MatrixError) -> [UInt8] {
         guard try body.text("kind") == "http" else {
             throw .invalidParam("This server supports only pushers of kind http")
         }
-        let data = try body.needObject("data")
-        // Gateways of one's own network may do without TLS, where the operator lets this server call them.
-        guard let url = EgressURL(try data.needText("url")),
-            url.isSecure || settings.hasGatewaysInside,
+        let data = try body.requiredObject("data")
+        // Gateways on a private network may omit TLS if the administrator has allowed such
+        // gateways.
+        guard let url = EgressURL(try data.requiredText("url")),
+            url.isSecure || settings.allowsPrivatePushGateways,
             url.path == "/_matrix/push/v1/notify"
         else {
             throw .invalidParam(
@@ -81,7 +83,7 @@ extension Call {
         for name in ["app_id", "pushkey", "app_display_name", "device_display_name", "lang"]
             as [StaticString]
         {
-            kept["\(name)"] = .string(try body.needText(name))
+            kept["\(name)"] = .string(try body.requiredText(name))
         }
         if let tag = try body.text("profile_tag") { kept["profile_tag"] = .string(tag) }
         let bytes = kept.serialized()

@@ -2,7 +2,7 @@ import GatewayCore
 import HTTPService
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
 /// `POST /_matrix/client/v3/rooms/{roomId}/read_markers`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3roomsroomidread_markers>
@@ -11,19 +11,23 @@ extension Endpoint {
         let roomID = try call.roomID()
         let body = try call.optionalBody()
         let fullyRead = try body.text("m.fully_read")
-        var wishes: [ReceiptWish] = []
+        var requests: [ReceiptRequest] = []
         // A malformed event ID matches no event.
         if let eventID = try body.text("m.read") {
-            wishes.append(
-                ReceiptWish(type: "m.read", eventID: EventID(trusted: eventID), thread: "")
+            requests.append(
+                ReceiptRequest(type: "m.read", eventID: EventID(trusted: eventID), thread: "")
             )
         }
         if let eventID = try body.text("m.read.private") {
-            wishes.append(
-                ReceiptWish(type: "m.read.private", eventID: EventID(trusted: eventID), thread: "")
+            requests.append(
+                ReceiptRequest(
+                    type: "m.read.private",
+                    eventID: EventID(trusted: eventID),
+                    thread: ""
+                )
             )
         }
-        try await call.setReceipts(wishes, in: roomID)
+        try await call.setReceipts(requests, in: roomID)
         if let fullyRead { try await call.setFullyRead(fullyRead, in: roomID) }
         return .empty
     }

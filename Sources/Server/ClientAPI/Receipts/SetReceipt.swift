@@ -6,7 +6,7 @@ import MatrixModel
 import MatrixRules
 import Platform
 import Primitives
-import Reading
+import Queries
 
 /// `POST /_matrix/client/v3/rooms/{roomId}/receipt/{receiptType}/{eventId}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3roomsroomidreceiptreceipttypeeventid>
@@ -21,7 +21,7 @@ extension Endpoint {
         switch type {
         case "m.read", "m.read.private":
             try await call.setReceipts(
-                [ReceiptWish(type: type, eventID: call.lookupKey("eventId"), thread: thread)],
+                [ReceiptRequest(type: type, eventID: call.lookupKey("eventId"), thread: thread)],
                 in: roomID
             )
         case "m.fully_read":
@@ -35,16 +35,17 @@ extension Endpoint {
     }
 }
 
-/// A receipt that a client asks for.
-struct ReceiptWish: Sendable {
+/// A receipt that a client requests.
+struct ReceiptRequest: Sendable {
     var type: ByteString
     var eventID: EventID
-    /// Empty for an unthreaded one.
+    /// The thread, or empty for an unthreaded receipt.
     var thread: ByteString
 }
 
 extension JSONView {
-    /// `thread_id`: "main", the event a thread begins with, or nothing.
+    /// Parses `thread_id`, which is "main" or the ID of a thread root. Returns an empty string if
+    /// it is absent.
     fileprivate func thread() throws(MatrixError) -> ByteString {
         guard let thread = field("thread_id") else { return "" }
         guard let text = thread.string, !text.isEmpty,
@@ -55,20 +56,20 @@ extension JSONView {
 }
 
 extension Call {
-    func setReceipts(_ wishes: [ReceiptWish], in roomID: RoomID) async throws {
-        guard !wishes.isEmpty else { return }
+    func setReceipts(_ requests: [ReceiptRequest], in roomID: RoomID) async throws {
+        guard !requests.isEmpty else { return }
         let view = try await latest(roomID)
         let now = WallTime.now
-        let receipts = try wishes.map { wish in
+        let receipts = try requests.map { item in
             Receipt(
                 userID: user,
-                type: wish.type,
-                thread: wish.thread,
-                eventID: wish.eventID,
+                type: item.type,
+                thread: item.thread,
+                eventID: item.eventID,
                 position: try view.receiptTarget(
                     roomID: roomID,
-                    eventID: wish.eventID,
-                    thread: wish.thread,
+                    eventID: item.eventID,
+                    thread: item.thread,
                     by: requester
                 ),
                 timestamp: now
@@ -76,24 +77,24 @@ extension Call {
         }
         let set = ReceiptsSet(roomID: roomID, receipts: receipts)
         let partition = partition(of: roomID)
-        _ = try await gateway.untilAnswered { [node = gateway.node] done in
+        _ = try await gateway.submitWithRetries { [node = gateway.node] done in
             node.submitReceipts(set, partition, done)
         }
     }
 
-    /// The fully read marker is the caller's own room account data. It goes forward only: a slower device
-    /// takes nothing back.
+    /// Sets the fully read marker in the caller's room account data. The marker only moves forward,
+    /// so a slower device cannot move it back.
     func setFullyRead(_ text: String, in roomID: RoomID) async throws {
         guard let eventID = EventID(text) else {
             throw MatrixError.invalidParam("Invalid event ID")
         }
         let content: JSONValue = ["event_id": .string(eventID.raw)]
-        try await gateway.replacing {
-            // Of both as of now: the marker may be at an event that came a moment ago.
+        try await gateway.retryingOnConflict {
+            // Both partitions must be current, because the marker may refer to a very recent event.
             let view = try await latest(roomID, user)
-            let place = try view.receiptTarget(roomID: roomID, eventID: eventID, by: requester)
+            let position = try view.receiptTarget(roomID: roomID, eventID: eventID, by: requester)
             let before = try view.fullyRead(by: user, in: roomID)
-            if let marked = before.value, marked >= place { return }
+            if let marked = before.value, marked >= position { return }
             try await perform(
                 .setAccountData(
                     SetAccountData(

@@ -3,7 +3,7 @@ import HTTPService
 import MatrixModel
 import Platform
 import Primitives
-import Reading
+import Queries
 
 /// `PUT /_matrix/client/v3/rooms/{roomId}/typing/{userId}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#put_matrixclientv3roomsroomidtypinguserid>

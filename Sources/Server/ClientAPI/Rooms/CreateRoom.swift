@@ -6,7 +6,7 @@ import MatrixModel
 import MatrixRules
 import Platform
 import Primitives
-import Reading
+import Queries
 
 /// `POST /_matrix/client/v3/createRoom`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3createroom>
@@ -24,18 +24,20 @@ extension Endpoint {
 }
 
 extension Call {
-    /// - Parameter last: what is recorded after all that was asked for.
+    /// Creates a room.
+    ///
+    /// - Parameter last: Events to append after the requested ones.
     func makeRoom(
         _ request: NewRoomRequest,
         last: [EventIntent] = []
-    ) async throws -> CommandAnswer {
+    ) async throws -> CommandResult {
         try countRoom(inviting: request.invitees.count)
         let creator = try await ownAccount().member()
         var invitees: [Member] = []
         for user in request.invitees { invitees.append(try await account(user).member()) }
         let events = try RoomDraft(request, creator: creator, invitees: invitees).events() + last
-        // Up to version 11 the ID is ours to choose; from 12 on it comes from the create event,
-        // and the leader of a partition finds one that belongs there.
+        // Up to room version 11, the server chooses the room ID. From version 12 it is the hash of
+        // the create event, and the partition's leader finds an ID that maps to its partition.
         let minted =
             request.version.roomIDIsCreateHash
             ? nil : mintRoomID(gateway.node.random(15), settings.serverName)
@@ -71,15 +73,16 @@ extension Call {
                 in: home
             )
         } catch {
-            // Refused for good, there is no room to hold the alias for. What is not known to have
-            // failed keeps it until the reservation runs out.
+            // Release the alias after a definite failure. If the outcome is unknown, the
+            // reservation is left to expire.
             if let alias = request.alias, error.status < 500 {
                 _ = try? await perform(
                     .removeAlias(RemoveAlias(alias: alias)),
                     in: partition(of: alias)
                 )
             }
-            // The events do not fit together: the request is at fault, not who makes it.
+            // A forbidden error here means that the requested events are inconsistent, not that the
+            // user lacks permission.
             throw error.code == .forbidden
                 ? MatrixError(.invalidRoomState, error.message) : error
         }
@@ -93,7 +96,7 @@ extension Call {
 }
 
 extension Call {
-    /// Counts a room, and who is invited to it, against what one user may do in a day.
+    /// Charges a new room and its invitations to the user's daily limits.
     fileprivate func countRoom(inviting count: Int) throws(MatrixError) {
         try countInvitations(count)
         let now = MonotonicTime.now

@@ -5,13 +5,13 @@ import Identity
 import MatrixModel
 import MatrixRules
 import Primitives
-import Reading
+import Queries
 
 /// `POST /_matrix/client/v3/rooms/{roomId}/upgrade`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3roomsroomidupgrade>
 ///
-/// The new room stands complete before the old one points to it. Whoever asks again, because an answer was lost or
-/// a node failed in between, gets the same room, and what had not moved yet does.
+/// The new room is complete before the old room points to it. A retry after a lost response or a
+/// node failure returns the same room and completes the transfer.
 extension Endpoint {
     static let upgradeRoom = Endpoint(
         .post,
@@ -20,7 +20,7 @@ extension Endpoint {
     ) { call in
         let roomID = try call.roomID()
         let body = try call.body()
-        guard let version = RoomVersion(rawValue: try body.needText("new_version")) else {
+        guard let version = RoomVersion(rawValue: try body.requiredText("new_version")) else {
             throw MatrixError(
                 .unsupportedRoomVersion,
                 "This server does not support the requested room version"
@@ -28,62 +28,69 @@ extension Endpoint {
         }
         let creators = try NewRoomRequest.additionalCreators(in: body)
         let power = try await call.room(roomID).power()
-        guard power?.permits(call.user, sending: Succession.tombstone.raw, isState: true) == true
+        guard
+            power?.permits(call.user, sending: RoomUpgradePlan.tombstone.raw, isState: true) == true
         else { throw MatrixError.forbidden("You do not have permission to upgrade this room") }
-        let legacy = try await call.latest(roomID)
-            .legacy(of: roomID, types: Succession.types, by: call.requester)
-        let heir: RoomID
-        if let known = try await call.heir(of: roomID, legacy, version) {
-            heir = known
+        let transferable = try await call.latest(roomID)
+            .transferableState(of: roomID, types: RoomUpgradePlan.types, by: call.requester)
+        let replacement: RoomID
+        if let known = try await call.replacement(of: roomID, transferable, version) {
+            replacement = known
         } else {
-            let succession = Succession(of: roomID, legacy, to: version, by: call.user)
-            heir = try await call.makeHeir(succession, creators)
-            try await call.record(
-                Succession.tombstone,
+            let plan = RoomUpgradePlan(of: roomID, transferable, to: version, by: call.user)
+            replacement = try await call.createReplacement(plan, creators)
+            try await call.sendStateEvent(
+                RoomUpgradePlan.tombstone,
                 JSONValue.object([
                     .init("body", "This room has been replaced"),
-                    .init("replacement_room", .string(heir.raw)),
+                    .init("replacement_room", .string(replacement.raw)),
                 ]).canonicalContent(),
                 in: roomID
             )
         }
-        try await call.hand(legacy, from: roomID, to: heir)
-        return Reply { $0.member("replacement_room", heir) }
+        try await call.transfer(transferable, from: roomID, to: replacement)
+        return Reply { $0.member("replacement_room", replacement) }
     }
 }
 
 extension Call {
-    /// The room that the caller has put in this one's place before.
-    fileprivate func heir(
+    /// Returns the room with which the caller has already replaced this room, if any.
+    fileprivate func replacement(
         of roomID: RoomID,
-        _ legacy: RoomLegacy,
+        _ transferable: TransferableState,
         _ version: RoomVersion
     ) async throws -> RoomID? {
-        guard let text = legacy.state(Succession.tombstone)?["replacement_room"]?.string,
-            let heir = RoomID(text),
-            let room = try await latest(heir).room(heir), room.version == version,
+        guard let text = transferable.state(RoomUpgradePlan.tombstone)?["replacement_room"]?.string,
+            let replacement = RoomID(text),
+            let room = try await latest(replacement).room(replacement), room.version == version,
             try room.membership(of: user) == .join, try room.power()?.create.creator == user
         else { return nil }
-        let creation = try await latest(heir).legacy(of: heir, types: [], by: requester).creation
+        let creation = try await latest(replacement).transferableState(
+            of: replacement,
+            types: [],
+            by: requester
+        ).creation
         return creation["predecessor"]?["room_id"]?.string.flatMap { RoomID($0) } == roomID
-            ? heir : nil
+            ? replacement : nil
     }
 
-    fileprivate func makeHeir(_ succession: Succession, _ creators: [UserID]) async throws -> RoomID
-    {
+    fileprivate func createReplacement(
+        _ plan: RoomUpgradePlan,
+        _ creators: [UserID]
+    ) async throws -> RoomID {
         var request = try NewRoomRequest(
             .emptyObject,
-            defaultVersion: succession.version,
+            defaultVersion: plan.version,
             server: settings.serverName,
             limits: settings.limits
         )
-        request.creationContent = succession.creation
-        if succession.version.creatorsAreAboveLevels { request.additionalCreators = creators }
-        let states = succession.states
-        request.initialState = Array(states.prefix(Succession.statesAtOnce))
-        request.powerLevels = succession.levels?.first.serialized()
+        request.creationContent = plan.creation
+        if plan.version.creatorsAreAboveLevels { request.additionalCreators = creators }
+        let states = plan.states
+        request.initialState = Array(states.prefix(RoomUpgradePlan.initialStatesMax))
+        request.powerLevels = plan.levels?.first.serialized()
         var last: [EventIntent] = []
-        if let levels = succession.levels, levels.first != levels.lasting {
+        if let levels = plan.levels, levels.first != levels.lasting {
             last.append(
                 EventIntent(
                     type: "m.room.power_levels",
@@ -92,27 +99,36 @@ extension Call {
                 )
             )
         }
-        guard case .room(let heir) = try await makeRoom(request, last: last) else {
+        guard case .room(let replacement) = try await makeRoom(request, last: last) else {
             throw MatrixError.internalError
         }
-        for state in states.dropFirst(Succession.statesAtOnce) {
-            try await record(state.type, state.content, for: state.stateKey, in: heir)
-        }
-        for user in succession.banned {
-            try await change(
-                MembershipChange(roomID: heir, target: user, content: MemberContents(.ban))
+        for state in states.dropFirst(RoomUpgradePlan.initialStatesMax) {
+            try await sendStateEvent(
+                state.type,
+                state.content,
+                for: state.stateKey,
+                in: replacement
             )
         }
-        return heir
+        for user in plan.banned {
+            try await change(
+                MembershipChange(roomID: replacement, target: user, content: MemberContents(.ban))
+            )
+        }
+        return replacement
     }
 
-    /// Moves what people find the room by, and asks them to go on in the new one. The old room may refuse parts of
-    /// that to who may replace it: then they stay.
-    fileprivate func hand(_ legacy: RoomLegacy, from old: RoomID, to new: RoomID) async throws {
+    /// Moves the aliases and the directory listing to the new room, and mutes the old room. Steps
+    /// that the old room does not permit the caller are skipped.
+    fileprivate func transfer(
+        _ transferable: TransferableState,
+        from old: RoomID,
+        to new: RoomID
+    ) async throws {
         func attempt(_ part: () async throws -> Void) async throws {
             do { try await part() } catch let error as MatrixError where error.status < 500 {}
         }
-        for alias in legacy.aliases {
+        for alias in transferable.aliases {
             try await attempt {
                 try await perform(
                     .moveAlias(MoveAlias(alias: alias, from: old, to: new)),
@@ -121,9 +137,11 @@ extension Call {
             }
         }
         let type: ByteString = "m.room.canonical_alias"
-        if let names = legacy.state(type), names != [:] {
-            try await attempt { try await record(type, try names.canonicalContent(), in: new) }
-            try await attempt { try await record(type, Array("{}".utf8), in: old) }
+        if let names = transferable.state(type), names != [:] {
+            try await attempt {
+                try await sendStateEvent(type, try names.canonicalContent(), in: new)
+            }
+            try await attempt { try await sendStateEvent(type, Array("{}".utf8), in: old) }
         }
         if try await room(old).isPublished() {
             for (room, isPublic) in [(new, true), (old, false)] {
@@ -135,9 +153,11 @@ extension Call {
                 }
             }
         }
-        guard let levels = Succession.muted(legacy.state("m.room.power_levels")) else { return }
+        guard let levels = RoomUpgradePlan.muted(transferable.state("m.room.power_levels")) else {
+            return
+        }
         try await attempt {
-            try await record("m.room.power_levels", try levels.canonicalContent(), in: old)
+            try await sendStateEvent("m.room.power_levels", try levels.canonicalContent(), in: old)
         }
     }
 }

@@ -6,7 +6,7 @@ import Identity
 import Keyspace
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
 /// `POST /_matrix/client/v3/login`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3login>
@@ -19,7 +19,7 @@ extension Endpoint {
         work: .account { call in
             let body = try call.body()
             let device = try body.newDevice()
-            let type = try body.needText("type")
+            let type = try body.requiredText("type")
             let (user, tokens) =
                 switch type {
                 case "m.login.password":
@@ -28,19 +28,19 @@ extension Endpoint {
                     }
                 case "m.login.token":
                     try await call.countingFailure(of: "") {
-                        try await tokenLogin(call, try body.needText("token"), device)
+                        try await tokenLogin(call, try body.requiredText("token"), device)
                     }
                 default: throw MatrixError(.unknown, "Unknown login type", status: 400)
                 }
-            var answer: JSONValue = [
+            var response: JSONValue = [
                 "user_id": .string(user.raw), "device_id": .string(device.id.raw),
                 "home_server": .string(call.settings.serverName),
             ]
-            tokens.write(into: &answer)
+            tokens.write(into: &response)
             if let url = call.settings.publicBaseURL {
-                answer["well_known"] = ["m.homeserver": ["base_url": .string(url)]]
+                response["well_known"] = ["m.homeserver": ["base_url": .string(url)]]
             }
-            return Reply(answer)
+            return Reply(response)
         }
     )
 
@@ -49,40 +49,40 @@ extension Endpoint {
         _ body: JSONView,
         _ device: NewDevice
     ) async throws -> (user: UserID, tokens: DeviceTokens) {
-        let (name, password) = (try body.loginName(), try body.needText("password"))
-        if WrittenSecrets.isAppPassword(password) {
+        let (name, password) = (try body.loginName(), try body.requiredText("password"))
+        if GeneratedSecrets.isAppPassword(password) {
             return try await appPasswordLogin(call, name, password, device)
         }
         let account = try await call.account(named: name, password: password) {
-            try call.opensByPassword($0, try $0.factors())
+            try call.acceptsPasswordAlone($0, try $0.factors())
         }
-        let (tokens, command, isNews) = try call.login(device, to: account)
+        let (tokens, command, isNewDevice) = try call.login(device, to: account)
         guard account.locks.isEmpty else { throw MatrixError.locked }
         try await call.perform(.addDevice(command), confirmedBy: account)
-        if isNews { call.tell(account.userID, .newDevice, about: device.name) }
+        if isNewDevice { call.notify(account.userID, .newDevice, about: device.name) }
         return (account.userID, tokens)
     }
 
-    /// Bots, and clients from before there were login pages.
+    /// Logs in with an app password, for bots and for clients that cannot use the login page.
     private static func appPasswordLogin(
         _ call: AccountCall,
         _ name: String,
         _ password: String,
         _ device: NewDevice
     ) async throws -> (user: UserID, tokens: DeviceTokens) {
-        let mac = call.accounts.oauth.written.mac(password)
+        let mac = call.accounts.oauth.generatedSecrets.mac(password)
         guard let user = call.localUser(name), let account = try await call.gateway.account(user),
             !account.isDeactivated,
             try account.factors().appPasswords.contains(where: { $0.mac == mac })
         else { throw MatrixError.wrongPassword }
-        let (tokens, command, isNews) = try call.login(device, to: account)
+        let (tokens, command, isNewDevice) = try call.login(device, to: account)
         guard account.locks.isEmpty else { throw MatrixError.locked }
         let use = FactorChange.useAppPassword(mac, device: device.id)
         try await call.perform(
             .changeFactors(ChangeFactors(of: user, [use], device: command)),
             confirmedBy: account
         )
-        if isNews { call.tell(user, .newDevice, about: device.name) }
+        if isNewDevice { call.notify(user, .newDevice, about: device.name) }
         return (user, tokens)
     }
 
@@ -95,19 +95,19 @@ extension Endpoint {
             "Invalid login token. The token has expired or has already been used."
         )
         guard let partition = AccessToken.partition(of: loginToken, .login),
-            call.gateway.isHome(partition)
+            call.gateway.isDataPartition(partition)
         else { throw refusal }
         let mac = AccessToken.mac(loginToken, key: call.gateway.node.tokenKey)
         let reading = call.gateway.reading
         guard let account = try await reading.account(ofLoginToken: mac, in: partition) else {
             throw refusal
         }
-        let (tokens, command, isNews) = try call.login(device, to: account)
+        let (tokens, command, isNewDevice) = try call.login(device, to: account)
         try await call.perform(
             .spendLoginToken(SpendLoginToken(tokenMAC: mac, device: command)),
             in: partition
         )
-        if isNews { call.tell(account.userID, .newDevice, about: device.name) }
+        if isNewDevice { call.notify(account.userID, .newDevice, about: device.name) }
         return (account.userID, tokens)
     }
 }

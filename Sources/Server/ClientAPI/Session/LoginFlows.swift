@@ -10,7 +10,7 @@ extension Endpoint {
             ["type": "m.login.password"], ["type": "m.login.token", "get_login_token": true],
         ]
         if call.settings.oauth != nil {
-            // Clients that speak OAuth as well take that.
+            // Clients that also support OAuth prefer it.
             flows.append([
                 "type": "m.login.sso", "oauth_aware_preferred": true,
                 "org.matrix.msc3824.delegated_oidc_compatibility": true,

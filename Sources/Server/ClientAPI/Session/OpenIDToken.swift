@@ -4,7 +4,7 @@ import Homeserver
 import Identity
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
 /// `POST /_matrix/client/v3/user/{userId}/openid/request_token`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3useruseridopenidrequest_token>
@@ -47,14 +47,14 @@ extension Endpoint {
         guard let user = OpenIDText.user(of: text),
             let account = try await call.latest(user).account(user), !account.isDeactivated,
             account.locks.isEmpty,
-            try account.openIDTokens().alive(at: call.time).contains(mac)
+            try account.openIDTokens().unexpired(at: call.time).contains(mac)
         else { throw MatrixError.unknownToken() }
         return Reply(["sub": .string(user.raw)])
     }
 }
 
-/// What a service is given: `wot_<user>.<secret>`, both in base64url. It names the user because it
-/// is there to say who they are, and leads to their row.
+/// The format of an OpenID token: `wot_<user>.<secret>`, both in Base64url. The token includes the
+/// user ID because its purpose is to identify the user, and the ID locates the account's row.
 private enum OpenIDText {
     private static let prefix = "wot_"
 
@@ -63,7 +63,7 @@ private enum OpenIDText {
             + Base64.encode(secret, urlSafe: true)
     }
 
-    /// Whom a token claims to be of.
+    /// Returns the user that a token claims to belong to.
     static func user(of text: String) -> UserID? {
         guard text.hasPrefix(prefix), let end = text.firstIndex(of: "."),
             let bytes = Base64.decode(text[..<end].utf8.dropFirst(prefix.utf8.count), urlSafe: true)

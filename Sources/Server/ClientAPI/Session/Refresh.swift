@@ -5,23 +5,23 @@ import Homeserver
 import Identity
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
 /// `POST /_matrix/client/v3/refresh`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3refresh>
 extension Endpoint {
-    /// Records nothing but that the client uses this token, unless it was known to: what is given out is found out when it
-    /// is used. So whoever did not hear the answer asks again, at any node.
+    /// Records only the first use of the refresh token. New tokens are recognised when they are
+    /// used, so a client that missed the response can retry on any node.
     static let refresh = Endpoint(
         .post,
         "/refresh",
         by: .anyone,
         body: .filter,
-        work: .renewal { call, services in
-            var answer: JSONValue = [:]
-            let token = try call.body().needText("refresh_token")
-            try await services.accounts.renewed(token).write(into: &answer)
-            return Reply(answer)
+        work: .tokenRefresh { call, services in
+            var response: JSONValue = [:]
+            let token = try call.body().requiredText("refresh_token")
+            try await services.accounts.refreshedTokens(token).write(into: &response)
+            return Reply(response)
         }
     )
 }

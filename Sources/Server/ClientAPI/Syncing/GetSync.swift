@@ -6,7 +6,7 @@ import Identity
 import MatrixModel
 import MultiRaft
 import Primitives
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v3/sync`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3sync>
@@ -36,19 +36,19 @@ extension Call {
         gateway.reading.presence?.sync(
             user,
             session.deviceID,
-            saying: self.request.query("set_presence").flatMap { Presence($0) },
+            presence: self.request.query("set_presence").flatMap { Presence($0) },
             waiting: request.timeout
         )
         let partition = session.partition
         let (user, address) = (user, self.request.remoteAddress)
         let ticket = syncs.start(request) { result in
             switch result {
-            // It may have waited for long, and this node have lost touch meanwhile.
-            case .success where gateway.remembered.isLost(partition):
-                responder.respond(gateway.response(to: .outOfTouch))
-            // Or a list have changed.
+            // This node may have lost contact with the cluster during a long wait.
+            case .success where gateway.tokenFreshness.isLost(partition):
+                responder.respond(gateway.response(to: .cannotVerifySession))
+            // The IP rules may also have changed.
             case .success where !gateway.admits(address, as: gateway.role(of: user), at: .client):
-                responder.respond(gateway.response(to: .notFromHere))
+                responder.respond(gateway.response(to: .addressNotAllowed))
             case .success(let body): responder.respond(HTTPResponse(json: body))
             case .failure(let error): responder.respond(gateway.response(to: error))
             }
@@ -57,8 +57,8 @@ extension Call {
         confirmSession(of: ticket, in: syncs)
     }
 
-    /// Listen, then look: a token that became void before its poll was known to wait is noticed
-    /// here, a later one by the waiter.
+    /// Checks the session again after the long poll is registered. This detects a token that was
+    /// revoked before the registration; the waiter detects later revocations.
     private func confirmSession(of ticket: SyncTicket, in syncs: SyncWaiter) {
         guard let authenticated, !gateway.isCached(authenticated.mac) else { return }
         let gateway = gateway

@@ -1,10 +1,10 @@
 import GatewayCore
 import HTTPService
 import MatrixModel
-import Reading
+import Queries
 import Sync
 
-/// `POST /_matrix/client/unstable/org.matrix.simplified_msc3575/sync`, as Element X speaks it
+/// `POST /_matrix/client/unstable/org.matrix.simplified_msc3575/sync`, as Element X uses it.
 /// <https://github.com/matrix-org/matrix-spec-proposals/pull/4186>
 extension Endpoint {
     static let slidingSync = Endpoint(
@@ -23,7 +23,7 @@ extension Endpoint {
 
 extension Call {
     fileprivate func slidingRequest() throws(MatrixError) -> SyncRequest {
-        // Time-out and presence as in any other sync.
+        // The timeout and presence parameters are the same as for `/sync`.
         let plain = try SyncRequest(requester: requester) {
             $0 == "timeout" || $0 == "set_presence" ? request.query($0) : nil
         }
@@ -32,7 +32,7 @@ extension Call {
             position: request.query("pos"),
             timeout: min(plain.timeout, settings.limits.longPollMilliseconds),
             try gateway.reading.sliding(request.body) { () throws(MatrixError) in
-                try SlidingWishes(parsing: optionalBody())
+                try SlidingSyncParameters(parsing: optionalBody())
             }
         )
     }

@@ -3,7 +3,7 @@ import HTTPService
 import MatrixModel
 import MatrixRules
 import Primitives
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v3/user/{userId}/account_data/{type}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3useruseridaccount_datatype>
@@ -11,7 +11,7 @@ extension Endpoint {
     static let getAccountData = Endpoint(.get, "/user/{userId}/account_data/{type}") { call in
         _ = try call.ownUser()
         let type = try call.accountDataType()
-        // Served whole, the server's defaults included.
+        // Push rules are returned in full, including the server's defaults.
         if type == "m.push_rules" { return Reply(try await call.pushRules().content) }
         return try await call.accountData(type)
     }

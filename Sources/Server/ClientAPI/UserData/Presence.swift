@@ -4,11 +4,13 @@ import HTTPService
 import Identity
 import MatrixModel
 import MultiRaft
-import Reading
+import Queries
 
-/// `GET /_matrix/client/v3/presence/{userId}/status`: where presence is off, everybody is offline, as the specification
-/// has it for users of whom nothing is known.
+/// `GET /_matrix/client/v3/presence/{userId}/status`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3presenceuseridstatus>
+///
+/// If presence is disabled, every user is offline, as the specification prescribes for users
+/// without presence data.
 extension Endpoint {
     static let getPresence = Endpoint(.get, "/presence/{userId}/status") { call in
         guard let user = UserID(call.path("userId")) else {
@@ -25,15 +27,17 @@ extension Endpoint {
     }
 }
 
-/// `PUT /_matrix/client/v3/presence/{userId}/status`: checked, and ignored where presence is off.
+/// `PUT /_matrix/client/v3/presence/{userId}/status`
 /// <https://spec.matrix.org/v1.15/client-server-api/#put_matrixclientv3presenceuseridstatus>
+///
+/// If presence is disabled, the request is validated and then ignored.
 extension Endpoint {
     private static let statusBytesMax = 500
 
     static let setPresence = Endpoint(.put, "/presence/{userId}/status") { call in
         let user = try call.ownUser()
         let body = try call.body()
-        guard let presence = Presence(try body.needText("presence")) else {
+        guard let presence = Presence(try body.requiredText("presence")) else {
             throw MatrixError.invalidParam("presence must be online, offline or unavailable")
         }
         let status = try body.text("status_msg") ?? ""

@@ -5,7 +5,7 @@ import Homeserver
 import Identity
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 import Sync
 
 /// `POST /_matrix/client/v3/user/{userId}/filter`
@@ -16,8 +16,8 @@ extension Endpoint {
         let body = try call.body()
         try SyncFilter(parsing: body).checkIDs()
         let content = Array(body.rawBytes)
-        // The same filter again has the same ID: clients store theirs at every start. Keyed, so
-        // that the ID tells nobody what the filter says.
+        // Identical filters get the same ID, because clients upload theirs at every start. The hash
+        // is keyed so that the ID reveals nothing about the filter.
         var name = ByteWriter(reserving: 64 + content.count)
         name.string(user)
         name.raw(content)

@@ -4,7 +4,7 @@ import Homeserver
 import Identity
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
 /// `GET /_matrix/client/v3/user/{userId}/rooms/{roomId}/tags`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3useruseridroomsroomidtags>
@@ -28,7 +28,7 @@ extension Endpoint {
         if let order = body.field("order"), order.double == nil {
             throw MatrixError.badJSON("order must be a number")
         }
-        // An order of null is none, and clients expect a number or nothing.
+        // Remove a null order, because clients expect a number or no field.
         let members = (JSONValue(body).members ?? []).filter {
             $0.key != "order" || $0.value != .null
         }
@@ -78,7 +78,7 @@ extension Call {
     ) async throws {
         let user = try ownUser()
         let roomID = try roomID()
-        try await gateway.replacing {
+        try await gateway.retryingOnConflict {
             let before = try await tags(of: roomID)
             var tags = before.value
             try edit(&tags)

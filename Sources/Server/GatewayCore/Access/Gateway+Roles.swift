@@ -3,113 +3,134 @@ import Keyspace
 package import MatrixModel
 import Primitives
 import Providers
-import Reading
+import Queries
 
 extension Gateway {
-    /// From memory, as this node has it: cheap enough for every request.
+    /// Returns a user's role from this node's in-memory cache, which is cheap enough for every
+    /// request.
     package func role(of userID: UserID) -> Role { roles.role(of: userID) }
 
-    /// As of now, at whichever node it was changed.
+    /// Returns a user's current role and account status, including changes made on other nodes.
     package func holder(_ user: UserID) async throws -> RoleHolder {
-        // The row first: `keepingAnOwner` rests on that.
+        // The role row must be read before the account, because `keepingAnOwner` relies on that
+        // order.
         let row = try await reading.latestAccess().roleRow(of: user)
         guard let account = try await account(user) else {
-            return RoleHolder(user, row, obstacle: .missing)
+            return RoleHolder(user, row, restriction: .missing)
         }
-        let obstacle: RoleHolder.Obstacle? =
+        let obstacle: RoleHolder.RoleRestriction? =
             if account.isDeactivated {
-                .closed
+                .deactivated
             } else if !account.locks.isEmpty {
                 .locked
             } else if hasLapsed(row) {
-                .lapsed
+                .expired
             } else {
                 nil
             }
-        return RoleHolder(user, row, isFounder: account.isAdministrator, obstacle: obstacle)
+        return RoleHolder(user, row, isInitialOwner: account.isAdministrator, restriction: obstacle)
     }
 
     private func hasLapsed(_ row: RoleRow) -> Bool {
         guard row.role?.isPrivileged == true, !row.provider.isEmpty else { return false }
-        guard row.provider != ForeignIdentity.directory else { return settings.directory == nil }
+        guard row.provider != ExternalIdentity.directory else { return settings.ldap == nil }
         let isConfigured = settings.openIDProviders.contains { $0.id == row.provider }
-        return !isConfigured || row.lapsesAt <= time
+        return !isConfigured || row.expiresAt <= time
     }
 
-    /// All who have one of these roles, and whose account is not closed.
+    /// Returns the users whose role matches `isWanted` and whose account exists and is not
+    /// deactivated.
     package func holders(where isWanted: @Sendable (Role) -> Bool) async throws -> [RoleHolder] {
         _ = try await reading.latestAccess()
         _ = try await reading.latestOfAll()
         var found: [RoleHolder] = []
         for user in roles.users(where: isWanted) { found.append(try await holder(user)) }
         return found.filter {
-            isWanted($0.role) && $0.obstacle != .closed && $0.obstacle != .missing
+            isWanted($0.role) && $0.restriction != .deactivated && $0.restriction != .missing
         }
     }
 
-    /// From memory.
+    /// The owners, according to the in-memory cache.
     package var owners: [UserID] { roles.users { $0 == .owner } }
 
-    /// Changes a row and no role: that is no act for the record.
-    package func keepBooks(_ change: SetRole) async throws {
+    /// Updates a role row without changing the role. Such an update is not written to the audit
+    /// log.
+    package func updateRoleMetadata(_ change: SetRole) async throws {
         _ = try await AuditScope.recording(nil) {
             try await self.perform(.setRole(change), in: .control)
         }
     }
 
-    /// Who got a way into an account from their desk would erase it in its own name, with no second person and no wait.
+    /// Returns whether a user may erase their own account now.
+    ///
+    /// An administrator who gained access to an account through the remote CLI could otherwise
+    /// erase it as its user, bypassing two-person approval and the waiting period.
     package func mayEraseItself(_ user: UserID) async throws -> Bool {
         let row = try await reading.latestAccess().roleRow(of: user)
-        return row.patrons.isEmpty
-            || row.patronizedAt.adding(milliseconds: ErasureRow.waitMilliseconds) <= time
+        return row.provisioners.isEmpty
+            || row.provisionedAt.adding(milliseconds: ErasureRow.waitMilliseconds) <= time
     }
 
     // MARK: The last owner
 
-    /// Longer than any command is tried.
+    /// The time for which an owner counts as leaving. It is longer than any command is retried.
     private static let leavingMilliseconds: UInt64 = 10 * 60 * 1_000
 
-    /// Another owner, who is neither locked nor about to be. None is needed for who is no owner, or is closed
-    /// already.
-    package func heirs(of holder: RoleHolder) async throws -> [RoleHolder] {
+    /// Returns one other owner who is neither locked nor about to be locked. Returns an empty array
+    /// if none is needed because `holder` is not an owner or is already deactivated.
+    ///
+    /// - Throws: `MatrixError.lastOwner` if `holder` is the last owner.
+    package func remainingOwners(of holder: RoleHolder) async throws -> [RoleHolder] {
         guard holder.role == .owner else { return [] }
-        let heir = try await holders { $0 == .owner }.first {
-            $0.userID != holder.userID && $0.obstacle == nil && $0.row.leavesUntil <= time
+        let otherOwner = try await holders { $0 == .owner }.first {
+            $0.userID != holder.userID && $0.restriction == nil && $0.row.departingUntil <= time
         }
-        if let heir { return [heir] }
-        guard holder.obstacle == .closed else { throw MatrixError.lastOwner }
+        if let otherOwner { return [otherOwner] }
+        guard holder.restriction == .deactivated else { throw MatrixError.lastOwner }
         return []
     }
 
     package func lock(_ user: UserID, for reason: AccountLocks, _ isLocked: Bool) async throws {
-        func act() async throws {
+        func operation() async throws {
             let lock = LockAccount(userID: user, for: reason, isLocked: isLocked)
             _ = try await perform(.lockAccount(lock), in: node.map.partition(of: user))
         }
-        if isLocked { try await keepingAnOwner(without: user, act) } else { try await act() }
+        if isLocked {
+            try await keepingAnOwner(without: user, operation)
+        } else {
+            try await operation()
+        }
     }
 
-    /// Runs what locks or closes an account, unless it is the last owner's.
+    /// Runs an operation that locks or deactivates an account, unless the account is the last
+    /// owner.
     ///
-    /// That happens in the account's partition, so an owner first says in the control plane that they leave, and on whom
-    /// they rely: of two who rely on each other, one is refused there. Where the outcome is unknown, the word stays until
-    /// it is over.
-    package func keepingAnOwner(without user: UserID, _ act: () async throws -> Void) async throws {
-        var said: RoleHolder?
-        try await replacing {
-            let leaver = try await holder(user)
-            guard leaver.role == .owner else { return }
-            var row = leaver.row
-            row.leavesUntil = time.adding(milliseconds: Self.leavingMilliseconds)
-            try await keepBooks(SetRole(leaver, to: row, relyingOn: heirs(of: leaver)))
-            said = leaver
+    /// The operation runs in the account's partition, so the owner is first marked as leaving in
+    /// the control partition, together with the owner who is expected to remain. If two owners rely
+    /// on each other, the control partition rejects one of them. If the outcome of the operation is
+    /// unknown, the marker remains until it expires.
+    package func keepingAnOwner(
+        without user: UserID,
+        _ operation: () async throws -> Void
+    ) async throws {
+        var announced: RoleHolder?
+        try await retryingOnConflict {
+            let leavingOwner = try await holder(user)
+            guard leavingOwner.role == .owner else { return }
+            var row = leavingOwner.row
+            row.departingUntil = time.adding(milliseconds: Self.leavingMilliseconds)
+            try await updateRoleMetadata(
+                SetRole(leavingOwner, to: row, relyingOn: remainingOwners(of: leavingOwner))
+            )
+            announced = leavingOwner
         }
-        try await act()
-        guard let said else { return }
-        var row = said.row
+        try await operation()
+        guard let announced else { return }
+        var row = announced.row
         row.revision += 1
-        // Refused where somebody else has said it again, whose act may be under way.
-        try? await keepBooks(SetRole(said, to: row))
+        // This update is rejected if another request has marked the owner again, because that
+        // request's operation may be in flight.
+        try? await updateRoleMetadata(SetRole(announced, to: row))
     }
 }
 
@@ -122,7 +143,7 @@ extension MatrixError {
     )
 }
 
-extension ForeignIdentity {
+extension ExternalIdentity {
     /// The provider name of LDAP identities. No OIDC provider may use it.
     package static let directory = "ldap"
 }

@@ -2,20 +2,21 @@ package import HTTPService
 package import Homeserver
 
 extension Router where Value == HTTPRoute {
-    /// The one way in which a route comes to be served. The table does not change while a node runs, so it is asked here,
-    /// once.
-    /// - Parameter asker: the least that the route makes sure of.
+    /// Registers a route. Every route is added through this method. The permission table does not
+    /// change while a node runs, so it is checked once, here.
+    ///
+    /// - Parameter asker: The weakest kind of authentication that the route accepts.
     package mutating func add(
         _ method: HTTPMethod,
         _ template: String,
         for action: AccessAction,
-        by asker: Access.Asker = .stranger,
+        by asker: Access.AccessPrincipal = .anonymous,
         _ route: HTTPRoute
     ) {
-        let verdict = Access.decide(asker, action)
+        let decision = Access.decide(asker, action)
         precondition(
-            verdict.answer == .yes,
-            "\(template) is open to more than its action: \(verdict.reason)"
+            decision.outcome == .yes,
+            "\(template) is open to more than its action: \(decision.reason)"
         )
         add(method, template, route)
     }

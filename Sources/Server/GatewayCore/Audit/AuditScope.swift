@@ -2,32 +2,37 @@ import HTTPService
 package import Homeserver
 package import Primitives
 
-/// Whose act is under way. Every command that the gateway performs meanwhile is one entry of the log with its line, so
-/// no step of an act can be forgotten.
+/// The task-local audit context. Every command that the gateway performs inside the scope is
+/// committed in one log entry with its audit entry, so no step of an audited action can go
+/// unlogged.
 package enum AuditScope {
-    private static let current = TaskLocal<AuditAct?>(wrappedValue: nil)
+    private static let current = TaskLocal<AuditEvent?>(wrappedValue: nil)
     private static let caller = TaskLocal<IPAddress?>(wrappedValue: nil)
 
-    package static var act: AuditAct? { current.get() }
+    package static var event: AuditEvent? { current.get() }
     package static var address: IPAddress? { caller.get() }
 
-    /// - Parameter act: nil for what is done beside an act, and is no part of it.
+    /// Runs `body` with `event` as the current audit event.
+    ///
+    /// - Parameter event: Pass nil for work that runs during an audited action but is not part of
+    ///   it.
     package static func recording<Value>(
-        _ act: AuditAct?,
+        _ event: AuditEvent?,
         _ body: () throws -> Value
     ) rethrows -> Value {
-        try current.withValue(act, operation: body)
+        try current.withValue(event, operation: body)
     }
 
     package static func recording<Value: Sendable>(
-        _ act: AuditAct?,
+        _ event: AuditEvent?,
         _ body: @Sendable () async throws -> Value
     ) async rethrows -> Value {
-        try await current.withValue(act) { try await body() }
+        try await current.withValue(event) { try await body() }
     }
 
-    /// What people do to their own accounts meanwhile, they do from there.
-    static func asked<Value: Sendable>(
+    /// Runs `body` with the client address that is logged for changes that users make to their own
+    /// accounts.
+    static func withClientAddress<Value: Sendable>(
         from address: IPAddress,
         _ body: @Sendable () async throws -> Value
     ) async rethrows -> Value {

@@ -2,11 +2,14 @@ import Homeserver
 package import MatrixModel
 package import Primitives
 
-/// Counts failed logins until their minute is over. However many strangers try, from wherever, this stays small, and so
-/// does the record: first networks are left out, then accounts. The number never is.
+/// A bounded counter that aggregates failed logins per minute for the audit log.
+///
+/// Memory use and audit log growth stay bounded for any number of attackers: the counter first
+/// drops the network from new sources and then the account. The total count is always preserved.
 package struct FailedLogins: Sendable {
+    /// The key by which failed logins are aggregated: the minute, the account and the network.
     package struct Source: Hashable, Sendable {
-        /// When the minute began.
+        /// The start of the minute.
         package var time: WallTime
         package var user: UserID?
         package var network: String?
@@ -18,7 +21,8 @@ package struct FailedLogins: Sendable {
         }
     }
 
-    /// Told apart by network, and as many more by account.
+    /// The number of sources that are distinguished by network. The same number again are
+    /// distinguished by account only.
     package static let sourcesMax = 50
 
     private var counts: [Source: UInt64] = [:]
@@ -36,10 +40,12 @@ package struct FailedLogins: Sendable {
         counts[source, default: 0] += count
     }
 
-    /// Those whose minute is over.
+    /// Removes and returns the counts whose minute has ended.
     package mutating func take(at now: WallTime) -> [Source: UInt64] {
-        let over = counts.filter { $0.key.time.adding(milliseconds: CountFailures.minute) <= now }
-        for source in over.keys { counts[source] = nil }
-        return over
+        let expired = counts.filter {
+            $0.key.time.adding(milliseconds: CountLoginFailures.minute) <= now
+        }
+        for source in expired.keys { counts[source] = nil }
+        return expired
     }
 }

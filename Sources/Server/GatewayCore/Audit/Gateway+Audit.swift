@@ -4,52 +4,52 @@ package import Homeserver
 import Identity
 package import MatrixModel
 import Primitives
-import Reading
+import Queries
 import Synchronization
 
-/// Writes the record: no line, no act.
+/// Writes the audit log. A privileged action and its audit entry are committed atomically.
 extension Gateway {
-    /// Lines of what is no command, in one entry.
-    package func record(_ acts: [AuditAct]) async throws(MatrixError) {
-        var drafts: [LineDraft] = []
-        for act in acts { drafts.append(try await draft(of: act)) }
-        _ = try await perform(.noteActs(NoteActs(drafts)), in: .audit)
+    /// Writes audit entries for events that are not commands, in one log entry.
+    package func record(_ events: [AuditEvent]) async throws(MatrixError) {
+        var drafts: [AuditEntryDraft] = []
+        for event in events { drafts.append(try await draft(of: event)) }
+        _ = try await perform(.recordAuditEvents(RecordAuditEvents(drafts)), in: .audit)
     }
 
-    package func record(_ act: AuditAct) async throws(MatrixError) { try await record([act]) }
+    package func record(_ event: AuditEvent) async throws(MatrixError) { try await record([event]) }
 
-    /// A command with its line, where it is to have one.
+    /// Wraps a command with its audit entry, if the command must be audited.
     func audited(_ command: Command, in partition: PartitionID) async throws(MatrixError) -> Command
     {
-        guard partition != .audit, let act = act(of: command.action) else { return command }
+        guard partition != .audit, let event = event(of: command.action) else { return command }
         var command = command
-        command.action = .audited(Audited(command.action, try await draft(of: act)))
+        command.action = .audited(Audited(command.action, try await draft(of: event)))
         return command
     }
 
-    private func act(of action: Command.Action) -> AuditAct? {
-        var own = action.ownAct
-        if var act = AuditScope.act {
-            act.subject = own?.subject ?? own?.actor ?? act.subject
-            return act
+    private func event(of action: Command.Action) -> AuditEvent? {
+        var own = action.defaultAuditEvent
+        if var event = AuditScope.event {
+            event.subject = own?.subject ?? own?.actor ?? event.subject
+            return event
         }
         guard let actor = own?.actor else { return own }
-        guard !UserID(trusted: actor.raw).isSpeaker else { return nil }
+        guard !UserID(trusted: actor.raw).isServerNoticesUser else { return nil }
         own?.address = AuditScope.address?.description
         return own
     }
 
-    package func draft(of act: AuditAct) async throws(MatrixError) -> LineDraft {
-        var act = act
-        act.details.insert(AuditDetail("node", "\(node.number())"), at: 0)
+    package func draft(of event: AuditEvent) async throws(MatrixError) -> AuditEntryDraft {
+        var event = event
+        event.details.insert(AuditDetail("node", "\(node.number())"), at: 0)
         do {
-            return LineDraft(
-                act,
+            return AuditEntryDraft(
+                event,
                 month: try await monthKeys(),
-                actorKey: try await keyID(of: act.actor),
-                subjectKey: try await keyID(of: act.subject)
+                actorKey: try await keyID(of: event.actor),
+                subjectKey: try await keyID(of: event.subject)
             )
-        } catch { throw explanation(of: error, "audit") }
+        } catch { throw matrixError(of: error, "audit") }
     }
 
     private func keyID(of name: ByteString?) async throws -> UInt64 {
@@ -60,15 +60,15 @@ extension Gateway {
 
     private func monthKeys() async throws -> MonthKeys {
         let month = MonthKeys.month(at: time)
-        func fits(_ keys: MonthKeys) -> Bool { keys.month == month && keys.areAlive(node.key) }
-        if let known = sealingMonth.withLock({ $0 }), fits(known) { return known }
-        _ = try await perform(.beginMonth(BeginMonth(month)), in: .audit)
+        func fits(_ keys: MonthKeys) -> Bool { keys.month == month && keys.areUsable(node.key) }
+        if let known = cachedMonthKeys.withLock({ $0 }), fits(known) { return known }
+        _ = try await perform(.beginAuditMonth(BeginAuditMonth(month)), in: .audit)
         guard let keys = try await reading.monthKeys(month), fits(keys) else {
             throw MatrixError.unavailable(
                 "The audit log's encryption keys for this month are not available yet"
             )
         }
-        sealingMonth.withLock { $0 = keys }
+        cachedMonthKeys.withLock { $0 = keys }
         return keys
     }
 
@@ -77,25 +77,26 @@ extension Gateway {
         failedLogins.withLock { $0.add(1, source) }
     }
 
-    /// Hands over the failed logins of minutes that are over; of all, where the node is about to stop.
+    /// Writes the failed logins of completed minutes to the audit log. Pass `all` to include the
+    /// current minute when the node is about to stop.
     package func reportFailedLogins(all: Bool = false) async throws(MatrixError) {
         let now = time
         let counted = failedLogins.withLock { $0.take(at: all ? .distantFuture : now) }
         guard !counted.isEmpty else { return }
         do throws(MatrixError) {
-            var tallies: [CountFailures.Tally] = []
+            var counts: [CountLoginFailures.LoginFailureCount] = []
             for (source, count) in counted {
-                let act = AuditAct(
+                let event = AuditEvent(
                     "login",
                     .failed,
                     address: source.network,
                     subject: source.user.map { ByteString($0) }
                 )
-                tallies.append(
-                    .init(time: source.time, count: count, draft: try await draft(of: act))
+                counts.append(
+                    .init(time: source.time, count: count, draft: try await draft(of: event))
                 )
             }
-            _ = try await perform(.countFailures(CountFailures(tallies)), in: .audit)
+            _ = try await perform(.countLoginFailures(CountLoginFailures(counts)), in: .audit)
         } catch {
             failedLogins.withLock { for (source, count) in counted { $0.add(count, source) } }
             throw error

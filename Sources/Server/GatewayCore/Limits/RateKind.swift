@@ -1,5 +1,7 @@
-/// What a request costs, by kind: each kind has its own bucket per principal. The names are those of
-/// the configuration (`Configuration.RateLimits`), but for the last five: four go by the day.
+/// The kinds of rate limit. Each kind has its own token bucket per principal.
+///
+/// The raw values are the configuration keys (`Configuration.RateLimits`), except for the last five
+/// cases, four of which are daily limits.
 package enum RateKind: String, Sendable, CaseIterable {
     case message, join, invite, profile, report, registration, typing, upload, download, other
     case createRoom = "create_room"
@@ -10,17 +12,19 @@ package enum RateKind: String, Sendable, CaseIterable {
     case strangerLogin = "stranger_login"
     case unknownToken = "unknown_token"
     case roomsPerDay, invitesPerDay, strangerLoginsPerDay
-    /// Bytes that somebody has recorded, in the log, for good.
+    /// The bytes that a user adds permanently to the log.
     case bytesPerDay
-    /// Refusals for asking too often, that are answered at once.
+    /// The rate-limit rejections that are sent without a delay.
     case refused
 
-    /// Whether it holds for all nodes together: guesses, and what people are to do only so often. The others keep
-    /// one client from using up the time of the node that it talks to.
-    var isForCluster: Bool { toldAfter != nil }
+    /// Whether the limit applies to all nodes together, as limits on guessing and on infrequent
+    /// actions do. The other limits only stop one client from monopolising the node that it is
+    /// connected to.
+    var isClusterWide: Bool { broadcastThreshold != nil }
 
-    /// How much is used up before the other nodes are told; nil where they are not.
-    var toldAfter: Double? {
+    /// The usage that accumulates before it is sent to the other nodes, or nil for a limit that is
+    /// local to the node.
+    var broadcastThreshold: Double? {
         switch self {
         case .registration, .loginPerAddress, .loginPerAccount, .failedLogin, .strangerLogin,
             .createRoom, .report, .roomsPerDay, .invitesPerDay, .strangerLoginsPerDay:
@@ -43,14 +47,14 @@ extension GatewaySettings {
             self.burst = burst
         }
 
-        /// So many in a day, all at once if need be.
+        /// Creates a rate of `count` per day, all of which may be used at once.
         package init(perDay count: Int) {
             self.init(perSecond: Double(count) / 86_400, burst: Double(count))
         }
 
         /// For `--bench` only.
-        package static let lifted = Rate(perSecond: 1e9, burst: 1e9)
-        package var isLifted: Bool { perSecond >= 1e9 }
+        package static let unlimited = Rate(perSecond: 1e9, burst: 1e9)
+        package var isUnlimited: Bool { perSecond >= 1e9 }
     }
 
     /// A rate for every kind.
@@ -72,6 +76,6 @@ extension GatewaySettings {
         }
 
         /// For `--bench` only.
-        package static let lifted = Rates { _ in .lifted }
+        package static let unlimited = Rates { _ in .unlimited }
     }
 }

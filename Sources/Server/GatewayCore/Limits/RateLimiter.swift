@@ -2,20 +2,21 @@ package import Partitions
 package import Primitives
 import Synchronization
 
-/// A token bucket. Time comes in.
+/// A token bucket. The caller supplies the current time.
 struct TokenBucket: Sendable {
     private var tokens: Double
     private var filledAt: MonotonicTime
-    /// Taken since the other nodes were told.
-    private var untold = 0.0
+    /// The tokens taken since usage was last sent to the other nodes.
+    private var unreported = 0.0
 
     init(full burst: Double, at now: MonotonicTime) {
         tokens = burst
         filledAt = now
     }
 
-    /// Takes `cost` tokens, or says in how many milliseconds they will be there. A cost above the
-    /// burst is taken from a full bucket, which then owes. A burst of zero means never.
+    /// Takes `cost` tokens and returns nil, or returns the milliseconds until they are available. A
+    /// cost above the burst is taken from a full bucket, which goes into debt. A burst of zero
+    /// rejects every request.
     mutating func take(
         _ cost: Double,
         _ rate: GatewaySettings.Rate,
@@ -29,32 +30,35 @@ struct TokenBucket: Sendable {
         return nil
     }
 
-    /// What the other nodes are to be told by now, if they hear of it after every `step`.
-    mutating func tell(_ cost: Double, after step: Double) -> Double? {
-        untold += cost
-        guard untold >= step else { return nil }
-        defer { untold = 0 }
-        return untold
+    /// Adds `cost` to the unreported usage. Returns that usage and resets it once it reaches
+    /// `step`.
+    mutating func reportUsage(_ cost: Double, after step: Double) -> Double? {
+        unreported += cost
+        guard unreported >= step else { return nil }
+        defer { unreported = 0 }
+        return unreported
     }
 
-    /// The longest wait that is told, in milliseconds, also where there will never be a token.
+    /// The longest wait that is returned, in milliseconds, even if the bucket never refills.
     static let waitMax: UInt64 = 30 * 86_400_000
 
-    /// Milliseconds until `needed` tokens are there, which are not yet.
+    /// Returns the milliseconds until the bucket holds `needed` tokens. It must currently hold
+    /// fewer.
     private func wait(for needed: Double, _ rate: GatewaySettings.Rate) -> UInt64 {
         let milliseconds = ((needed - tokens) / rate.perSecond * 1_000).rounded(.up)
-        // Also false for what is no number, as without a refill.
+        // The comparison is also false for NaN and infinity, which occur when the refill rate is
+        // zero.
         guard milliseconds < Double(Self.waitMax) else { return Self.waitMax }
         return UInt64(max(milliseconds, 0))
     }
 
-    /// Somebody else let it pass: the bucket may owe up to another full one.
-    mutating func owe(_ cost: Double, _ rate: GatewaySettings.Rate, at now: MonotonicTime) {
+    /// Takes tokens for work that was already allowed. The debt is limited to one full bucket.
+    mutating func charge(_ cost: Double, _ rate: GatewaySettings.Rate, at now: MonotonicTime) {
         fill(rate, at: now)
         tokens = max(tokens - cost, -rate.burst)
     }
 
-    mutating func giveBack(_ cost: Double, _ rate: GatewaySettings.Rate) {
+    mutating func refund(_ cost: Double, _ rate: GatewaySettings.Rate) {
         tokens = min(rate.burst, tokens + cost)
     }
 
@@ -65,7 +69,8 @@ struct TokenBucket: Sendable {
     }
 
     private mutating func fill(_ rate: GatewaySettings.Rate, at now: MonotonicTime) {
-        // Threads read the clock before they take turns here.
+        // Threads read the clock before they acquire the lock, so `now` can be earlier than
+        // `filledAt`.
         guard now > filledAt else { return }
         tokens = min(
             rate.burst,
@@ -75,8 +80,11 @@ struct TokenBucket: Sendable {
     }
 }
 
-/// Token buckets by kind and principal (a user, or an address where there is no user yet). A bucket
-/// that is full says no more than one that is not there, so those are forgotten when many are kept.
+/// A thread-safe rate limiter with one token bucket per kind and principal. A principal is a user,
+/// or an address before authentication.
+///
+/// A full bucket is equivalent to a missing one, so full buckets are evicted when there are many
+/// buckets.
 package final class RateLimiter: Sendable {
     private struct Key: Hashable, Sendable {
         let kind: RateKind
@@ -89,40 +97,44 @@ package final class RateLimiter: Sendable {
     }
 
     private let rates: GatewaySettings.Rates
-    private let tell: @Sendable (SpentLimit) -> Void
+    private let reportUsage: @Sendable (SpentLimit) -> Void
     private let state: Mutex<State>
 
-    /// - Parameters:
-    ///   - bucketsMax: above it full buckets are looked for and dropped.
-    ///   - tell: what was used up of limits that hold for the cluster.
+    /// Creates a rate limiter.
+    ///
+    /// - Parameter bucketsMax: The number of buckets at which full buckets are evicted.
+    /// - Parameter reportUsage: Sends the usage of cluster-wide limits to the other nodes.
     package init(
         _ rates: GatewaySettings.Rates,
         bucketsMax: Int = 50_000,
-        tell: @escaping @Sendable (SpentLimit) -> Void = { _ in }
+        reportUsage: @escaping @Sendable (SpentLimit) -> Void = { _ in }
     ) {
         self.rates = rates
-        self.tell = tell
+        self.reportUsage = reportUsage
         state = Mutex(State(sweepAt: bucketsMax))
     }
 
-    /// Takes from a bucket. Nil when it was granted, else the milliseconds to wait.
+    /// Takes `cost` from a bucket. Returns nil if the request is allowed, and otherwise the
+    /// milliseconds to wait.
     package func take(
         _ kind: RateKind,
         _ principal: some ByteStringRepresentable,
         cost: Double = 1,
         now: MonotonicTime
     ) -> UInt64? {
-        var told: Double?
+        var usageToReport: Double?
         let wait = change(kind, principal, now: now) { bucket, rate in
             let wait = bucket.take(cost, rate, at: now)
-            if wait == nil, let step = kind.toldAfter { told = bucket.tell(cost, after: step) }
+            if wait == nil, let step = kind.broadcastThreshold {
+                usageToReport = bucket.reportUsage(cost, after: step)
+            }
             return wait
         }
-        if let told { share(kind, principal, told, isGivenBack: false) }
+        if let usageToReport { share(kind, principal, usageToReport, isRefund: false) }
         return wait
     }
 
-    /// What `take` would say. Nothing is taken.
+    /// Returns the result that `take` would return, without taking anything.
     package func wait(
         for kind: RateKind,
         _ principal: some ByteStringRepresentable,
@@ -134,61 +146,63 @@ package final class RateLimiter: Sendable {
         }
     }
 
-    /// Takes what was used up already: up to another full bucket is owed.
-    package func owe(
+    /// Charges for work that was already done. The debt is limited to one full bucket.
+    package func charge(
         _ kind: RateKind,
         _ principal: some ByteStringRepresentable,
         cost: Double,
         now: MonotonicTime
     ) {
-        var told: Double?
+        var usageToReport: Double?
         _ = change(kind, principal, now: now) { bucket, rate in
-            bucket.owe(cost, rate, at: now)
-            if let step = kind.toldAfter { told = bucket.tell(cost, after: step) }
+            bucket.charge(cost, rate, at: now)
+            if let step = kind.broadcastThreshold {
+                usageToReport = bucket.reportUsage(cost, after: step)
+            }
             return nil
         }
-        if let told { share(kind, principal, told, isGivenBack: false) }
+        if let usageToReport { share(kind, principal, usageToReport, isRefund: false) }
     }
 
     private func share(
         _ kind: RateKind,
         _ principal: some ByteStringRepresentable,
         _ cost: Double,
-        isGivenBack: Bool
+        isRefund: Bool
     ) {
-        guard kind.isForCluster, !rates[kind].isLifted else { return }
-        tell(
+        guard kind.isClusterWide, !rates[kind].isUnlimited else { return }
+        reportUsage(
             SpentLimit(
                 limit: ByteString(kind.rawValue),
                 principal: ByteString(principal),
                 cost: UInt64(cost.rounded(.up)),
-                isGivenBack: isGivenBack
+                isRefund: isRefund
             )
         )
     }
 
-    /// Takes in what another node let pass, or found not to count.
-    package func hear(_ spent: SpentLimit, now: MonotonicTime) {
-        guard let kind = RateKind(rawValue: spent.limit.raw), kind.isForCluster else { return }
+    /// Applies usage or a refund that another node reported.
+    package func applyPeerUsage(_ spent: SpentLimit, now: MonotonicTime) {
+        guard let kind = RateKind(rawValue: spent.limit.raw), kind.isClusterWide else { return }
         let cost = Double(min(spent.cost, 1 << 32))
         _ = change(kind, spent.principal, now: now) { bucket, rate in
-            if spent.isGivenBack {
-                bucket.giveBack(cost, rate)
+            if spent.isRefund {
+                bucket.refund(cost, rate)
             } else {
-                bucket.owe(cost, rate, at: now)
+                bucket.charge(cost, rate, at: now)
             }
             return nil
         }
     }
 
-    /// Undoes a `take` of what turned out not to count.
-    package func giveBack(_ kind: RateKind, _ principal: some ByteStringRepresentable) {
+    /// Undoes a `take` for a request that turned out not to count.
+    package func refund(_ kind: RateKind, _ principal: some ByteStringRepresentable) {
         let rate = rates[kind]
-        // A bucket that was dropped meanwhile was full.
+        // A bucket that has been evicted in the meantime was already full.
         state.withLock {
-            $0.buckets[Key(kind: kind, principal: ByteString(principal))]?.giveBack(1, rate)
+            $0.buckets[Key(kind: kind, principal: ByteString(principal))]?.refund(1, rate)
         }
-        share(kind, principal, 1, isGivenBack: true)
+        share(kind, principal, 1, isRefund: true)
     }
 
     private func change(
@@ -198,13 +212,13 @@ package final class RateLimiter: Sendable {
         _ body: (inout TokenBucket, GatewaySettings.Rate) -> UInt64?
     ) -> UInt64? {
         let rate = rates[kind]
-        guard !rate.isLifted else { return nil }
+        guard !rate.isUnlimited else { return nil }
         return state.withLock { state in
             if state.buckets.count >= state.sweepAt {
                 state.buckets = state.buckets.filter {
                     !$1.isFull(rates[$0.kind], at: now)
                 }
-                // Many that are all in use: look again when there are twice as many.
+                // If most buckets are in use, do not sweep again until their number has doubled.
                 state.sweepAt = max(state.sweepAt, 2 * state.buckets.count)
             }
             return body(

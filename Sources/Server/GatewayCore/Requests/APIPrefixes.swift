@@ -1,11 +1,11 @@
 /// The path prefixes under which endpoints are served.
 package enum APIPrefixes {
-    /// Endpoints of r0 moved to v3 as they were; clients of both exist.
+    /// The r0 endpoints moved to v3 unchanged, and clients use both prefixes.
     package static let releases = ["/_matrix/client/r0", "/_matrix/client/v3"]
-    /// Endpoints that came later.
+    /// The prefix of endpoints that were added after r0.
     package static let first = ["/_matrix/client/v1"]
-    /// Where files are uploaded, and were downloaded before v1.11.
+    /// The prefixes for uploads, and for downloads before Matrix v1.11.
     package static let mediaReleases = ["/_matrix/media/r0", "/_matrix/media/v3"]
-    /// Where files are downloaded. Some clients know the old paths only.
+    /// The prefixes for downloads. Some clients support only the old paths.
     package static let mediaReading = ["/_matrix/client/v1/media"] + mediaReleases
 }

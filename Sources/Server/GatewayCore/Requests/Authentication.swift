@@ -5,22 +5,22 @@ package import Identity
 import Keyspace
 package import MatrixModel
 package import Primitives
-package import Reading
+package import Queries
 
-/// What is known of a token before its session is looked up.
+/// The values that can be derived from an access token before its session is looked up.
 package struct TokenMAC: Sendable {
-    /// What its row goes by.
+    /// The key of the token's row in the state store.
     package let bytes: [UInt8]
-    /// What its session is remembered by.
+    /// The key of the token's session in the session cache.
     package let digest: Digest
-    /// The account's.
+    /// The partition of the account.
     package let partition: PartitionID
-    /// Of a token that is renewed.
+    /// The lease of an expiring token, or nil for a token that is not refreshed.
     var lease: Lease?
 
     struct Lease: Sendable {
-        /// Which renewal gave it out.
-        let renewal: UInt64
+        /// The refresh generation that issued the token.
+        let refreshGeneration: UInt64
         let endsAt: WallTime
     }
 }
@@ -32,7 +32,8 @@ extension Gateway {
         return request.query("access_token").flatMap { $0.isEmpty ? nil : $0 }
     }
 
-    /// Says it also to who sent one where none is taken.
+    /// Returns the error for a missing token, with a specific message if the client sent the token
+    /// in the URL.
     func missingToken(in request: HTTPRequest) -> MatrixError {
         guard request.query("access_token") != nil else { return .missingToken }
         return MatrixError(
@@ -42,48 +43,53 @@ extension Gateway {
     }
 
     package func mac(of token: String) throws(MatrixError) -> TokenMAC {
-        if let token = renewable(token, .ending) {
+        if let token = parseRefreshableToken(token, .expiring) {
             return TokenMAC(
                 bytes: token.mac,
                 digest: token.digest,
                 partition: token.partition,
-                lease: .init(renewal: token.renewal, endsAt: token.endsAt)
+                lease: .init(refreshGeneration: token.generation, endsAt: token.expiresAt)
             )
         }
-        guard let partition = AccessToken.partition(of: token), isHome(partition) else {
+        guard let partition = AccessToken.partition(of: token), isDataPartition(partition) else {
             throw .unknownToken()
         }
         let mac = AccessToken.mac(token, key: node.tokenKey)
         return TokenMAC(bytes: mac, digest: Digest(mac), partition: partition)
     }
 
-    /// A token that these servers gave to a device that renews them.
-    package func renewable(_ text: String, _ kind: AccessToken.Kind) -> RenewableTokens.Token? {
-        renewable.read(text, kind).flatMap { isHome($0.partition) ? $0 : nil }
+    /// Parses a token that this server issued to a device that uses refresh tokens.
+    package func parseRefreshableToken(
+        _ text: String,
+        _ kind: AccessToken.Kind
+    ) -> RefreshTokens.Token? {
+        refreshTokens.read(text, kind).flatMap { isDataPartition($0.partition) ? $0 : nil }
     }
 
-    /// Whether accounts can be in this partition.
-    package func isHome(_ partition: PartitionID) -> Bool {
+    /// Returns whether `partition` is a data partition, which can store accounts.
+    package func isDataPartition(_ partition: PartitionID) -> Bool {
         (1...node.map.count).contains(Int(partition.raw))
     }
 
-    /// The session of a token, once this node would know if that had been revoked.
-    package func confirmed(_ mac: TokenMAC) async throws -> Session {
-        let holds = await withCheckedContinuation { continuation in
-            remembered.confirm(mac.partition) { continuation.resume(returning: $0) }
+    /// Returns a token's session, after this node is current enough to know of any revocation.
+    package func confirmedSession(_ mac: TokenMAC) async throws -> Session {
+        let isConfirmed = await withCheckedContinuation { continuation in
+            tokenFreshness.confirm(mac.partition) { continuation.resume(returning: $0) }
         }
-        guard holds else { throw MatrixError.outOfTouch }
+        guard isConfirmed else { throw MatrixError.cannotVerifySession }
         if let session = sessions.session(of: mac.digest) { return session }
         return try await lookUp(mac)
     }
 
-    /// The session of a token that the cache does not know.
+    /// Reads a token's session from the state store and caches it.
     func lookUp(_ mac: TokenMAC) async throws -> Session {
         let generation = sessions.generation
         guard let owner = try await reading.session(mac.bytes, in: mac.partition) else {
             throw MatrixError.unknownToken()
         }
-        if let lease = mac.lease { try await takeUp(lease.renewal, of: mac.bytes, from: owner) }
+        if let lease = mac.lease {
+            try await confirmRefresh(lease.refreshGeneration, of: mac.bytes, from: owner)
+        }
         let session = Session(
             userID: owner.userID,
             deviceID: owner.deviceID,
@@ -95,22 +101,30 @@ extension Gateway {
         return session
     }
 
-    /// Records that a client uses what a renewal gave it, before anything is done for it: then the refresh tokens before
-    /// are void.
-    package func takeUp(
-        _ renewal: UInt64,
+    /// Commits that a client has started to use the tokens of a refresh, which invalidates the
+    /// earlier refresh tokens. This must happen before the client's request is handled.
+    package func confirmRefresh(
+        _ refreshGeneration: UInt64,
         of tokenMAC: [UInt8],
         from owner: TokenOwner
     ) async throws(MatrixError) {
-        guard Renewal.isLater(renewal, than: owner.renewal) else { return }
-        let command = TakeUpRenewal(userID: owner.userID, tokenMAC: tokenMAC, renewal: renewal)
-        _ = try await perform(.takeUpRenewal(command), in: node.map.partition(of: owner.userID))
+        guard RefreshGeneration.isLater(refreshGeneration, than: owner.refreshGeneration) else {
+            return
+        }
+        let command = ConfirmRefresh(
+            userID: owner.userID,
+            tokenMAC: tokenMAC,
+            generation: refreshGeneration
+        )
+        _ = try await perform(.confirmRefresh(command), in: node.map.partition(of: owner.userID))
     }
 
-    /// Whether a session that was valid a moment ago is known without a read to be so still.
+    /// Returns whether a recently valid session is still cached, which shows without a read that it
+    /// remains valid.
     package func isCached(_ mac: TokenMAC) -> Bool { sessions.session(of: mac.digest) != nil }
 
-    /// The session that a token has by now; nil where it is void, or another device's.
+    /// Returns the token's current session, or nil if the token is revoked or now belongs to
+    /// another device.
     package func current(_ mac: TokenMAC, of session: Session) async throws -> Session? {
         do {
             let now = try await lookUp(mac)

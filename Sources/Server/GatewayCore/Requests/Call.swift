@@ -5,15 +5,17 @@ package import Identity
 import Keyspace
 package import MatrixModel
 package import Primitives
-import Reading
+import Queries
 
-/// One request on its way through an endpoint.
+/// The context of one HTTP request to an endpoint: the request, its authenticated session and the
+/// gateway.
 package struct Call: Sendable {
     package let gateway: Gateway
     package let request: HTTPRequest
-    /// Nil only where the endpoint takes anyone.
+    /// The caller's session. Nil only for endpoints that do not require authentication.
     package let authenticated: Authenticated?
 
+    /// The session and token of an authenticated caller.
     package struct Authenticated: Sendable {
         package let session: Session
         package let mac: TokenMAC
@@ -22,7 +24,7 @@ package struct Call: Sendable {
     package var settings: GatewaySettings { gateway.settings }
     package var time: WallTime { gateway.time }
 
-    /// Of endpoints that ask for a user.
+    /// The caller's session. Use it only in endpoints that require authentication.
     package var session: Session {
         guard let authenticated else {
             preconditionFailure("an endpoint for anyone asked who its caller is")
@@ -34,7 +36,7 @@ package struct Call: Sendable {
 
     // MARK: Path
 
-    /// A place of the route's template.
+    /// Returns the path parameter `name`, which must appear in the route's template.
     package func path(_ name: String) -> String {
         guard let value = request.parameters[name] else {
             preconditionFailure("the route has no place \(name)")
@@ -58,7 +60,7 @@ package struct Call: Sendable {
         try DeviceID.parse(path("deviceId"), in: "The request path")
     }
 
-    /// The user in the path, who must be the caller.
+    /// Returns the user ID in the path, which must be the caller's own.
     package func ownUser() throws(MatrixError) -> UserID {
         guard UserID(path("userId")) == user else {
             throw .forbidden("You cannot access or change another user's data")
@@ -76,15 +78,16 @@ package struct Call: Sendable {
 
     // MARK: Query
 
-    /// A number in the query; nil where there is none.
+    /// Returns an integer query parameter, or nil if it is absent.
     package func number(_ name: String, from least: Int = 0) throws(MatrixError) -> Int? {
         try queryNumber(request.query(name), name, from: least)
     }
 
     // MARK: Body
 
-    /// The body, which must be a JSON object.
-    /// - Parameter bytesMax: where the endpoint takes more than others.
+    /// Parses the body, which must be a JSON object.
+    ///
+    /// - Parameter bytesMax: The size limit, for endpoints that accept more than the default.
     package func body(bytesMax: Int? = nil) throws(MatrixError) -> JSONView {
         let limits = JSONLimits.accepted(
             bytes: bytesMax ?? settings.limits.bodyBytes,
@@ -100,7 +103,7 @@ package struct Call: Sendable {
         return root
     }
 
-    /// The body where clients may leave it out.
+    /// Parses the body, and treats an empty body as an empty object.
     package func optionalBody() throws(MatrixError) -> JSONView {
         guard !request.body.isEmpty else { return .emptyObject }
         return try body()
@@ -108,14 +111,14 @@ package struct Call: Sendable {
 
     package typealias Content = (view: JSONView, bytes: [UInt8])
 
-    /// The body as the content of an event: canonical JSON.
+    /// Parses the body as event content and encodes it as canonical JSON.
     package func content(strict isStrict: Bool = true) throws(MatrixError) -> Content {
         let view = try body()
         return (view, try view.canonicalContent(strict: isStrict))
     }
 
-    /// The same for an event of this room, which may be of a version that lets any number stand. Its
-    /// rows are asked only where that matters.
+    /// Parses the body as the content of an event in `roomID`. Old room versions allow numbers that
+    /// canonical JSON forbids, so the room's version is read only if strict parsing fails.
     package func content(in roomID: RoomID) async throws -> Content {
         do throws(MatrixError) {
             return try content()

@@ -6,42 +6,43 @@ package import MatrixModel
 package import Partitions
 import Platform
 package import Primitives
-import Reading
+import Queries
 
 extension Gateway {
-    /// Has a partition decide and record something under a new command ID.
+    /// Submits an action to a partition under a new command ID, and returns the result once it is
+    /// committed.
     package func perform(
         _ action: Command.Action,
         in partition: PartitionID
-    ) async throws(MatrixError) -> CommandAnswer {
+    ) async throws(MatrixError) -> CommandResult {
         try await perform(
             Command(
                 id: node.mintCommandID(),
-                answerLifetime: Command.mintedLifetime,
+                resultLifetime: Command.generatedIDLifetime,
                 action: action
             ),
             in: partition
         )
     }
 
-    /// Repeats a command under its ID: one that did happen gives the same answer again
-    /// (architecture 2.2).
+    /// Submits a command and retries it under the same ID. A command that was already committed
+    /// returns its original result.
     package func perform(
         _ command: Command,
         in partition: PartitionID
-    ) async throws(MatrixError) -> CommandAnswer {
+    ) async throws(MatrixError) -> CommandResult {
         try command.action.checkSize()
         let command = try await audited(command, in: partition)
-        return try await untilAnswered { [node] in node.submit(command, partition, $0) }
+        return try await submitWithRetries { [node] in node.submit(command, partition, $0) }
     }
 
     package typealias Submission = @Sendable (@escaping @Sendable (CommandOutcome) -> Void) -> Void
-    typealias Answered = @Sendable (Result<CommandAnswer, MatrixError>) -> Void
+    typealias Completion = @Sendable (Result<CommandResult, MatrixError>) -> Void
 
-    /// Submits what is harmless to repeat until it is answered, or given up.
-    package func untilAnswered(
+    /// Submits an idempotent operation until it has a result or the deadline passes.
+    package func submitWithRetries(
         _ submit: @escaping Submission
-    ) async throws(MatrixError) -> CommandAnswer {
+    ) async throws(MatrixError) -> CommandResult {
         let result = await withCheckedContinuation { continuation in
             submit { [self] outcome in
                 proceed(after: outcome, retry, submit) { continuation.resume(returning: $0) }
@@ -50,14 +51,14 @@ extension Gateway {
         return try result.get()
     }
 
-    /// The path of commands that make up the load: from the event loop to the host and back,
-    /// without a task.
+    /// Submits a command on the fast path for frequent commands, which runs from the event loop to
+    /// the Raft scheduler and back without creating a task.
     package func submit(
         _ command: Command,
         to partition: PartitionID,
         _ call: Call,
         _ responder: Responder,
-        _ reply: @escaping @Sendable (CommandAnswer) -> Reply
+        _ reply: @escaping @Sendable (CommandResult) -> Reply
     ) {
         do throws(MatrixError) {
             try command.action.checkSize()
@@ -66,16 +67,16 @@ extension Gateway {
             responder.respond(response(to: error))
             return
         }
-        node.bring(command, partition) { [self] outcome in
-            if case .answered(let answer, _) = outcome {
-                responder.respond(HTTPResponse(json: reply(answer).body))
+        node.submitInline(command, partition) { [self] outcome in
+            if case .answered(let commandResult, _) = outcome {
+                responder.respond(HTTPResponse(json: reply(commandResult).body))
                 return
             }
             let again: Submission = { [node] in node.submit(command, partition, $0) }
             proceed(after: outcome, retry, again) { [self] result in
                 switch result {
-                case .success(let answer):
-                    responder.respond(HTTPResponse(json: reply(answer).body))
+                case .success(let commandResult):
+                    responder.respond(HTTPResponse(json: reply(commandResult).body))
                 case .failure(let error): responder.respond(response(to: error))
                 }
             }
@@ -83,25 +84,25 @@ extension Gateway {
     }
 
     private var retry: CommandRetry {
-        CommandRetry(patienceMilliseconds: settings.deadlineMilliseconds)
+        CommandRetry(timeoutMilliseconds: settings.deadlineMilliseconds)
     }
 
-    /// Answers, or submits once more when the pause is over.
+    /// Completes with the outcome, or submits again after the retry delay.
     private func proceed(
         after outcome: CommandOutcome,
         _ retry: CommandRetry,
         _ submit: @escaping Submission,
-        _ done: @escaping Answered
+        _ done: @escaping Completion
     ) {
         var retry = retry
         switch retry.step(after: outcome, now: .now) {
-        case .answer(let answer): done(.success(answer))
+        case .result(let commandResult): done(.success(commandResult))
         case .reject(let error): done(.failure(error.asRejection))
-        case .giveUp(let why):
-            let message = "The server is temporarily unavailable (\(why)). Try again later."
-            done(.failure(.unavailable(why.isEmpty ? "" : message)))
+        case .giveUp(let reason):
+            let message = "The server is temporarily unavailable (\(reason)). Try again later."
+            done(.failure(.unavailable(reason.isEmpty ? "" : message)))
         case .sendAgain(let pause):
-            alarms.schedule(afterMilliseconds: pause) { [self, retry] in
+            timers.schedule(afterMilliseconds: pause) { [self, retry] in
                 submit { [self] in proceed(after: $0, retry, submit, done) }
             }
         }
@@ -109,10 +110,11 @@ extension Gateway {
 }
 
 extension Gateway {
-    /// Runs an edit that reads something, changes it and writes it back in the place of what it read.
-    /// Another device, at whichever node, may have been faster: then the edit begins anew.
-    package func replacing(_ edit: () async throws -> Void) async throws {
-        // Each time somebody else's edit went through, so this ends by itself but for clients gone mad.
+    /// Runs a read-modify-write operation with optimistic concurrency. If another device changed
+    /// the data first, on any node, the operation restarts.
+    package func retryingOnConflict(_ edit: () async throws -> Void) async throws {
+        // Each conflict means that another edit succeeded, so the limit is reached only if clients
+        // misbehave.
         for _ in 1..<editsMax {
             do {
                 return try await edit()
@@ -125,7 +127,7 @@ extension Gateway {
 }
 
 extension Call {
-    /// Counts what a command will have recorded against what one user may in a day.
+    /// Charges the bytes that a command adds to the log against the user's daily limit.
     fileprivate func countBytes(of action: Command.Action) throws(MatrixError) {
         try gateway.limit(
             .bytesPerDay,
@@ -134,7 +136,8 @@ extension Call {
         )
     }
 
-    /// A change of factors writes all of them anew, however many somebody has heaped up.
+    /// Returns the bytes that an action adds to the log. A change to the authentication factors
+    /// rewrites all of them, however many the user has.
     private func bytesRecorded(
         by action: Command.Action,
         of user: UserID
@@ -144,25 +147,27 @@ extension Call {
             let factors = try await gateway.account(user)?.factors()
             return action.bytesRecorded + (factors?.withVersion().count ?? 0)
         } catch {
-            throw gateway.explanation(of: error, request.template)
+            throw gateway.matrixError(of: error, request.template)
         }
     }
 
-    /// Has a partition decide and record something, and returns its answer.
+    /// Submits an action to a partition, charges it to the caller's daily byte limit, and returns
+    /// the result.
     @discardableResult
     package func perform(
         _ action: Command.Action,
         in partition: PartitionID
-    ) async throws(MatrixError) -> CommandAnswer {
+    ) async throws(MatrixError) -> CommandResult {
         if authenticated != nil { try countBytes(of: action) }
         return try await gateway.perform(action, in: partition)
     }
 
-    /// The same under an ID of the client's: whoever repeats it gets the same answer.
+    /// Performs a command whose ID comes from the client, so that a repeated request returns the
+    /// same result.
     package func perform(
         _ command: Command,
         in partition: PartitionID
-    ) async throws(MatrixError) -> CommandAnswer {
+    ) async throws(MatrixError) -> CommandResult {
         try countBytes(of: command.action)
         return try await gateway.perform(command, in: partition)
     }
@@ -177,27 +182,30 @@ extension Call {
         try await perform(action, confirmedBy: account)
     }
 
-    /// The same where somebody was asked for their password: it is void once they have another one.
-    /// - Parameter id: The same for each repetition within one interactive session.
+    /// Performs an action for which the user confirmed their password. The leader rejects the
+    /// action if the password has changed since.
+    ///
+    /// - Parameter id: The command ID, which is the same for each repetition within one interactive
+    ///   session.
     @discardableResult
     package func perform(
         _ action: Command.Action,
-        confirmedBy person: some Proof,
+        confirmedBy proof: some AccountProof,
         as id: CommandID? = nil
-    ) async throws(MatrixError) -> CommandAnswer {
+    ) async throws(MatrixError) -> CommandResult {
         let confirmed = Confirmed(
-            userID: person.userID,
-            passwordVersion: person.passwordVersion,
+            userID: proof.userID,
+            passwordVersion: proof.passwordVersion,
             action: action
         )
-        let partition = partition(of: person.userID)
-        let bytes = try await bytesRecorded(by: action, of: person.userID)
-        try gateway.limit(.bytesPerDay, action.principal(of: person.userID), cost: Double(bytes))
+        let partition = partition(of: proof.userID)
+        let bytes = try await bytesRecorded(by: action, of: proof.userID)
+        try gateway.limit(.bytesPerDay, action.principal(of: proof.userID), cost: Double(bytes))
         guard let id else { return try await gateway.perform(.confirmed(confirmed), in: partition) }
         return try await gateway.perform(
             Command(
                 id: id,
-                answerLifetime: InteractiveSessions.lifetime,
+                resultLifetime: InteractiveSessions.lifetime,
                 action: .confirmed(confirmed)
             ),
             in: partition
@@ -205,17 +213,18 @@ extension Call {
     }
 }
 
-/// That an account is somebody's, as long as it has this password.
-package protocol Proof {
+/// Evidence that a caller controls an account. It is valid as long as the account's password
+/// version is unchanged.
+package protocol AccountProof {
     var userID: UserID { get }
     var passwordVersion: UInt64 { get }
 }
 
-extension AccountView: Proof {}
-extension ProvenPerson: Proof {}
+extension AccountView: AccountProof {}
+extension AuthenticatedUser: AccountProof {}
 
 extension CommandID {
-    /// The same for the same bytes, and for no others.
+    /// Derives a command ID from a hash of `bytes`.
     package init(of bytes: [UInt8]) {
         self = Digest(of: bytes).withUnsafeBytes {
             CommandID(
@@ -226,12 +235,13 @@ extension CommandID {
     }
 }
 
-/// Attempts of one edit, after which its client is told.
+/// The number of attempts of one edit before the conflict is returned to the client.
 private let editsMax = 50
 
 extension Command.Action {
-    /// Whose bytes they are. What lets people in and puts others out has a count of its own: however much a thief
-    /// writes, the owner can log in, log them out and change the password.
+    /// Returns the principal whose daily byte limit is charged. Logins and revocations have a
+    /// separate limit, so that the owner can log in, log an intruder out and change the password
+    /// however much the intruder has written.
     fileprivate func principal(of user: UserID) -> ByteString {
         switch self {
         case .changeFactors(let change) where change.device != nil: "app passwords of \(user)"
@@ -242,8 +252,8 @@ extension Command.Action {
         }
     }
 
-    /// No content that is too large for an event goes as far as a partition. The leader checks the
-    /// whole event, with what it adds.
+    /// Rejects content that is too large for an event before it reaches a partition. The leader
+    /// checks the complete event, including the fields that it adds.
     fileprivate func checkSize() throws(MatrixError) {
         guard largestContent <= PDU.bytesMax else {
             throw .tooLarge("An event must not be larger than \(PDU.bytesMax) bytes")
@@ -252,13 +262,14 @@ extension Command.Action {
 }
 
 extension MatrixError {
-    /// A decision that no client caused (it found no key, say) asks to try again.
+    /// The error with status 500 changed to 503. A rejection that the client did not cause, such as
+    /// a missing key, can be retried.
     var asRejection: MatrixError {
         status == 500 ? MatrixError(code, message, status: 503, fields: fields) : self
     }
 }
 
-extension CommandAnswer {
+extension CommandResult {
     /// `{"event_id": …}`
     package var eventReply: Reply {
         guard case .event(let id) = self else { return .empty }

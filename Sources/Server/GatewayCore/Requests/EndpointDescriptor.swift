@@ -3,25 +3,27 @@ import Homeserver
 
 /// The route of an endpoint, and the checks that the gateway applies before it calls the handler.
 package struct EndpointDescriptor: Sendable {
+    /// The authentication that an endpoint requires.
     package enum Caller: Sendable {
-        /// Anybody; a token is not looked at.
+        /// No authentication is required, and any token is ignored.
         case anyone
-        /// Whoever has an access token.
+        /// An access token is required.
         case user
-        /// The same, or anybody where the server's settings open its directory.
+        /// An access token is required unless the room directory is configured to be public.
         case directoryReader
-        /// The same, unless profiles are shown to anybody.
+        /// An access token is required unless profiles are configured to be public.
         case profileReader
     }
 
+    /// The kind of request body, which selects the size limit.
     package enum Body: Sendable {
         case general, filter, accountData, toDevice
-        /// Taken as it comes.
+        /// The body is streamed to the handler.
         case upload
     }
 
     let method: HTTPMethod
-    /// Below the API's prefix.
+    /// The path below the API prefix.
     let path: String
     let prefixes: [String]
     let caller: Caller
@@ -29,9 +31,9 @@ package struct EndpointDescriptor: Sendable {
     let body: Body
     let listeners: [Listener]?
 
-    /// Whether it answers with a token or a password: whoever posts without being logged in is about to be, and
-    /// a few hand them out to others.
-    var answersSecret: Bool {
+    /// Whether the response contains a token or a password. This applies to every unauthenticated
+    /// POST, which is assumed to be a login, and to a few endpoints that issue credentials.
+    var returnsSecret: Bool {
         if method == .post, case .anyone = caller { return true }
         return Self.secretPaths.contains(path)
     }
@@ -40,12 +42,12 @@ package struct EndpointDescriptor: Sendable {
         "/login/get_token", "/user/{userId}/openid/request_token", "/voip/turnServer",
     ]
 
-    /// Whether locked people are served: they may leave.
+    /// Whether locked users may call the endpoint. They may only log out.
     var isOpenToLocked: Bool { path == "/logout" || path == "/logout/all" }
 
-    /// Whether its answer may come when there is news.
+    /// Whether the endpoint is a long poll that responds when there are updates.
     var isSync: Bool { path.hasSuffix("/sync") }
 
-    /// The whole paths it answers.
+    /// The full path templates, one for each prefix.
     var templates: [String] { prefixes.map { $0 + path } }
 }

@@ -8,27 +8,29 @@ import Primitives
 /// method on a listed path.
 package struct EndpointTable<Services: Sendable>: Sendable {
     private let groups: [(action: AccessAction, endpoints: [ServiceEndpoint<Services>])]
-    private let renewalPaths: Set<ByteString>
+    private let refreshPaths: Set<ByteString>
 
     package init(_ groups: [(action: AccessAction, endpoints: [ServiceEndpoint<Services>])]) {
         self.groups = groups
-        let renewing = groups.flatMap(\.endpoints).filter(\.work.formatsOwnErrors)
-        renewalPaths = Set(renewing.flatMap(\.descriptor.templates).map { ByteString($0) })
+        let refreshEndpoints = groups.flatMap(\.endpoints).filter(\.work.formatsOwnErrors)
+        refreshPaths = Set(refreshEndpoints.flatMap(\.descriptor.templates).map { ByteString($0) })
     }
 
     /// The method and path of every route, for tests and documentation.
     package var routes: [(method: HTTPMethod, template: String, answersSecret: Bool)] {
         groups.flatMap(\.endpoints).map(\.descriptor).flatMap { endpoint in
-            endpoint.templates.map { (endpoint.method, $0, endpoint.answersSecret) }
+            endpoint.templates.map { (endpoint.method, $0, endpoint.returnsSecret) }
         }
     }
 
-    /// Returns whether clients may call `path` to renew their tokens.
+    /// Returns whether clients may call `path` to refresh their tokens.
     ///
     /// A temporary failure on such a path must not have a JSON body: some clients treat any JSON
     /// error there as a logout and delete their keys. Other paths need JSON, because matrix-nio
     /// treats any other body as success.
-    package func renewsTokens(at path: String) -> Bool { renewalPaths.contains(ByteString(path)) }
+    package func refreshesTokens(at path: String) -> Bool {
+        refreshPaths.contains(ByteString(path))
+    }
 
     /// Binds every endpoint to `services` and adds it to `router`, behind the gateway's checks.
     package func add(to router: inout Router<HTTPRoute>, gateway: Gateway, services: Services) {

@@ -3,23 +3,23 @@ package import MatrixModel
 
 /// The handler of a registered endpoint. Its closures have already captured their services.
 enum EndpointHandler: Sendable {
-    typealias Explain = @Sendable (MatrixError) -> HTTPResponse
+    typealias ErrorFormatter = @Sendable (MatrixError) -> HTTPResponse
 
-    case answer(@Sendable (Call) async throws -> Reply)
+    case json(@Sendable (Call) async throws -> Reply)
     case start(@Sendable (Call, Responder) -> Void)
-    case speak(
+    case raw(
         @Sendable (Call) async throws -> HTTPResponse,
         refuse: @Sendable (Call, MatrixError) -> HTTPResponse
     )
 
     /// Returns the endpoint's own error formatter, or nil if it returns standard Matrix errors.
-    func explanation(_ call: Call) -> Explain? {
-        guard case .speak(_, let refuse) = self else { return nil }
+    func errorFormatter(_ call: Call) -> ErrorFormatter? {
+        guard case .raw(_, let refuse) = self else { return nil }
         return { refuse(call, $0) }
     }
 }
 
-/// What an endpoint does, given the services of its module.
+/// The handler of an endpoint, as a function of the services of its module.
 ///
 /// The services are bound once, when the route is registered.
 package struct EndpointWork<Services: Sendable>: Sendable {
@@ -27,10 +27,10 @@ package struct EndpointWork<Services: Sendable>: Sendable {
     var formatsOwnErrors = false
 
     /// Runs on the request threads, where it may block on reads and suspend.
-    package static func answer(
-        _ answer: @escaping @Sendable (Call, Services) async throws -> Reply
+    package static func json(
+        _ json: @escaping @Sendable (Call, Services) async throws -> Reply
     ) -> Self {
-        Self(bind: { services in .answer { try await answer($0, services) } })
+        Self(bind: { services in .json { try await json($0, services) } })
     }
 
     /// Runs on an event loop or a request thread and must not block. It uses the responder later.
@@ -45,13 +45,13 @@ package struct EndpointWork<Services: Sendable>: Sendable {
         Self(bind: { services in .start { start($0, $1, services) } })
     }
 
-    /// Like `answer`, for a protocol other than Matrix. `refuse` formats the errors.
-    package static func speak(
+    /// Like `json`, for a protocol other than Matrix. `refuse` formats the errors.
+    package static func raw(
         _ respond: @escaping @Sendable (Call, Services) async throws -> HTTPResponse,
         refuse: @escaping @Sendable (Call, MatrixError) -> HTTPResponse
     ) -> Self {
         Self(
-            bind: { services in .speak({ try await respond($0, services) }, refuse: refuse) },
+            bind: { services in .raw({ try await respond($0, services) }, refuse: refuse) },
             formatsOwnErrors: true
         )
     }

@@ -3,7 +3,7 @@ package import MatrixModel
 extension MatrixError {
     static let missingToken = MatrixError(.missingToken, "Missing access token")
 
-    /// More work than the server takes on at once.
+    /// The server has more work than it accepts at one time.
     package static let overloaded = MatrixError(
         .limitExceeded,
         "The server is overloaded. Try again later.",
@@ -13,31 +13,34 @@ extension MatrixError {
 
     package static let internalError = MatrixError(.unknown, "Internal server error", status: 500)
 
-    /// Nothing was done, or it is not known: the client may try again.
-    package static func unavailable(_ why: String) -> MatrixError {
+    /// Returns a 503 error for a request that had no effect or whose outcome is unknown. The client
+    /// may retry.
+    package static func unavailable(_ reason: String) -> MatrixError {
         MatrixError(
             .unknown,
-            why.isEmpty ? "The server is not ready. Try again later." : why,
+            reason.isEmpty ? "The server is not ready. Try again later." : reason,
             status: 503
         )
     }
 
-    /// Whoever was logged out elsewhere would be let in.
-    package static let outOfTouch = unavailable(
+    /// The node cannot confirm that a session is still valid. Serving the request could admit a
+    /// device that was logged out on another node.
+    package static let cannotVerifySession = unavailable(
         "This server node cannot reach the rest of the cluster to verify your session. Try again later."
     )
 
     package static let wrongPassword = MatrixError.forbidden("Invalid username or password")
 
-    /// The device is still logged in, with its keys.
+    /// The account is locked. This is a soft logout, so the device keeps its session and keys.
     package static let locked = MatrixError(
         .userLocked,
         "This account is locked. Contact your server administrator.",
         fields: [JSONValue.Member("soft_logout", true)]
     )
 
-    /// Never 401: the client stays logged in, with its keys, and goes on where it may.
-    package static let notFromHere = MatrixError.forbidden(
+    /// An IP rule blocks the request. The status is never 401, so the client stays logged in, keeps
+    /// its keys and resumes on an allowed network.
+    package static let addressNotAllowed = MatrixError.forbidden(
         "Access is not allowed from this network. Connect to your organisation's network or VPN, or contact your server administrator."
     )
 
@@ -46,7 +49,7 @@ extension MatrixError {
         "This server does not support guest accounts"
     )
 
-    /// What `Retry-After` says, in seconds; nil where the header does not belong.
+    /// The value of the `Retry-After` header in seconds, or nil if the response has no such header.
     package var retryAfterSeconds: Int64? {
         guard status == 429 || status == 503 else { return nil }
         guard let wait = fields.first(where: { $0.key == "retry_after_ms" })?.value.integer else {
@@ -57,6 +60,6 @@ extension MatrixError {
 }
 
 /// An error of a service that provides its own response for the client.
-package protocol RequestRefusal: Error {
-    var refusal: MatrixError { get }
+package protocol MatrixErrorConvertible: Error {
+    var matrixError: MatrixError { get }
 }

@@ -2,16 +2,17 @@ import HTTPService
 import Identity
 package import MatrixModel
 package import Primitives
-package import Reading
+package import Queries
 
-/// Reads of an endpoint: each waits until this node knows what was answered before.
+/// Linearizable reads for endpoints. Each read waits until this node has applied all previously
+/// acknowledged writes.
 extension Call {
-    /// The rows as of now or later, in the partitions of these rooms, users and aliases.
+    /// Returns an up-to-date view of the partitions that store these rooms, users and aliases.
     package func latest(_ ids: any ByteStringRepresentable...) async throws -> ReadView {
         try await gateway.reading.latest(ids.map { ByteString($0) })
     }
 
-    /// The caller as the reading side wants them named.
+    /// The caller's identity in the form that queries take.
     package var requester: Requester { Requester(userID: user, deviceID: session.deviceID) }
 
     /// The caller's own account.
@@ -22,17 +23,18 @@ extension Call {
         return account
     }
 
-    /// A local account that takes part: 404 where there is none.
+    /// Returns an active local account, other than the server notices user. Throws a 404 error if
+    /// there is none.
     package func account(_ user: UserID) async throws -> AccountView {
         guard let account = try await gateway.account(user), !account.isDeactivated,
-            !account.isSpeaker
+            !account.isServerNoticesUser
         else {
             throw MatrixError.notFound("User not found on this server")
         }
         return account
     }
 
-    /// A room: 404 where there is none.
+    /// Returns a room, or throws a 404 error if it does not exist.
     package func room(_ roomID: RoomID) async throws -> RoomView {
         guard let room = try await latest(roomID).room(roomID) else {
             throw MatrixError.notFound("Room not found")
@@ -40,7 +42,7 @@ extension Call {
         return room
     }
 
-    /// The room an alias points to, or the room of this ID.
+    /// Resolves a room alias or parses a room ID.
     package func resolve(_ text: String) async throws -> RoomID {
         if text.hasPrefix("#") {
             guard let alias = RoomAlias(text) else {
@@ -59,7 +61,7 @@ extension Call {
 }
 
 extension Gateway {
-    /// Nil where there is no such account.
+    /// Returns the current state of an account, or nil if it does not exist.
     package func account(_ user: UserID) async throws -> AccountView? {
         try await reading.latest([user]).account(user)
     }

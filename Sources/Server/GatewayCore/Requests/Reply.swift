@@ -1,6 +1,6 @@
 package import MatrixModel
 
-/// What an endpoint answers: a JSON body with 200, unless an error is thrown.
+/// The JSON body of a successful (status 200) response from an endpoint.
 package struct Reply: Sendable {
     package let body: [UInt8]
 

@@ -8,7 +8,7 @@ package struct ServiceEndpoint<Services: Sendable>: Sendable {
     let descriptor: EndpointDescriptor
     let work: EndpointWork<Services>
 
-    /// Creates an endpoint that needs only the gateway. `answer` runs on the request threads.
+    /// Creates an endpoint that needs only the gateway. `handler` runs on the request threads.
     package init(
         _ method: HTTPMethod,
         _ path: String,
@@ -16,7 +16,7 @@ package struct ServiceEndpoint<Services: Sendable>: Sendable {
         by caller: EndpointDescriptor.Caller = .user,
         rate: RateKind = .other,
         body: EndpointDescriptor.Body = .general,
-        _ answer: @escaping @Sendable (Call) async throws -> Reply
+        _ handler: @escaping @Sendable (Call) async throws -> Reply
     ) {
         self.init(
             method,
@@ -25,7 +25,7 @@ package struct ServiceEndpoint<Services: Sendable>: Sendable {
             by: caller,
             rate: rate,
             body: body,
-            work: EndpointWork(bind: { _ in .answer(answer) })
+            work: EndpointWork(bind: { _ in .json(handler) })
         )
     }
 

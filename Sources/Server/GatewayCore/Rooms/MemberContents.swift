@@ -2,7 +2,7 @@ package import Homeserver
 package import MatrixModel
 package import MatrixRules
 
-/// Content of a member event as this server makes it.
+/// The content of an `m.room.member` event that this server creates.
 package struct MemberContents: Sendable {
     package var membership: Membership
     package var profile = Profile()
@@ -20,14 +20,14 @@ package struct MemberContents: Sendable {
         profile = Profile(displayName: member.displayName, avatarURL: member.avatarURL)
     }
 
-    /// Canonical JSON: the keys are written in their order.
+    /// The content as canonical JSON. The keys are written in sorted order.
     package var bytes: [UInt8] {
         var writer = JSONWriter(reserving: 160)
         writer.object { writer in
             profile.write(into: &writer)
             if isDirect { writer.member("is_direct", true) }
             writer.optional("join_authorised_via_users_server", authoriser?.raw)
-            writer.member("membership", membership.word)
+            writer.member("membership", membership.name)
             writer.optional("reason", reason)
         }
         return writer.finish()

@@ -2,20 +2,21 @@ package import MatrixModel
 package import MatrixRules
 import Primitives
 
-/// Which new rooms are encrypted whatever the client asks for. Clients are told, so that they offer nothing else.
+/// The policy that forces end-to-end encryption in new rooms, regardless of the client's request.
+/// It is advertised so that clients do not offer unencrypted rooms.
 package enum NewRoomEncryption: String, Sendable, CaseIterable {
     case off, dm, `private`, all
 
     package func includes(_ preset: RoomPreset) -> Bool {
         switch preset {
-        // Clients make direct messages by it.
+        // Clients use this preset for direct messages.
         case .trustedPrivateChat: self != .off
         case .privateChat: self == .private || self == .all
         case .publicChat: self == .all
         }
     }
 
-    /// `io.element.e2ee_forced.…` of `/versions`: what Element Web goes by.
+    /// The `io.element.e2ee_forced.…` flags of `/versions`, which Element Web reads.
     package var flags: [JSONValue.Member] {
         let presets: [(name: String, preset: RoomPreset)] = [
             ("public", .publicChat), ("private", .privateChat),
@@ -28,8 +29,8 @@ package enum NewRoomEncryption: String, Sendable, CaseIterable {
 }
 
 extension NewRoomRequest {
-    /// Encrypts the room where the server's settings say so and the client did not. What has a type is no place
-    /// where people talk, as a space.
+    /// Enables encryption if `policy` requires it and the client did not enable it. Rooms with a
+    /// type, such as spaces, are not chat rooms and are left unchanged.
     package mutating func encrypt(by policy: NewRoomEncryption) {
         let type: ByteString = "m.room.encryption"
         guard policy.includes(preset) || isDirect && policy != .off,

@@ -2,7 +2,7 @@ package import MatrixModel
 import MatrixRules
 package import Primitives
 
-/// The body of `createRoom`, parsed and within limits.
+/// The parsed and validated body of a `createRoom` request.
 package struct NewRoomRequest: Sendable {
     package var version: RoomVersion
     var preset: RoomPreset
@@ -13,18 +13,19 @@ package struct NewRoomRequest: Sendable {
     package var topic: String?
     package var invitees: [UserID]
     package var initialState: [InitialState]
-    /// Without the keys that the server decides.
+    /// The content of the create event, without the keys that the server sets.
     package var creationContent: [JSONValue.Member]
     package var additionalCreators: [UserID]
-    /// In place of the preset's.
+    /// The power levels that replace those of the preset.
     package var powerLevels: [UInt8]?
-    /// On top of either.
+    /// The overrides that are applied to `powerLevels` or to the preset's power levels.
     var powerLevelOverride: JSONView?
 
+    /// One state event of the request's `initial_state`.
     package struct InitialState: Sendable {
         package var type: ByteString
         package var stateKey: ByteString
-        /// Canonical JSON.
+        /// The content as canonical JSON.
         package var content: [UInt8]
 
         package init(type: ByteString, stateKey: ByteString, content: [UInt8]) {
@@ -64,7 +65,7 @@ package struct NewRoomRequest: Sendable {
             alias: alias,
             in: version
         )
-        // The events that follow need them: they are sent third.
+        // Later events depend on the power levels, so they are sent as the third event.
         powerLevels = initialState.last { $0.type == "m.room.power_levels" }?.content
         initialState.removeAll { $0.type == "m.room.power_levels" }
         powerLevelOverride = try body.object("power_level_content_override")
@@ -157,14 +158,15 @@ package struct NewRoomRequest: Sendable {
             guard entry.isObject else {
                 throw .badJSON("initial_state must contain only JSON objects")
             }
-            let type = ByteString(try entry.needText("type"))
+            let type = ByteString(try entry.requiredText("type"))
             let stateKey = ByteString(try entry.text("state_key") ?? "")
             try MatrixError.checkKey(type.raw, "type")
             try MatrixError.checkKey(stateKey.raw, "state_key")
-            let content = try entry.needObject("content")
+            let content = try entry.requiredObject("content")
             switch type {
             case "m.room.create", "m.room.member", "m.room.redaction":
-                // The request has fields of their own for them, with checks of their own.
+                // The request has separate fields for these events, which have their own
+                // validation.
                 throw MatrixError(.invalidRoomState, "initial_state must not contain \(type)")
             case "m.room.third_party_invite":
                 throw MatrixError(
@@ -191,7 +193,8 @@ package struct NewRoomRequest: Sendable {
         return states
     }
 
-    /// No alias can point to a room that is not there yet, but the one that is made with it.
+    /// Checks a canonical alias event. The only alias that can point to a new room is the one
+    /// created with it.
     private static func checkAliases(
         _ content: JSONView,
         _ known: RoomAlias?

@@ -3,8 +3,9 @@ package import MatrixModel
 import MatrixRules
 import Primitives
 
-/// The events of a new room, in the order the specification gives: create, the creator's join,
-/// power levels, alias, the preset's, the initial state, name, topic, invitations.
+/// A builder for the events of a new room, in the order that the specification requires: create,
+/// the creator's join, power levels, alias, preset events, initial state, name, topic and
+/// invitations.
 package struct RoomDraft: Sendable {
     package let request: NewRoomRequest
     package let creator: Member
@@ -105,14 +106,15 @@ package struct RoomDraft: Sendable {
         return content.serialized()
     }
 
-    /// The text stands there twice, for newer clients and for older ones, unless it is too long for that.
+    /// Returns topic content with the text in both the new and the legacy field. A topic that is
+    /// too long to repeat uses only the legacy field.
     private func topicContent(_ topic: String) -> JSONValue {
         let text: JSONValue = ["body": .string(topic), "mimetype": "text/plain"]
         let content: JSONValue = ["m.topic": ["m.text": [text]], "topic": .string(topic)]
         return content.serialized().count <= PDU.bytesMax / 2 ? content : ["topic": .string(topic)]
     }
 
-    /// What the preset sets and the initial state does not set otherwise.
+    /// Returns the preset's events that the initial state does not override.
     private func presetEvents() -> [EventIntent] {
         let given = Set(request.initialState.filter { $0.stateKey.isEmpty }.map(\.type))
         let preset = request.preset

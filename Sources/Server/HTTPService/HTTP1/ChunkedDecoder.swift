@@ -1,7 +1,9 @@
 import Primitives
 
-/// Takes a chunked body apart (RFC 9112 §7.1), strictly: CR LF only, hexadecimal sizes of at most
-/// eight digits, short extensions. Trailer fields are checked and dropped.
+/// A strict decoder for the chunked transfer coding (RFC 9112 §7.1).
+///
+/// Lines must end with CRLF, sizes have at most eight hexadecimal digits, and extensions must be
+/// short. Trailer fields are validated and discarded.
 package struct ChunkedDecoder {
     private enum Phase {
         case size
@@ -23,8 +25,10 @@ package struct ChunkedDecoder {
         if case .done = phase { true } else { false }
     }
 
-    /// Moves what it can from `bytes[index...]` into `body`; leaves an unfinished line for the
-    /// next call. Throws `.bodyTooLarge` before the body passes `bodyBytesMax`.
+    /// Decodes as much of `bytes[index...]` as possible into `body`. An incomplete line is left for
+    /// the next call.
+    ///
+    /// - Throws: `.bodyTooLarge` before the body would exceed `bodyBytesMax`.
     package mutating func decode(
         _ bytes: [UInt8],
         at index: inout Int,
@@ -84,7 +88,7 @@ package struct ChunkedDecoder {
         if isTooLarge { throw .headersTooLarge }
     }
 
-    /// The next line without its end, or nil while it is unfinished.
+    /// Returns the range of the next line without its CRLF, or nil if the line is incomplete.
     private static func line(
         _ bytes: [UInt8],
         _ index: inout Int,

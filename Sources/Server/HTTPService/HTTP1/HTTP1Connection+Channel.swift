@@ -1,6 +1,6 @@
 import NIOCore
 
-/// What the channel tells the connection.
+/// Channel event handling.
 extension HTTP1Connection: ChannelDuplexHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundIn = ByteBuffer
@@ -28,11 +28,11 @@ extension HTTP1Connection: ChannelDuplexHandler {
         channelContext = nil
         context.wheel.remove(self)
         switch last {
-        case .answering(let exchange): context.batch { exchange.cutOff() }
+        case .responding(let exchange): context.batch { exchange.disconnect() }
         case .body(let intake): context.service.releaseBody(intake)
         case .receiving(let exchange, let intake):
             context.service.releaseBody(intake)
-            context.batch { exchange.cutOff() }
+            context.batch { exchange.disconnect() }
         default: break
         }
     }
@@ -56,7 +56,7 @@ extension HTTP1Connection: ChannelDuplexHandler {
         inputClosed = true
         context.batch {
             switch stage {
-            case .answering(let exchange): noteInputClosed(exchange)
+            case .responding(let exchange): noteInputClosed(exchange)
             case .ending: close()
             case .head, .body, .receiving: work()
             case .writing, .closed: break
@@ -74,28 +74,29 @@ extension HTTP1Connection: ChannelDuplexHandler {
         channelContext.fireChannelWritabilityChanged()
     }
 
-    /// Stops reading when a client sends far ahead of the answers it waits for.
+    /// Applies backpressure when the client sends too far ahead of the responses or of a streaming
+    /// handler.
     func read(context channelContext: ChannelHandlerContext) {
-        if holdsReads { readIsHeld = true } else { channelContext.read() }
+        if shouldPauseReads { isReadPaused = true } else { channelContext.read() }
     }
 
-    private var holdsReads: Bool {
+    private var shouldPauseReads: Bool {
         switch stage {
         case .ending: return false
-        case .receiving(_, let intake) where intake.isHeldUp: return true
+        case .receiving(_, let intake) where intake.isBackpressured: return true
         default: break
         }
         return inbox.count - inboxStart > settings.pipelineBytesMax
     }
 
     func resumeReading() {
-        guard readIsHeld, !holdsReads else { return }
-        readIsHeld = false
+        guard isReadPaused, !shouldPauseReads else { return }
+        isReadPaused = false
         channelContext?.read()
     }
 
     func errorCaught(context channelContext: ChannelHandlerContext, error: any Error) {
-        // Resets and broken TLS records are the peer's affair; there is nothing to tell it.
+        // Connection resets and invalid TLS records originate at the peer, so no response is sent.
         channelContext.close(promise: nil)
     }
 }

@@ -1,12 +1,12 @@
 import NIOCore
 
-/// From bytes to requests.
+/// Request parsing and dispatch.
 extension HTTP1Connection {
     func readHead() -> Bool {
         guard inboxStart < inbox.count, let channelContext, channelContext.channel.isWritable
         else { return false }
         if scanner.isFresh {
-            // RFC 9112 §2.2: one empty line before a request is forgiven.
+            // RFC 9112 §2.2 allows one empty line before a request.
             if !hasSkippedEmptyLine, inbox[inboxStart] == 0x0d {
                 guard inbox.count - inboxStart > 1 else { return false }
                 hasSkippedEmptyLine = inbox[inboxStart + 1] == 0x0a
@@ -32,7 +32,8 @@ extension HTTP1Connection {
         }
     }
 
-    /// Hands the whole inbox over if the head is all there is, as it mostly is.
+    /// Removes `count` bytes from the input buffer, without copying in the common case that it
+    /// holds only the head.
     private func takeInbox(_ count: Int) -> [UInt8] {
         if inboxStart == 0, count == inbox.count {
             let head = inbox
@@ -54,9 +55,9 @@ extension HTTP1Connection {
 
     private func begin(_ parsed: ParsedHead) throws(HTTPFault) {
         let plan = context.service.plan(parsed.request)
-        if case .none = parsed.framing { return carryOut(plan, keepsAlive: parsed.keepsAlive) }
+        if case .none = parsed.framing { return dispatch(plan, keepsAlive: parsed.keepsAlive) }
         var bytesMax = settings.bodyBytesMax
-        let purpose: BodyIntake.Purpose
+        let purpose: RequestBodyReader.Purpose
         let request: HTTPRequest
         switch plan {
         case .handle(let route, let planned):
@@ -66,19 +67,19 @@ extension HTTP1Connection {
             guard !route.streamsBody else {
                 return try begin(route, planned, parsed, bytesMax: bytesMax)
             }
-        case .answer(let response, let planned):
-            // Who waits for leave to send the body gets the answer instead.
-            guard !parsed.expectsContinue else { return answer(response, planned, lingers: true) }
+        case .respond(let response, let planned):
+            // A client that waits for `100 Continue` receives the final response instead.
+            guard !parsed.expectsContinue else { return reject(response, planned, lingers: true) }
             purpose = .refuse(response)
             request = planned
         }
         if case .length(let length) = parsed.framing, length > bytesMax {
             if case .refuse(let response) = purpose {
-                return answer(response, request, lingers: true)
+                return reject(response, request, lingers: true)
             }
             throw .bodyTooLarge(bytesMax: bytesMax)
         }
-        let intake = BodyIntake(
+        let intake = RequestBodyReader(
             request,
             purpose,
             framing: parsed.framing,
@@ -91,7 +92,7 @@ extension HTTP1Connection {
         if parsed.expectsContinue, inboxStart == inbox.count { writeContinue() }
     }
 
-    /// The handler has the request at once, and takes the body as it comes.
+    /// Dispatches the request immediately and streams the body to the handler.
     private func begin(
         _ route: HTTPRoute,
         _ planned: HTTPRequest,
@@ -110,7 +111,7 @@ extension HTTP1Connection {
             keepsAlive: parsed.keepsAlive
         )
         let incoming = IncomingBody(of: exchange)
-        let intake = BodyIntake(
+        let intake = RequestBodyReader(
             request,
             .stream(incoming),
             framing: parsed.framing,
@@ -120,7 +121,7 @@ extension HTTP1Connection {
         )
         stage = .receiving(exchange, intake)
         since = context.wheel.tick
-        do throws(HTTPFault) { try intake.holdStream(context) } catch {
+        do throws(HTTPFault) { try intake.reserveStreamBuffer(context) } catch {
             return refuse(exchange, intake, error)
         }
         if parsed.expectsContinue, inboxStart == inbox.count { writeContinue() }
@@ -128,7 +129,7 @@ extension HTTP1Connection {
         route.handle(request, Responder(exchange))
     }
 
-    func readBody(_ intake: BodyIntake, for exchange: Exchange) -> Bool {
+    func readBody(_ intake: RequestBodyReader, for exchange: Exchange) -> Bool {
         do throws(HTTPFault) {
             guard try intake.take(inbox, at: &inboxStart, context) else {
                 armTimeout()
@@ -140,13 +141,13 @@ extension HTTP1Connection {
         }
         context.service.releaseBody(intake)
         exchange.requestBodyBytes = intake.received
-        stage = .answering(exchange)
+        stage = .responding(exchange)
         since = context.wheel.tick
         if inputClosed { noteInputClosed(exchange) }
         return false
     }
 
-    func readBody(_ intake: BodyIntake) -> Bool {
+    func readBody(_ intake: RequestBodyReader) -> Bool {
         do throws(HTTPFault) {
             guard try intake.take(inbox, at: &inboxStart, context) else {
                 armTimeout()
@@ -162,15 +163,15 @@ extension HTTP1Connection {
         case .handle(let route):
             var request = intake.request
             request.body = intake.takeBody()
-            carryOut(.handle(route, request), keepsAlive: intake.keepsAlive)
+            dispatch(.handle(route, request), keepsAlive: intake.keepsAlive)
         case .refuse(let response):
-            carryOut(.answer(response, intake.request), keepsAlive: intake.keepsAlive)
+            dispatch(.respond(response, intake.request), keepsAlive: intake.keepsAlive)
         case .stream: preconditionFailure("its handler has it already")
         }
         return true
     }
 
-    private func carryOut(_ plan: ServiceCore.Plan, keepsAlive: Bool) {
+    private func dispatch(_ plan: ServiceCore.Plan, keepsAlive: Bool) {
         switch plan {
         case .handle(let route, let request):
             let exchange = Exchange(
@@ -180,11 +181,11 @@ extension HTTP1Connection {
                 streamID: 0,
                 keepsAlive: keepsAlive
             )
-            stage = .answering(exchange)
+            stage = .responding(exchange)
             since = context.wheel.tick
             if inputClosed { noteInputClosed(exchange) }
             route.handle(request, Responder(exchange))
-        case .answer(let response, let request):
+        case .respond(let response, let request):
             bump(context.counters.responsesRefused)
             log(response, request)
             write(response, method: request.method, keepsAlive: keepsAlive)

@@ -1,55 +1,58 @@
 import NIOCore
 import Primitives
 
-/// One HTTP/1 connection: parser, limits, order of answers and writing in one handler, since an
-/// idle connection with a long poll should cost little more than its socket.
+/// The channel handler for one HTTP/1 connection.
 ///
-/// Half-closed clients: a client that shuts down its sending side may still want its answer
-/// (`printf … | nc -N`), but a long poll must learn that the client went away, and both look the
-/// same. So the end of input closes the exchange for its handler (`onClose` fires) and the answer,
-/// if one comes soon, is sent all the same.
+/// Parsing, limits, response ordering and writing share one handler, so that a connection with an
+/// idle long poll costs little more than its socket.
+///
+/// A client that closes its sending side may still expect a response (`printf … | nc -N`), but a
+/// long poll must detect a client that has disconnected, and the two cases are indistinguishable.
+/// The end of input therefore triggers the handler's `onClose`, and a response that follows soon is
+/// still sent.
 final class HTTP1Connection: WheelEntry {
     enum Stage {
-        /// Waits for a head or reads one. Becomes any of the others.
+        /// Waiting for or reading a request head. Any other stage can follow.
         case head
-        /// Reads a body. Becomes `answering`, `head` or `ending`.
-        case body(BodyIntake)
-        /// A handler takes the body as it comes. Becomes `answering` once it is whole, `ending` where it is
-        /// answered before.
-        case receiving(Exchange, BodyIntake)
-        /// A handler has the request; what the client sends meanwhile is kept. Becomes `writing`,
-        /// `head` or `ending`.
-        case answering(Exchange)
-        /// Writes a large body as the client takes it. Becomes `head` or `ending`.
-        case writing(Outflow)
-        /// The last answer is written; what still comes is dropped. Becomes `closed`.
+        /// Buffering a request body. Followed by `responding`, `head` or `ending`.
+        case body(RequestBodyReader)
+        /// Streaming a request body to a handler. Followed by `responding` when the body is
+        /// complete, or by `ending` if the handler responds earlier.
+        case receiving(Exchange, RequestBodyReader)
+        /// A handler is processing the request, and further input is buffered. Followed by
+        /// `writing`, `head` or `ending`.
+        case responding(Exchange)
+        /// Writing a large body as fast as the client reads it. Followed by `head` or `ending`.
+        case writing(PendingResponse)
+        /// The last response has been written, and further input is discarded. Followed by
+        /// `closed`.
         case ending(bytesDropped: Int)
         case closed
     }
 
-    /// The rest of a large answer.
-    struct Outflow {
+    /// The unwritten part of a large response.
+    struct PendingResponse {
         var body: [UInt8]
-        /// Counts the body while it is here.
-        let hold: AnswerHold?
+        /// Counts the body against the response memory budget until this value is released.
+        let hold: ResponseReservation?
         var offset: Int
-        var pace: Pace
+        var transferRate: MinimumTransferRate
         let keepsAlive: Bool
-        /// What follows `body`, where the answer is made while it is sent.
-        var pieces: AnswerPieces?
-        /// Everything that is there is written, and the client waits for the server.
-        var isAwaited = false
+        /// The chunks that follow `body` in a streamed response.
+        var pieces: ResponseChunks?
+        /// Whether all available data has been written and the source has not yet produced more.
+        var isWaitingForSource = false
     }
 
     let context: LoopContext
     let peer: IPAddress
     let isTLS: Bool
-    var wheelPlace = WheelPlace()
+    var wheelPosition = WheelPosition()
     var channelContext: ChannelHandlerContext?
     var stage = Stage.head
-    /// When the stage began or last made progress.
+    /// The tick at which the stage began or last made progress.
     var since: Int
-    /// Bytes that came and are not used yet, from `inboxStart`.
+    /// The input buffer. Unconsumed bytes begin at `inboxStart`.
     var inbox: [UInt8] = []
     var inboxStart = 0
     var scanner = HeadScanner()
@@ -58,7 +61,7 @@ final class HTTP1Connection: WheelEntry {
     private var isWorking = false
     var isFresh = true
     var inputClosed = false
-    var readIsHeld = false
+    var isReadPaused = false
     var flushIsDue = false
 
     init(context: LoopContext, peer: IPAddress, isTLS: Bool) {
@@ -71,9 +74,9 @@ final class HTTP1Connection: WheelEntry {
     var settings: HTTPSettings { context.settings }
     var isClosed: Bool { if case .closed = stage { true } else { false } }
 
-    // MARK: work
+    // MARK: Processing
 
-    /// Goes as far as the bytes at hand allow.
+    /// Processes as much of the buffered input as possible.
     func work() {
         guard !isWorking else { return }
         isWorking = true
@@ -88,11 +91,12 @@ final class HTTP1Connection: WheelEntry {
         case .head: readHead()
         case .body(let intake): readBody(intake)
         case .receiving(let exchange, let intake): readBody(intake, for: exchange)
-        case .answering, .writing, .ending, .closed: false
+        case .responding, .writing, .ending, .closed: false
         }
     }
 
-    /// After the work: arms the time-out of what is unfinished, ends what cannot go on.
+    /// Schedules the timeout for an incomplete request, or closes the connection if its input has
+    /// ended.
     private func settle() {
         switch stage {
         case .head:
@@ -102,7 +106,7 @@ final class HTTP1Connection: WheelEntry {
             if !inbox.isEmpty || isFresh { armTimeout() }
         case .body, .receiving:
             if inputClosed { close() }
-        case .answering, .writing, .ending, .closed:
+        case .responding, .writing, .ending, .closed:
             break
         }
         resumeReading()
@@ -118,7 +122,7 @@ final class HTTP1Connection: WheelEntry {
         inboxStart = 0
     }
 
-    // MARK: time-outs
+    // MARK: Timeouts
 
     func armTimeout() {
         context.wheel.schedule(self, at: dueTick())
@@ -132,14 +136,14 @@ final class HTTP1Connection: WheelEntry {
                 inbox.isEmpty && !isFresh
                 ? settings.idleTimeoutMilliseconds : settings.headTimeoutMilliseconds
         case .body(let intake):
-            return intake.pace.dueTick(context)
+            return intake.transferRate.dueTick(context)
         case .receiving(_, let intake):
-            return intake.isHeldUp ? .max : intake.pace.dueTick(context)
-        case .answering:
+            return intake.isBackpressured ? .max : intake.transferRate.dueTick(context)
+        case .responding:
             guard inputClosed else { return .max }
             milliseconds = settings.halfClosedMilliseconds
         case .writing(let outflow):
-            return outflow.isAwaited ? .max : outflow.pace.dueTick(context)
+            return outflow.isWaitingForSource ? .max : outflow.transferRate.dueTick(context)
         case .ending:
             milliseconds = settings.lingerMilliseconds
         case .closed:
@@ -162,7 +166,7 @@ final class HTTP1Connection: WheelEntry {
             refuse(.tooSlow, template: intake.request.template)
         case .receiving(let exchange, let intake):
             refuse(exchange, intake, .tooSlow)
-        case .head, .answering, .writing, .ending:
+        case .head, .responding, .writing, .ending:
             close()
         case .closed:
             return nil

@@ -1,6 +1,6 @@
 package import Primitives
 
-/// How a request's body is delimited.
+/// The way in which the end of a request body is determined.
 package enum BodyFraming: Equatable {
     case none
     case length(Int)
@@ -15,8 +15,9 @@ package struct ParsedHead {
     package var expectsContinue: Bool
 }
 
-/// Reads a complete HTTP/1 head, strictly (RFC 9112): whatever two parsers could read in two ways
-/// is refused, for that is what request smuggling lives on.
+/// A strict parser for a complete HTTP/1 request head (RFC 9112).
+///
+/// It rejects any input that two parsers could interpret differently, to prevent request smuggling.
 package struct HeadParser {
     private let head: [UInt8]
     private var fields: [HeaderField] = []
@@ -31,7 +32,9 @@ package struct HeadParser {
         fields.reserveCapacity(16)
     }
 
-    /// - Parameter head: a whole head as `HeadScanner` found it: lines end in CR LF.
+    /// Parses a request head.
+    ///
+    /// - Parameter head: A complete head as found by `HeadScanner`, with lines that end in CRLF.
     package static func parse(
         _ head: [UInt8],
         from peer: IPAddress,
@@ -42,7 +45,7 @@ package struct HeadParser {
         try parser.readFields(from: line.end)
         if line.minorVersion == 1, parser.host == nil { throw .malformed("missing Host header") }
         let framing = try parser.framing(minorVersion: line.minorVersion)
-        // HTTP/1.0 clients get one answer per connection: no proxy worth its name needs more.
+        // HTTP/1.0 keep-alive is not supported, because modern proxies do not need it.
         let keepsAlive = !parser.closes && line.minorVersion == 1
         let expectsContinue = try parser.expectsContinue(minorVersion: line.minorVersion)
         let request = HTTPRequest(
@@ -81,7 +84,7 @@ package struct HeadParser {
         guard let targetEnd = head[targetStart..<lineEnd].firstIndex(of: 0x20),
             targetEnd > targetStart
         else { throw .malformed("missing request target") }
-        // One version is eight bytes, so a second blank cannot hide in it.
+        // The version must be exactly eight bytes, which rules out an additional space.
         let version = head[(targetEnd + 1)..<lineEnd]
         guard version.count == 8, version.dropLast().elementsEqual("HTTP/1.".utf8),
             let minor = version.last, minor == 0x30 || minor == 0x31
@@ -106,7 +109,8 @@ package struct HeadParser {
         guard index + 2 == head.count else { throw .malformed("unexpected carriage return") }
     }
 
-    /// Remembers the fields that frame the message; each of them may come once.
+    /// Records the fields that affect framing and connection handling, and rejects a duplicate
+    /// `Host`, `Content-Length` or `Transfer-Encoding`.
     private mutating func note(_ field: HeaderField) throws(HTTPFault) {
         switch field.name.count {
         case 4 where field.isNamed("host", in: head):
@@ -160,7 +164,7 @@ package struct HeadParser {
         return true
     }
 
-    /// Digits only: no sign, no list, no blank; at most 18 of them.
+    /// Parses 1 to 18 decimal digits. Returns nil for a sign, a list or whitespace.
     static func decimal(_ digits: ArraySlice<UInt8>) -> Int? {
         guard (1...18).contains(digits.count) else { return nil }
         var value = 0
@@ -172,9 +176,9 @@ package struct HeadParser {
     }
 }
 
-/// Splits a request target into path and query.
+/// A parser that splits a request target into path and query.
 enum TargetParser {
-    /// Takes the origin form, `*`, and the absolute form of which only path and query count
+    /// Accepts the origin form, `*`, and the absolute form, whose scheme and authority are ignored
     /// (RFC 9112 §3.2).
     static func split(
         _ head: [UInt8],
@@ -212,13 +216,16 @@ enum TargetParser {
     }
 }
 
-/// Reads one field line, of a head or of a chunked body's trailer.
+/// A parser for one field line of a request head or of a chunked body's trailer.
 enum FieldParser {
-    /// - Parameter index: at the line's first byte; moved behind its line end.
+    /// Parses one field line.
+    ///
+    /// - Parameter index: The first byte of the line. On return, the first byte after its CRLF.
     static func parse(_ bytes: [UInt8], at index: inout Int) throws(HTTPFault) -> HeaderField {
         let start = index
         while isTokenByte(bytes[index]) { index += 1 }
-        // A blank here is an obs-fold (at the start) or hides the name from other parsers.
+        // Whitespace here is either obsolete line folding or could hide the name from other
+        // parsers.
         guard index > start, bytes[index] == 0x3a else {
             throw .malformed("invalid header name")
         }
@@ -247,7 +254,7 @@ enum FieldParser {
     }
 }
 
-/// RFC 9110 §5.6.2: `tchar` as a bit per byte.
+/// Returns whether the byte is a `tchar` (RFC 9110 §5.6.2), using a bit mask.
 @inline(__always)
 func isTokenByte(_ byte: UInt8) -> Bool {
     guard byte < 128 else { return false }
@@ -255,7 +262,9 @@ func isTokenByte(_ byte: UInt8) -> Bool {
     return bits >> UInt64(byte & 63) & 1 == 1
 }
 
-/// - Parameter expected: ASCII in lower case.
+/// Compares bytes with a string, ignoring ASCII case.
+///
+/// - Parameter expected: Lower-case ASCII text.
 func equalsLowercased(_ bytes: ArraySlice<UInt8>, _ expected: String) -> Bool {
     bytes.count == expected.utf8.count
         && zip(bytes, expected.utf8).allSatisfy { lowercased($0) == $1 }

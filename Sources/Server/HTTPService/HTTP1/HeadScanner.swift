@@ -1,9 +1,12 @@
-/// Finds the end of an HTTP/1 request head in bytes that arrive piece by piece, and refuses one
-/// that outgrows its limits before it is whole. No byte is looked at twice.
+/// An incremental scanner that finds the end of an HTTP/1 request head.
+///
+/// It rejects a head that exceeds the limits without waiting for the rest, and scans each byte only
+/// once.
 package struct HeadScanner {
+    /// The result of a scan.
     package enum Outcome: Equatable {
         case incomplete
-        /// The head's bytes, its last empty line included.
+        /// The head is complete. `count` includes its final empty line.
         case complete(count: Int)
         case failed(HTTPFault)
     }
@@ -15,10 +18,12 @@ package struct HeadScanner {
 
     package init() {}
 
-    /// Whether nothing of a head has been seen.
+    /// Whether no byte of the head has been scanned yet.
     var isFresh: Bool { scanned == 0 }
 
-    /// - Parameter bytes: everything since the head's first byte; grows from call to call.
+    /// Scans the bytes that have arrived since the previous call.
+    ///
+    /// - Parameter bytes: All input from the first byte of the head.
     package mutating func scan(
         _ bytes: UnsafeBufferPointer<UInt8>,
         _ settings: HTTPSettings
@@ -28,7 +33,7 @@ package struct HeadScanner {
                 scanned += 1
                 continue
             }
-            // A bare line feed means different requests to different parsers: never guess.
+            // Parsers disagree about a bare line feed, which would allow request smuggling.
             guard scanned > lineStart, bytes[scanned - 1] == 0x0d else {
                 return .failed(.malformed("a line does not end with CRLF"))
             }
@@ -53,7 +58,7 @@ package struct HeadScanner {
         return isTooLarge ? .headersTooLarge : nil
     }
 
-    /// The two bytes more are a line end on its way.
+    /// Checks an incomplete head against the limits, allowing for a partly received line ending.
     private func unfinishedFault(_ count: Int, _ settings: HTTPSettings) -> HTTPFault? {
         if lines == 0 {
             return count - lineStart > settings.requestLineBytesMax + 1 ? .requestLineTooLong : nil

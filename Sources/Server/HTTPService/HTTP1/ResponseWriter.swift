@@ -1,18 +1,19 @@
 import NIOCore
 
-/// Renders the head of an HTTP/1.1 answer.
+/// A serialiser for the head of an HTTP/1.1 response.
 enum ResponseWriter {
-    /// - Parameters:
-    ///   - fixedFields: `Date` and the common fields, ready made.
-    ///   - room: bytes of body that will be written behind the head.
+    /// Returns a buffer that contains the status line and header fields.
+    ///
+    /// - Parameter fixedFields: The serialised `Date` and common fields.
+    /// - Parameter bodyCapacity: The number of body bytes that the caller will append.
     static func head(
         _ response: HTTPResponse,
         keepsAlive: Bool,
         fixedFields: [UInt8],
-        room: Int,
+        bodyCapacity: Int,
         _ allocator: ByteBufferAllocator
     ) -> ByteBuffer {
-        var capacity = 128 + fixedFields.count + room
+        var capacity = 128 + fixedFields.count + bodyCapacity
         for header in response.headers {
             capacity += header.name.utf8.count + header.value.utf8.count + 4
         }

@@ -3,43 +3,45 @@ import NIOHPACK
 import NIOHTTP2
 import Primitives
 
-/// One HTTP/2 connection. Streams are entries of a table rather than channels of their own: a
-/// request costs its frames and no pipeline.
+/// The channel handler for one HTTP/2 connection.
+///
+/// Streams are dictionary entries instead of child channels, which avoids creating a pipeline for
+/// each request.
 final class HTTP2Connection: WheelEntry {
-    /// A stream whose request or answer is under way.
+    /// A stream with a request or response in flight.
     final class Stream {
         enum Stage {
-            /// Reads the body.
-            case body(BodyIntake)
-            /// A handler takes the body as it comes.
-            case receiving(Exchange, BodyIntake)
-            case answering(Exchange)
-            /// Writes an answer as the client takes it.
-            case writing(body: [UInt8], AnswerHold?, offset: Int, thenResets: Bool)
+            /// Buffering the request body.
+            case body(RequestBodyReader)
+            /// Streaming the request body to a handler.
+            case receiving(Exchange, RequestBodyReader)
+            case responding(Exchange)
+            /// Writing a response as fast as the client reads it.
+            case writing(body: [UInt8], ResponseReservation?, offset: Int, thenResets: Bool)
         }
 
         let id: HTTP2StreamID
         var stage: Stage
-        /// Of the answer that is being written.
-        var pace: Pace
-        /// What follows the body at hand, where the answer is made while it is sent.
-        var pieces: AnswerPieces?
-        /// Everything that is there is written, and the client waits for the server.
-        var isAwaited = false
-        /// Bytes that the client may still send before it is told to go on.
+        /// The deadline for writing the response.
+        var transferRate: MinimumTransferRate
+        /// The chunks that follow the current body in a streamed response.
+        var pieces: ResponseChunks?
+        /// Whether all available data has been written and the source has not yet produced more.
+        var isWaitingForSource = false
+        /// The number of bytes that the client may send before it needs a window update.
         var window = Int.max
 
         init(_ id: HTTP2StreamID, _ stage: Stage, _ context: LoopContext) {
             self.id = id
             self.stage = stage
             let stall = context.settings.writeStallMilliseconds
-            pace = Pace(grace: stall, stall: stall, context)
+            transferRate = MinimumTransferRate(grace: stall, stall: stall, context)
         }
     }
 
     let context: LoopContext
     let peer: IPAddress
-    var wheelPlace = WheelPlace()
+    var wheelPosition = WheelPosition()
     var channelContext: ChannelHandlerContext?
     var streams: [HTTP2StreamID: Stream] = [:]
     private var lastStreamID = HTTP2StreamID.rootStream
@@ -55,7 +57,7 @@ final class HTTP2Connection: WheelEntry {
         since = context.wheel.tick
     }
 
-    /// Adds the frame codec and the connection behind it.
+    /// Adds the frame codec and the connection handler to the pipeline.
     static func install(
         in pipeline: ChannelPipeline.SynchronousOperations,
         loop: LoopContext,
@@ -67,7 +69,8 @@ final class HTTP2Connection: WheelEntry {
             HTTP2Setting(parameter: .maxConcurrentStreams, value: settings.streamsMax),
             HTTP2Setting(
                 parameter: .maxHeaderListSize,
-                // HPACK counts 32 bytes more for each field; the exact limits are checked here.
+                // HPACK adds 32 bytes to the size of each field. `HTTP2Head` checks the exact
+                // limits.
                 value: settings.requestLineBytesMax + settings.headerBytesMax
                     + (settings.headerCountMax + 8) * 32
             ),
@@ -89,22 +92,22 @@ final class HTTP2Connection: WheelEntry {
         try pipeline.addHandler(HTTP2Connection(context: loop, peer: peer))
     }
 
-    // MARK: requests
+    // MARK: Requests
 
     private func receive(_ headers: HTTP2Frame.FramePayload.Headers, _ id: HTTP2StreamID) {
         if let stream = streams[id] {
-            // Trailers: they end the body, and nobody asks what they say.
+            // Trailers end the body. Their content is ignored.
             guard headers.endStream else { return }
             switch stream.stage {
             case .body(let intake): endBody(intake, stream)
             case .receiving(let exchange, let intake):
                 intake.end()
                 endBody(intake, stream, for: exchange)
-            case .answering, .writing: break
+            case .responding, .writing: break
             }
             return
         }
-        // Frames of a stream that was refused or answered may still be under way.
+        // Frames may still arrive for a stream that was rejected or has completed.
         guard id > lastStreamID, !isClosing else { return }
         lastStreamID = id
         do throws(HTTPFault) {
@@ -121,14 +124,14 @@ final class HTTP2Connection: WheelEntry {
         _ id: HTTP2StreamID
     ) throws(HTTPFault) {
         switch context.service.plan(parsed.request) {
-        case .answer(let response, let request):
+        case .respond(let response, let request):
             bump(context.counters.responsesRefused)
             context.service.accessLog?(
                 AccessRecord(refused: request, response, isHTTP2: true, isTLS: request.isTLS)
             )
             write(response, method: request.method, id, hasMore: !endsStream)
         case .handle(let route, let request):
-            if endsStream { return carryOut(route, request, id) }
+            if endsStream { return dispatch(route, request, id) }
             let bytesMax = route.bodyBytesMax ?? settings.bodyBytesMax
             if let length = parsed.contentLength, length > bytesMax {
                 throw .bodyTooLarge(bytesMax: bytesMax)
@@ -136,7 +139,7 @@ final class HTTP2Connection: WheelEntry {
             guard !route.streamsBody else {
                 return try beginStream(request, to: route, bytesMax, id)
             }
-            let intake = BodyIntake(
+            let intake = RequestBodyReader(
                 request,
                 .handle(route),
                 framing: .length(bytesMax),
@@ -144,15 +147,16 @@ final class HTTP2Connection: WheelEntry {
                 keepsAlive: true,
                 context
             )
-            // A few bytes unfold to a whole head, which waits here for its body.
-            try intake.holdHead(context)
+            // A few HPACK bytes can expand to a large head, which is retained until the body
+            // arrives.
+            try intake.reserveHead(context)
             let stream = Stream(id, .body(intake), context)
             streams[id] = stream
             armTimeout(stream)
         }
     }
 
-    /// The handler has the request at once, and takes the body as it comes.
+    /// Dispatches the request immediately and streams the body to the handler.
     private func beginStream(
         _ planned: HTTPRequest,
         to route: HTTPRoute,
@@ -168,7 +172,7 @@ final class HTTP2Connection: WheelEntry {
             keepsAlive: true
         )
         let incoming = IncomingBody(of: exchange)
-        let intake = BodyIntake(
+        let intake = RequestBodyReader(
             request,
             .stream(incoming),
             framing: .length(bytesMax),
@@ -176,8 +180,8 @@ final class HTTP2Connection: WheelEntry {
             keepsAlive: true,
             context
         )
-        do throws(HTTPFault) { try intake.holdStream(context) } catch {
-            exchange.cutOff()
+        do throws(HTTPFault) { try intake.reserveStreamBuffer(context) } catch {
+            exchange.disconnect()
             throw error
         }
         let stream = Stream(id, .receiving(exchange, intake), context)
@@ -189,12 +193,12 @@ final class HTTP2Connection: WheelEntry {
 
     private func receive(_ data: HTTP2Frame.FramePayload.Data, _ id: HTTP2StreamID) {
         guard let stream = streams[id], case .byteBuffer(let buffer) = data.data else { return }
-        let intake: BodyIntake
+        let intake: RequestBodyReader
         let exchange: Exchange?
         switch stream.stage {
         case .body(let found): (intake, exchange) = (found, nil)
         case .receiving(let handled, let found): (intake, exchange) = (found, handled)
-        case .answering, .writing: return
+        case .responding, .writing: return
         }
         let fits = intake.received + buffer.readableBytes <= intake.bytesMax
         do throws(HTTPFault) {
@@ -209,28 +213,28 @@ final class HTTP2Connection: WheelEntry {
         } catch {
             context.service.releaseBody(intake)
             streams[id] = nil
-            exchange?.cutOff()
+            exchange?.disconnect()
             return refuse(error, id, hasMore: !data.endStream, template: intake.request.template)
         }
         guard data.endStream else { return }
         if let exchange { endBody(intake, stream, for: exchange) } else { endBody(intake, stream) }
     }
 
-    private func endBody(_ intake: BodyIntake, _ stream: Stream, for exchange: Exchange) {
+    private func endBody(_ intake: RequestBodyReader, _ stream: Stream, for exchange: Exchange) {
         context.service.releaseBody(intake)
         exchange.requestBodyBytes = intake.received
-        stream.stage = .answering(exchange)
+        stream.stage = .responding(exchange)
     }
 
-    private func endBody(_ intake: BodyIntake, _ stream: Stream) {
+    private func endBody(_ intake: RequestBodyReader, _ stream: Stream) {
         context.service.releaseBody(intake)
         guard case .handle(let route) = intake.purpose else { return }
         var request = intake.request
         request.body = intake.takeBody()
-        carryOut(route, request, stream.id)
+        dispatch(route, request, stream.id)
     }
 
-    private func carryOut(_ route: HTTPRoute, _ request: HTTPRequest, _ id: HTTP2StreamID) {
+    private func dispatch(_ route: HTTPRoute, _ request: HTTPRequest, _ id: HTTP2StreamID) {
         let exchange = Exchange(
             request,
             on: self,
@@ -238,14 +242,14 @@ final class HTTP2Connection: WheelEntry {
             streamID: Int(id),
             keepsAlive: true
         )
-        streams[id] = Stream(id, .answering(exchange), context)
+        streams[id] = Stream(id, .responding(exchange), context)
         route.handle(request, Responder(exchange))
     }
 
-    // MARK: flow control
+    // MARK: Flow control
 
-    /// Gives back what the streams have taken, half a window at a time.
-    private func widen(_ event: NIOHTTP2WindowUpdatedEvent) {
+    /// Restores a receive window to its full size once half of it has been used.
+    private func replenishWindow(_ event: NIOHTTP2WindowUpdatedEvent) {
         guard let size = event.inboundWindowSize else { return }
         let isRoot = event.streamID == .rootStream
         let target = isRoot ? settings.connectionWindowBytes : settings.streamWindowBytes
@@ -256,14 +260,14 @@ final class HTTP2Connection: WheelEntry {
             case .body: break
             case .receiving(_, let intake):
                 stream.window = size
-                guard !intake.isHeldUp else { return }
-            case .answering, .writing: return
+                guard !intake.isBackpressured else { return }
+            case .responding, .writing: return
             }
         }
         write(.windowUpdate(windowSizeIncrement: target - size), event.streamID)
     }
 
-    // MARK: time-outs
+    // MARK: Timeouts
 
     func armTimeout(_ stream: Stream) {
         context.wheel.schedule(self, at: dueTick(stream))
@@ -271,10 +275,11 @@ final class HTTP2Connection: WheelEntry {
 
     private func dueTick(_ stream: Stream) -> Int {
         switch stream.stage {
-        case .body(let intake): intake.pace.dueTick(context)
-        case .receiving(_, let intake): intake.isHeldUp ? .max : intake.pace.dueTick(context)
-        case .writing: stream.isAwaited ? .max : stream.pace.dueTick(context)
-        case .answering: .max
+        case .body(let intake): intake.transferRate.dueTick(context)
+        case .receiving(_, let intake):
+            intake.isBackpressured ? .max : intake.transferRate.dueTick(context)
+        case .writing: stream.isWaitingForSource ? .max : stream.transferRate.dueTick(context)
+        case .responding: .max
         }
     }
 
@@ -300,13 +305,14 @@ final class HTTP2Connection: WheelEntry {
             case .receiving(let exchange, let intake):
                 context.service.releaseBody(intake)
                 streams[stream.id] = nil
-                exchange.cutOff()
+                exchange.disconnect()
                 refuse(.tooSlow, stream.id, hasMore: true, template: intake.request.template)
             case .writing:
-                // Its window is in the client's hand, and so is the memory of all its streams.
+                // The client controls the window and can pin the memory of all its streams, so the
+                // entire connection is closed.
                 channelContext?.close(promise: nil)
                 return tick + context.ticks(1_000)
-            case .answering:
+            case .responding:
                 break
             }
         }
@@ -368,11 +374,11 @@ extension HTTP2Connection: ChannelInboundHandler {
 
     private func release(_ stream: Stream) {
         switch stream.stage {
-        case .answering(let exchange): exchange.cutOff()
+        case .responding(let exchange): exchange.disconnect()
         case .body(let intake): context.service.releaseBody(intake)
         case .receiving(let exchange, let intake):
             context.service.releaseBody(intake)
-            exchange.cutOff()
+            exchange.disconnect()
         case .writing: break
         }
     }
@@ -395,7 +401,7 @@ extension HTTP2Connection: ChannelInboundHandler {
     func userInboundEventTriggered(context channelContext: ChannelHandlerContext, event: Any) {
         switch event {
         case let event as NIOHTTP2WindowUpdatedEvent:
-            context.batch { widen(event) }
+            context.batch { replenishWindow(event) }
         case let event as StreamClosedEvent:
             guard let stream = streams.removeValue(forKey: event.streamID) else { return }
             context.batch {
@@ -408,7 +414,7 @@ extension HTTP2Connection: ChannelInboundHandler {
     }
 
     func errorCaught(context channelContext: ChannelHandlerContext, error: any Error) {
-        // The codec has already told the peer about its own stream errors; the rest is fatal.
+        // The codec has already reported stream errors to the peer. All other errors are fatal.
         if error is NIOHTTP2Errors.StreamError { return }
         channelContext.close(promise: nil)
     }

@@ -1,13 +1,13 @@
 import NIOHPACK
 import Primitives
 
-/// An HTTP/2 request head, turned into the form that HTTP/1 heads have.
+/// An HTTP/2 request head, converted to the representation that HTTP/1 requests use.
 struct HTTP2Head {
     let request: HTTPRequest
     let contentLength: Int?
 
-    /// Pseudo fields and their order were checked by the codec (RFC 9113 §8.3); here limits,
-    /// bytes and fields that must not occur.
+    /// Checks size limits, field characters and forbidden fields. The codec has already validated
+    /// the pseudo-header fields and their order (RFC 9113 §8.3).
     static func parse(
         _ headers: HPACKHeaders,
         from peer: IPAddress,
@@ -71,7 +71,7 @@ struct HTTP2Head {
             _ value: String,
             _ settings: HTTPSettings
         ) throws(HTTPFault) {
-            // As the field line of HTTP/1 would be counted.
+            // The field counts as much as the equivalent HTTP/1 field line.
             headerBytes += name.utf8.count + value.utf8.count + 4
             guard headerBytes <= settings.headerBytesMax, fields.count < settings.headerCountMax
             else { throw .headersTooLarge }
@@ -97,7 +97,7 @@ struct HTTP2Head {
         }
     }
 
-    /// The fields of an answer. Names are in lower case, as HTTP/2 demands.
+    /// Returns the header fields of a response, with the lower-case names that HTTP/2 requires.
     static func headers(_ response: HTTPResponse, _ context: LoopContext) -> HPACKHeaders {
         var headers = HPACKHeaders()
         let common = context.service.commonHeaders

@@ -1,10 +1,12 @@
 import Primitives
 import Synchronization
 
-/// Bytes that clients make the server hold, counted in all, by network and by site, so that nobody
-/// has the whole budget to themselves. Shared by all event loops.
+/// A memory budget for data buffered on behalf of clients, shared by all event loops.
+///
+/// Usage is limited in total, per network and per site, so that one client cannot exhaust the
+/// budget.
 final class ByteBudget: Sendable {
-    private struct Books {
+    private struct Usage {
         var networks: [IPAddress: Int] = [:]
         var sites: [IPAddress: Int] = [:]
         var total = 0
@@ -24,45 +26,49 @@ final class ByteBudget: Sendable {
         }
     }
 
-    /// How many full networks one site may have.
+    /// The limit of a site, as a multiple of the limit of a network.
     private static let networksOfSite = 4
 
     private let totalMax: Int
     private let shareMax: Int
-    private let books = Mutex(Books())
+    private let usage = Mutex(Usage())
 
-    /// - Parameters:
-    ///   - totalMax: bytes held for all networks.
-    ///   - shareMax: bytes held for one IPv4 address or one IPv6 /64; four times as many for one
-    ///     IPv6 /48.
+    /// Creates a budget.
+    ///
+    /// - Parameter totalMax: The limit in bytes for all clients together.
+    /// - Parameter shareMax: The limit in bytes for one IPv4 address or IPv6 /64. An IPv6 /48 may
+    ///   use four times as much.
     init(totalMax: Int, shareMax: Int) {
         self.totalMax = totalMax
         self.shareMax = shareMax
     }
 
-    /// Counts bytes; false if there is no room for them. Who speaks for many has no share of their
-    /// own, and who holds nothing may hold one piece of any size.
-    func take(_ bytes: Int, for address: IPAddress, hasShare: Bool) -> Bool {
+    /// Reserves bytes, or returns false if that would exceed a limit. A client's first reservation
+    /// may exceed its share.
+    ///
+    /// - Parameter hasShare: False for a peer that carries many clients, to which only the total
+    ///   limit applies.
+    func reserve(_ bytes: Int, for address: IPAddress, hasShare: Bool) -> Bool {
         guard bytes > 0 else { return true }
-        return books.withLock { books in
-            guard books.total + bytes <= totalMax else { return false }
+        return usage.withLock { usage in
+            guard usage.total + bytes <= totalMax else { return false }
             if hasShare {
-                let network = books.networks[address.network] ?? 0
-                let site = books.sites[address.site] ?? 0
+                let network = usage.networks[address.network] ?? 0
+                let site = usage.sites[address.site] ?? 0
                 let siteMax = shareMax * Self.networksOfSite
                 guard network == 0 || network + bytes <= shareMax,
                     site == 0 || site + bytes <= siteMax
                 else { return false }
             }
-            books.add(bytes, for: address)
+            usage.add(bytes, for: address)
             return true
         }
     }
 
-    func giveBack(_ bytes: Int, for address: IPAddress) {
+    func release(_ bytes: Int, for address: IPAddress) {
         guard bytes > 0 else { return }
-        books.withLock { $0.add(-bytes, for: address) }
+        usage.withLock { $0.add(-bytes, for: address) }
     }
 
-    var held: Int { books.withLock { $0.total } }
+    var held: Int { usage.withLock { $0.total } }
 }

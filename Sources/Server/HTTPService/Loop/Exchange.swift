@@ -4,16 +4,18 @@ import Synchronization
 
 /// A connection that carries exchanges.
 protocol ExchangeCarrier: AnyObject {
-    /// Writes the answer; called on the loop, once per exchange, if it is still open.
+    /// Writes the response. Called on the event loop, at most once for each open exchange.
     func send(_ response: HTTPResponse, for exchange: Exchange)
-    /// No answer will come, and nobody waits for one.
+    /// Ends an exchange that has no response and whose client has disconnected.
     func abandon(_ exchange: Exchange)
-    /// The handler took of a body that was held up.
+    /// Resumes reading after the handler has consumed part of a backpressured body.
     func resumeBody(of exchange: Exchange)
 }
 
-/// One request that a handler is answering, as its connection sees it. Fields are confined to the
-/// loop unless they are in `shared`; that is what `@unchecked` stands for.
+/// The state of one request between its dispatch to a handler and its response.
+///
+/// The type is `@unchecked Sendable` because mutable state outside `shared` is confined to the
+/// event loop.
 final class Exchange: WheelEntry, @unchecked Sendable {
     typealias Callback = @Sendable () -> Void
 
@@ -23,7 +25,7 @@ final class Exchange: WheelEntry, @unchecked Sendable {
     }
 
     struct Shared {
-        var isAnswered = false
+        var hasResponse = false
         var isClosed = false
         var callbacks = Callbacks()
 
@@ -35,7 +37,7 @@ final class Exchange: WheelEntry, @unchecked Sendable {
 
     let context: LoopContext
     let mailbox: LoopMailbox
-    /// 0 on HTTP/1.
+    /// The HTTP/2 stream ID, or 0 for HTTP/1.
     let streamID: Int
     let method: HTTPMethod
     let template: String
@@ -43,14 +45,15 @@ final class Exchange: WheelEntry, @unchecked Sendable {
     let remoteAddress: IPAddress
     let start: NIODeadline
     let keepsAlive: Bool
-    /// What the client unpacks: copied, for a poll that waits shall not keep its whole request.
-    private let codings: [UInt8]?
-    var wheelPlace = WheelPlace()
-    /// Nil once answered or cut off.
+    /// A copy of the `Accept-Encoding` value, so that a waiting long poll does not retain its
+    /// entire request.
+    private let acceptEncoding: [UInt8]?
+    var wheelPosition = WheelPosition()
+    /// The connection, or nil after the response or a disconnection.
     private var carrier: (any ExchangeCarrier)?
     private var deadlineTick: Int?
-    /// Takes the pieces of an answer that is made while it is sent.
-    var onPiece: (([UInt8]?) -> Void)?
+    /// Receives the chunks of a streamed response.
+    var onChunk: (([UInt8]?) -> Void)?
     private let shared = Mutex(Shared())
 
     init(
@@ -69,49 +72,50 @@ final class Exchange: WheelEntry, @unchecked Sendable {
         remoteAddress = request.remoteAddress
         start = .now()
         self.keepsAlive = keepsAlive
-        codings = request.codings
+        acceptEncoding = request.acceptEncoding
         self.carrier = carrier
         bump(context.counters.requests)
         bump(context.counters.requestsInFlight)
     }
 
-    // MARK: any thread
+    // MARK: Any thread
 
-    /// False if the exchange already has its answer.
+    /// Claims the right to respond. Returns false if the exchange already has a response.
     func claim() -> Bool {
         let callbacks = shared.withLock { shared -> Callbacks? in
-            guard !shared.isAnswered else { return nil }
-            shared.isAnswered = true
+            guard !shared.hasResponse else { return nil }
+            shared.hasResponse = true
             return shared.takeCallbacks()
         }
-        return letGo(callbacks) != nil
+        return releaseOutsideLock(callbacks) != nil
     }
 
     var isClosed: Bool { shared.withLock { $0.isClosed } }
 
-    /// Whether the client said that it unpacks gzip: few answers are so large that it matters.
-    var takesGzip: Bool { codings.map(Packing.takesGzip) ?? false }
+    /// Whether the client accepts gzip. This is parsed on demand because few responses are large
+    /// enough to compress.
+    var acceptsGzip: Bool { acceptEncoding.map(ResponseCompression.acceptsGzip) ?? false }
 
     func setOnClose(_ body: @escaping Callback) {
         let (callNow, old) = shared.withLock { shared -> (Bool, Callback?) in
-            guard !shared.isAnswered else { return (false, nil) }
+            guard !shared.hasResponse else { return (false, nil) }
             guard !shared.isClosed else { return (true, nil) }
             let old = shared.callbacks.onClose
             shared.callbacks.onClose = body
             return (false, old)
         }
-        letGo(old)
+        releaseOutsideLock(old)
         if callNow { body() }
     }
 
     func setDeadline(milliseconds: Int, _ body: @escaping Callback) {
         let (isOpen, old) = shared.withLock { shared -> (Bool, Callback?) in
-            guard !shared.isAnswered else { return (false, nil) }
+            guard !shared.hasResponse else { return (false, nil) }
             let old = shared.callbacks.onDeadline
             shared.callbacks.onDeadline = body
             return (true, old)
         }
-        letGo(old)
+        releaseOutsideLock(old)
         guard isOpen else { return }
         if mailbox.eventLoop.inEventLoop {
             schedule(afterMilliseconds: milliseconds)
@@ -120,14 +124,16 @@ final class Exchange: WheelEntry, @unchecked Sendable {
         }
     }
 
-    /// Lets go of callbacks after the lock: they may hold the last of a responder, whose end takes
-    /// the lock again. Without being told, the optimizer ends a dead value's life inside.
+    /// Keeps a value alive until after the lock is released.
+    ///
+    /// A callback may hold the last reference to a `Responder`, whose deinitialiser takes the lock
+    /// again. Without this call, the optimiser may release an unused value inside the lock.
     @discardableResult
-    private func letGo<Value>(_ value: Value) -> Value {
+    private func releaseOutsideLock<Value>(_ value: Value) -> Value {
         withExtendedLifetime(value) { value }
     }
 
-    // MARK: on the loop
+    // MARK: Event loop only
 
     func deliver(_ response: HTTPResponse) {
         guard let carrier else { return }
@@ -135,22 +141,22 @@ final class Exchange: WheelEntry, @unchecked Sendable {
         carrier.send(response, for: self)
     }
 
-    /// The handler let go of its responder without an answer.
+    /// Handles a `Responder` that was released without a response.
     func deliverFault() {
         guard let carrier else { return }
         if isClosed {
             finish()
             return carrier.abandon(self)
         }
-        context.service.noteUnanswered(template)
-        deliver(context.service.response(to: .unanswered, at: template))
+        context.service.logMissingResponse(template)
+        deliver(context.service.response(to: .noResponse, at: template))
     }
 
     func resumeBody() { carrier?.resumeBody(of: self) }
 
     func schedule(afterMilliseconds milliseconds: Int) {
         guard carrier != nil else { return }
-        // One tick more: the current one is already partly gone, and early would be wrong.
+        // Part of the current tick has elapsed, so one is added to avoid firing early.
         let tick = context.wheel.tick + context.ticks(milliseconds) + 1
         deadlineTick = tick
         context.wheel.schedule(self, at: tick)
@@ -169,7 +175,7 @@ final class Exchange: WheelEntry, @unchecked Sendable {
         return self.deadlineTick
     }
 
-    /// The client is gone, or at least has closed its sending side.
+    /// Records that the client has disconnected or closed its sending side, and calls `onClose`.
     func noteClosed() {
         let body = shared.withLock { shared in
             shared.isClosed = true
@@ -180,13 +186,13 @@ final class Exchange: WheelEntry, @unchecked Sendable {
         body?()
     }
 
-    /// The connection is gone: no answer can be sent any more.
-    func cutOff() {
+    /// Ends the exchange when a response can no longer be sent.
+    func disconnect() {
         guard carrier != nil else { return }
         finish()
         noteClosed()
-        // A deadline nobody will reach must not keep its responder alive.
-        letGo(shared.withLock { $0.takeCallbacks() })
+        // A deadline callback that will never run must not retain its responder.
+        releaseOutsideLock(shared.withLock { $0.takeCallbacks() })
     }
 
     private func finish() {
@@ -217,7 +223,7 @@ extension Exchange {
 }
 
 extension AccessRecord {
-    /// A request that no handler saw.
+    /// Creates a record for a request that was rejected before it reached a handler.
     init(refused request: HTTPRequest, _ response: HTTPResponse, isHTTP2: Bool, isTLS: Bool) {
         self.init(
             method: request.method,

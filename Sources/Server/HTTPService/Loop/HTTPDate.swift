@@ -6,9 +6,9 @@ import Musl
 import Darwin
 #endif
 
-/// The date of an answer (RFC 9110 §5.6.7), such as `Sun, 06 Nov 1994 08:49:37 GMT`.
+/// A formatter for HTTP dates (RFC 9110 §5.6.7), such as `Sun, 06 Nov 1994 08:49:37 GMT`.
 package enum HTTPDate {
-    /// Seconds since 1970.
+    /// Returns the current Unix time in seconds.
     static func now() -> Int64 {
         var time = timespec()
         clock_gettime(CLOCK_REALTIME, &time)
@@ -25,7 +25,7 @@ package enum HTTPDate {
         return "\(weekday), \(twoDigits(day)) \(months[month - 1]) \(year) \(clock) GMT"
     }
 
-    /// The same for people of any language: `1994-11-06 08:49`, in UTC.
+    /// Formats a Unix time in a language-neutral form, such as `1994-11-06 08:49`, in UTC.
     package static func plainText(_ second: Int64) -> String {
         let (year, month, day) = civil(second / 86_400)
         let minutes = Int(second % 86_400) / 60
@@ -42,7 +42,8 @@ package enum HTTPDate {
         number < 10 ? "0\(number)" : "\(number)"
     }
 
-    /// Days since 1970 to a Gregorian date, counted in years that begin in March.
+    /// Converts days since 1970 to a Gregorian date. The calculation uses years that begin in
+    /// March.
     private static func civil(_ days: Int64) -> (year: Int, month: Int, day: Int) {
         let shifted = Int(days) + 719_468
         let era = shifted / 146_097

@@ -1,16 +1,16 @@
 import NIOCore
 
-/// A connection that has written something and not flushed it.
+/// A connection whose writes can be flushed later.
 protocol Flushable: AnyObject {
     func flushWritten()
 }
 
-/// What the connections of one event loop share. Confined to its loop.
+/// The state that the connections of one event loop share. It is confined to that loop.
 final class LoopContext {
     let service: ServiceCore
     let mailbox: LoopMailbox
     let wheel = TimerWheel()
-    /// The `Date` field and the common fields, as they stand in every answer.
+    /// The serialised `Date` and common header fields of every response.
     private(set) var fixedFields: [UInt8] = []
     private(set) var date = ""
     private var dateSecond: Int64 = -1
@@ -30,7 +30,7 @@ final class LoopContext {
         (milliseconds + service.settings.tickMilliseconds - 1) / service.settings.tickMilliseconds
     }
 
-    /// The wheel's clock.
+    /// The current time of the timer wheel.
     var microseconds: Int { wheel.tick * service.settings.tickMilliseconds * 1_000 }
 
     func advance() {
@@ -38,7 +38,7 @@ final class LoopContext {
         batch { wheel.advance() }
     }
 
-    /// Runs `body`; what it wrote is flushed once, at the end.
+    /// Runs `body` and then flushes each connection that it wrote to once.
     func batch(_ body: () -> Void) {
         batches += 1
         body()
@@ -49,7 +49,7 @@ final class LoopContext {
         for connection in flushes { connection.flushWritten() }
     }
 
-    /// Flushes the connection now, or at the end of the batch that is running.
+    /// Flushes the connection now, or at the end of the current batch.
     func flushSoon(_ connection: any Flushable) {
         if batches == 0 { connection.flushWritten() } else { written.append(connection) }
     }

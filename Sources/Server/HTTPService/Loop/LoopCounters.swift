@@ -1,7 +1,7 @@
 package import Primitives
 import Synchronization
 
-/// What one event loop counts. Written by its thread only, read by anyone.
+/// The counters of one event loop. Only that loop writes them, and any thread may read them.
 final class LoopCounters: Sendable {
     let connectionsOpen = Atomic<Int>(0)
     let connectionsAccepted = Atomic<Int>(0)
@@ -14,22 +14,22 @@ final class LoopCounters: Sendable {
     let tlsFailures = Atomic<Int>(0)
 }
 
-/// A one-writer counter needs no locked instruction.
+/// Increments a counter that has a single writer, without an atomic read-modify-write instruction.
 @inline(__always)
 func bump(_ counter: borrowing Atomic<Int>, by amount: Int = 1) {
     counter.store(counter.load(ordering: .relaxed) &+ amount, ordering: .relaxed)
 }
 
-/// What the service has done since its start.
+/// A snapshot of the HTTP server's counters and gauges.
 package struct HTTPStatistics: Sendable, Equatable {
     package var connectionsOpen = 0
     package var connectionsAccepted = 0
-    /// Closed at once because the address or the server holds as many as it may.
+    /// Connections that were closed immediately because of a connection limit.
     package var connectionsRefused = 0
-    /// Handed to a handler and not yet answered.
+    /// Requests that were dispatched to a handler and have no response yet.
     package var requestsInFlight = 0
     package var requests = 0
-    /// Answered by the server itself: malformed, unknown, too large, too slow.
+    /// Requests that the server rejected itself as malformed, unknown, too large or too slow.
     package var requestsRefused = 0
     package var bytesReceived = 0
     package var bytesSent = 0
@@ -37,8 +37,8 @@ package struct HTTPStatistics: Sendable, Equatable {
     package var tlsFailures = 0
     /// Bytes of request bodies still being received.
     package var bodyBytesInFlight = 0
-    /// Bytes of large answers that clients have not taken yet.
-    package var answerBytesInFlight = 0
+    /// Bytes of large responses that clients have not yet read.
+    package var responseBytesInFlight = 0
 
     mutating func add(_ counters: LoopCounters) {
         connectionsOpen += counters.connectionsOpen.load(ordering: .relaxed)
@@ -53,16 +53,16 @@ package struct HTTPStatistics: Sendable, Equatable {
     }
 }
 
-/// One answered request, for the access log. Neither query nor token, and the path only as the
-/// template of its route.
+/// An access log entry for one request. It contains the route template, but no path, query or
+/// token.
 package struct AccessRecord: Sendable {
     package let method: HTTPMethod
-    /// Empty when no route was found.
+    /// The route template, or an empty string if no route matched.
     package let template: String
     package let status: Int
     package let requestBodyBytes: Int
     package let responseBodyBytes: Int
-    /// From the whole head to the answer.
+    /// The time from dispatching the request to sending the response.
     package let durationNanoseconds: UInt64
     package let remoteAddress: IPAddress
     package let isHTTP2: Bool

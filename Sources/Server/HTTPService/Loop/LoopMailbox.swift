@@ -2,35 +2,36 @@ import Glibc
 import NIOCore
 import Synchronization
 
-/// Answers on their way from other threads to one event loop. Many of them share one wake-up.
+/// A queue that passes responses from other threads to one event loop, with one wake-up for many
+/// messages.
 final class LoopMailbox: Sendable {
-    struct Parcel: Sendable {
+    struct Message: Sendable {
         enum Content: Sendable {
-            case answer(HTTPResponse)
-            case nothing
+            case response(HTTPResponse)
+            case noResponse
             case deadline(milliseconds: Int)
-            /// Of an answer that is under way.
-            case piece([UInt8]?)
+            /// The next chunk of a streamed response.
+            case chunk([UInt8]?)
             case bodyHasRoom
         }
 
         let exchange: Exchange
         let content: Content
 
-        func open() {
+        func deliver() {
             switch content {
-            case .answer(let response): exchange.deliver(response)
-            case .nothing: exchange.deliverFault()
+            case .response(let response): exchange.deliver(response)
+            case .noResponse: exchange.deliverFault()
             case .deadline(let milliseconds): exchange.schedule(afterMilliseconds: milliseconds)
-            case .piece(let piece): exchange.onPiece?(piece)
+            case .chunk(let chunk): exchange.onChunk?(chunk)
             case .bodyHasRoom: exchange.resumeBody()
             }
         }
     }
 
     private struct Box {
-        var parcels: [Parcel] = []
-        var isSealed = false
+        var messages: [Message] = []
+        var isClosed = false
     }
 
     let eventLoop: any EventLoop
@@ -41,48 +42,50 @@ final class LoopMailbox: Sendable {
         self.eventLoop = eventLoop
     }
 
-    func post(_ parcel: Parcel) {
-        if let round = PostingRound.current {
-            round.add(parcel, to: self)
+    func post(_ message: Message) {
+        if let round = MailboxBatch.current {
+            round.add(message, to: self)
         } else {
-            post([parcel])
+            post([message])
         }
     }
 
-    fileprivate func post(_ parcels: [Parcel]) {
-        // The wake-up happens under the lock: once sealed, no loop that may have ended is woken.
+    fileprivate func post(_ messages: [Message]) {
+        // Scheduling under the lock guarantees that a loop which may have stopped is not woken
+        // after `close()`.
         box.withLock { box in
-            guard !box.isSealed else { return }
-            let isFirst = box.parcels.isEmpty
-            box.parcels.append(contentsOf: parcels)
+            guard !box.isClosed else { return }
+            let isFirst = box.messages.isEmpty
+            box.messages.append(contentsOf: messages)
             if isFirst { eventLoop.execute { self.drain() } }
         }
     }
 
-    /// The loop ends: what is posted from now on is dropped.
-    func seal() {
-        box.withLock { $0.isSealed = true }
+    /// Discards all later messages. Called when the event loop stops.
+    func close() {
+        box.withLock { $0.isClosed = true }
     }
 
     private func drain() {
         let batch = box.withLock { box in
-            let batch = box.parcels
-            box.parcels = []
+            let batch = box.messages
+            box.messages = []
             return batch
         }
         batch.first?.exchange.context.batch {
-            for parcel in batch { parcel.open() }
+            for message in batch { message.deliver() }
         }
     }
 }
 
-/// What one thread posts while it runs a piece of work, by mailbox: each is filled and each loop
-/// woken once, at the end. A loop that is woken for the first of many answers would take it and
-/// sleep again, over and over.
-private final class PostingRound {
-    private var posts: [(mailbox: LoopMailbox, parcels: [LoopMailbox.Parcel])] = []
+/// A thread-local buffer of mailbox messages that wakes each event loop once, at the end of the
+/// batch.
+///
+/// Without it, a loop would wake and sleep again for each of many responses.
+private final class MailboxBatch {
+    private var posts: [(mailbox: LoopMailbox, parcels: [LoopMailbox.Message])] = []
 
-    /// Each thread's own; nobody else sees it.
+    /// The thread-local storage key of the current batch.
     private static let key: pthread_key_t = {
         var key = pthread_key_t()
         let result = pthread_key_create(&key, nil)
@@ -90,15 +93,15 @@ private final class PostingRound {
         return key
     }()
 
-    static var current: PostingRound? {
+    static var current: MailboxBatch? {
         pthread_getspecific(key).map {
-            Unmanaged<PostingRound>.fromOpaque($0).takeUnretainedValue()
+            Unmanaged<MailboxBatch>.fromOpaque($0).takeUnretainedValue()
         }
     }
 
     static func run(_ body: () -> Void) {
         guard current == nil else { return body() }
-        let round = PostingRound()
+        let round = MailboxBatch()
         withExtendedLifetime(round) {
             pthread_setspecific(key, Unmanaged.passUnretained(round).toOpaque())
             body()
@@ -107,19 +110,20 @@ private final class PostingRound {
         for post in round.posts { post.mailbox.post(post.parcels) }
     }
 
-    func add(_ parcel: LoopMailbox.Parcel, to mailbox: LoopMailbox) {
-        // One mailbox for each event loop: a handful.
-        if let place = posts.firstIndex(where: { $0.mailbox === mailbox }) {
-            posts[place].parcels.append(parcel)
+    func add(_ message: LoopMailbox.Message, to mailbox: LoopMailbox) {
+        // A linear search suffices, because there is only one mailbox for each event loop.
+        if let index = posts.firstIndex(where: { $0.mailbox === mailbox }) {
+            posts[index].parcels.append(message)
         } else {
-            posts.append((mailbox, [parcel]))
+            posts.append((mailbox, [message]))
         }
     }
 }
 
 extension HTTPServer {
-    /// Runs `body`. The answers it gives on this thread leave together when it is done: each event
-    /// loop is woken once, not once for the first of them and again for those that come after.
-    /// `body` must not wait: until it ends nothing of it is sent.
-    package static func sendingTogether(_ body: () -> Void) { PostingRound.run(body) }
+    /// Runs `body` and then delivers the responses that it produced on this thread, waking each
+    /// event loop once.
+    ///
+    /// `body` must not block, because none of its responses is sent until it returns.
+    package static func batchingResponses(_ body: () -> Void) { MailboxBatch.run(body) }
 }

@@ -2,7 +2,7 @@ import NIOCore
 import NIOPosix
 import Synchronization
 
-/// The event loops of a server, each with what its connections share.
+/// The event loops of a server, with the `LoopContext` and mailbox of each.
 final class Loops: Sendable {
     let mailboxes: [LoopMailbox]
     private let contexts: [ObjectIdentifier: NIOLoopBoundBox<LoopContext>]
@@ -25,7 +25,7 @@ final class Loops: Sendable {
         self.contexts = contexts
     }
 
-    /// On the event loop only.
+    /// Returns the context of an event loop. Call this only on that loop.
     func context(of eventLoop: any EventLoop) -> LoopContext {
         guard let bound = contexts[ObjectIdentifier(eventLoop)] else {
             preconditionFailure("a channel runs on a loop of its server")
@@ -44,11 +44,11 @@ final class Loops: Sendable {
     }
 
     func stop() {
-        for mailbox in mailboxes { mailbox.seal() }
+        for mailbox in mailboxes { mailbox.close() }
         for clock in clocks.withLock({ $0 }) { clock.cancel() }
     }
 
-    /// Calls `body` on every loop, some time soon.
+    /// Calls `body` asynchronously on every event loop.
     func forEach(_ body: @escaping @Sendable (LoopContext) -> Void) {
         for bound in contexts.values { bound.eventLoop.execute { body(bound.value) } }
     }

@@ -1,17 +1,20 @@
-/// A thing with time-outs that lives on one event loop. Its deadline moves all the time and is
-/// looked at only when the wheel comes round, so that a request costs the wheel nothing.
+/// An object with timeouts that is confined to one event loop.
+///
+/// Its deadline is checked only when its slot in the `TimerWheel` is due, so postponing the
+/// deadline needs no update of the wheel.
 package protocol WheelEntry: AnyObject {
-    /// The wheel's own note.
-    var wheelPlace: WheelPlace { get set }
+    /// The entry's position, which only the wheel modifies.
+    var wheelPosition: WheelPosition { get set }
 
-    /// Called when the entry's slot comes up; the entry has left the wheel. Returns the tick at
-    /// which it wants to be looked at again, or nil if never.
+    /// Called when the entry's slot is due, after its removal from the wheel.
+    ///
+    /// - Returns: The tick at which to wake the entry again, or nil to leave it unscheduled.
     func wake(at tick: Int) -> Int?
 
-    /// The server drains: finish what is in flight, accept nothing new.
+    /// Finishes the requests in flight and accepts no new ones.
     func drain()
 
-    /// The server stops now.
+    /// Closes the entry immediately because the server is stopping.
     func terminate()
 }
 
@@ -20,15 +23,16 @@ extension WheelEntry {
     package func terminate() {}
 }
 
-/// Where an entry is in its wheel.
-package struct WheelPlace {
+/// The slot and index of an entry in a `TimerWheel`.
+package struct WheelPosition {
     fileprivate var slot: Int32 = -1
     fileprivate var index: Int32 = 0
 
     package init() {}
 }
 
-/// One coarse wheel per event loop instead of a scheduled task per request. Confined to its loop.
+/// A coarse timing wheel that replaces one scheduled task per request. It is confined to one event
+/// loop.
 package final class TimerWheel {
     private static let slotCount = 512
 
@@ -38,40 +42,41 @@ package final class TimerWheel {
     package private(set) var tick = 0
     package private(set) var count = 0
 
-    /// Puts the entry where it is woken at `wanted` or, if that is too far off, earlier. An entry
-    /// that is already due sooner stays where it is.
+    /// Schedules the entry for tick `wanted`, or earlier if that is beyond the wheel's range. An
+    /// entry that is already due sooner is not moved.
     package func schedule(_ entry: any WheelEntry, at wanted: Int) {
         let due = min(max(wanted, tick + 1), tick + Self.slotCount - 1)
-        if entry.wheelPlace.slot >= 0 {
-            let current = Int(entry.wheelPlace.slot)
+        if entry.wheelPosition.slot >= 0 {
+            let current = Int(entry.wheelPosition.slot)
             let currentDue =
                 tick + ((current - tick) % Self.slotCount + Self.slotCount)
                 % Self.slotCount
-            // The slot of this very tick is past: an entry in it waits a full round.
+            // The current slot has already been processed, so an entry in it would wait a full
+            // rotation.
             if currentDue > tick, currentDue <= due { return }
             remove(entry)
         }
         let slot = due % Self.slotCount
-        entry.wheelPlace.slot = Int32(slot)
-        entry.wheelPlace.index = Int32(slots[slot].count)
+        entry.wheelPosition.slot = Int32(slot)
+        entry.wheelPosition.index = Int32(slots[slot].count)
         slots[slot].append(entry)
         count += 1
     }
 
     package func remove(_ entry: any WheelEntry) {
-        guard entry.wheelPlace.slot >= 0 else { return }
-        let slot = Int(entry.wheelPlace.slot)
-        let index = Int(entry.wheelPlace.index)
+        guard entry.wheelPosition.slot >= 0 else { return }
+        let slot = Int(entry.wheelPosition.slot)
+        let index = Int(entry.wheelPosition.index)
         let last = slots[slot].removeLast()
         if last !== entry {
             slots[slot][index] = last
-            last.wheelPlace.index = Int32(index)
+            last.wheelPosition.index = Int32(index)
         }
-        entry.wheelPlace.slot = -1
+        entry.wheelPosition.slot = -1
         count -= 1
     }
 
-    /// Moves on by one tick and wakes what is due.
+    /// Advances by one tick and wakes the entries that are due.
     package func advance() {
         tick += 1
         let slot = tick % Self.slotCount
@@ -79,10 +84,10 @@ package final class TimerWheel {
         guard !due.isEmpty else { return }
         slots[slot] = []
         count -= due.count
-        for entry in due { entry.wheelPlace.slot = -1 }
+        for entry in due { entry.wheelPosition.slot = -1 }
         for entry in due {
-            // Waking one entry may have scheduled another of the same batch already.
-            guard entry.wheelPlace.slot < 0 else { continue }
+            // Waking one entry may already have rescheduled another entry of this batch.
+            guard entry.wheelPosition.slot < 0 else { continue }
             if let next = entry.wake(at: tick) { schedule(entry, at: next) }
         }
     }

@@ -1,72 +1,78 @@
-/// The body of an answer that is made while it is sent: neither all of it nor much of it is ever in memory.
+/// A producer for a streamed response body, of which only a small part is in memory at a time.
 package struct BodySource: Sendable {
-    /// Takes the next bytes, from any thread; nil where there are none to be had, which cuts the answer off.
-    package typealias Take = @Sendable ([UInt8]?) -> Void
+    /// A callback that receives the next chunk, from any thread. Nil reports a failure and aborts
+    /// the response.
+    package typealias ChunkHandler = @Sendable ([UInt8]?) -> Void
 
-    /// Bytes of the whole body. Nil where nobody knows yet: an empty piece ends it, and over HTTP/1 its connection.
-    /// Such a body must say itself whether it is whole.
+    /// The length of the body in bytes, or nil if it is unknown.
+    ///
+    /// An empty chunk ends a body of unknown length, and also its HTTP/1 connection. The format of
+    /// such a body must allow the client to detect truncation.
     package let count: Int?
-    /// Has the next piece made: called again only once that was taken. Must not block.
-    package let next: @Sendable (@escaping Take) -> Void
+    /// Requests the next chunk. It is called again only after the previous chunk was consumed, and
+    /// must not block.
+    package let next: @Sendable (@escaping ChunkHandler) -> Void
 
-    package init(count: Int?, next: @escaping @Sendable (@escaping Take) -> Void) {
+    package init(count: Int?, next: @escaping @Sendable (@escaping ChunkHandler) -> Void) {
         precondition(count ?? 0 >= 0, "a body has a length")
         self.count = count
         self.next = next
     }
 }
 
-/// The pieces of one such answer, as its connection takes them: one is made while another is written.
-/// Confined to the connection's loop.
-final class AnswerPieces {
+/// A buffer that prefetches the next chunk of a streamed response while the connection writes the
+/// current one. It is confined to the connection's event loop.
+final class ResponseChunks {
     private let source: BodySource
     private let exchange: Exchange
-    private let goOn: () -> Void
+    private let onReady: () -> Void
     private var ready: [UInt8]?
-    private var isAsked = false
-    /// Bytes that have not come yet.
-    private var left: Int
+    private var isRequested = false
+    /// The number of bytes that the source has not yet produced.
+    private var remainingBytes: Int
     private(set) var isBroken = false
 
-    /// - Parameter goOn: called when there is a piece again, or will never be.
-    init(_ source: BodySource, of exchange: Exchange, goOn: @escaping () -> Void) {
+    /// Requests the first chunk.
+    ///
+    /// - Parameter onReady: Called when a chunk is available or the source has failed.
+    init(_ source: BodySource, of exchange: Exchange, onReady: @escaping () -> Void) {
         self.source = source
         self.exchange = exchange
-        self.goOn = goOn
-        left = source.count ?? .max
-        exchange.onPiece = { [weak self] in self?.came($0) }
-        ask()
+        self.onReady = onReady
+        remainingBytes = source.count ?? .max
+        exchange.onChunk = { [weak self] in self?.receive($0) }
+        requestNext()
     }
 
-    /// Whether all of it was taken.
-    var isWhole: Bool { left == 0 && ready == nil }
+    /// Whether all chunks have been consumed.
+    var isComplete: Bool { remainingBytes == 0 && ready == nil }
 
-    /// The next piece, if it is there.
+    /// Returns the next chunk if it is available.
     func take() -> [UInt8]? {
-        guard let piece = ready else { return nil }
+        guard let chunk = ready else { return nil }
         ready = nil
-        ask()
-        return piece
+        requestNext()
+        return chunk
     }
 
-    private func ask() {
-        guard !isAsked, ready == nil, left > 0 else { return }
-        isAsked = true
-        source.next { [exchange] piece in
-            exchange.mailbox.post(.init(exchange: exchange, content: .piece(piece)))
+    private func requestNext() {
+        guard !isRequested, ready == nil, remainingBytes > 0 else { return }
+        isRequested = true
+        source.next { [exchange] chunk in
+            exchange.mailbox.post(.init(exchange: exchange, content: .chunk(chunk)))
         }
     }
 
-    private func came(_ piece: [UInt8]?) {
-        isAsked = false
-        if let piece, !piece.isEmpty, piece.count <= left {
-            left -= piece.count
-            ready = piece
-        } else if piece == [], source.count == nil {
-            (left, ready) = (0, [])
+    private func receive(_ chunk: [UInt8]?) {
+        isRequested = false
+        if let chunk, !chunk.isEmpty, chunk.count <= remainingBytes {
+            remainingBytes -= chunk.count
+            ready = chunk
+        } else if chunk == [], source.count == nil {
+            (remainingBytes, ready) = (0, [])
         } else {
             isBroken = true
         }
-        goOn()
+        onReady()
     }
 }

@@ -1,7 +1,7 @@
 import NIOCore
 
-/// Writes response fields. Control bytes are left out, so that a value taken from a client can
-/// neither end its line nor begin another field.
+/// A serialiser for response header fields. It removes control characters to prevent header
+/// injection.
 enum FieldWriter {
     static func append(_ header: HTTPHeader, to bytes: inout [UInt8]) {
         bytes.append(contentsOf: header.name.utf8.lazy.filter(isSafe))
@@ -25,7 +25,7 @@ enum FieldWriter {
         }
     }
 
-    /// The value as an HTTP/2 field may carry it.
+    /// Returns the value without control characters, for use in an HTTP/2 field.
     static func sanitized(_ text: String) -> String {
         text.utf8.allSatisfy(isSafe)
             ? text : String(decoding: text.utf8.filter(isSafe), as: UTF8.self)

@@ -1,10 +1,10 @@
 import Primitives
 
-/// Why the server itself refuses a request, before or instead of any handler.
+/// A reason for which the server rejects a request without a response from a handler.
 package enum HTTPFault: Error, Sendable, Equatable {
-    /// The bytes are no HTTP that this server accepts; what is wrong with them.
+    /// The request is not valid HTTP. The associated value describes the problem.
     case malformed(StaticText)
-    /// The path or the query is no percent-encoded UTF-8.
+    /// The path or query is not percent-encoded UTF-8.
     case undecodablePath
     /// A header, a query item or a form field exceeds `CombiningMarks.runLimit`.
     case tooManyCombiningMarks
@@ -15,12 +15,13 @@ package enum HTTPFault: Error, Sendable, Equatable {
     case bodyTooLarge(bytesMax: Int)
     case tooSlow
     case unsupportedExpectation
-    /// The server holds as many request bodies as it may.
+    /// The memory budget for request bodies or responses is exhausted.
     case overloaded
-    /// A handler dropped its `Responder` without an answer: a bug of ours.
-    case unanswered
+    /// A handler released its `Responder` without responding, which is a server bug.
+    case noResponse
 
-    /// Shape faults end the connection: what follows cannot be trusted to be a request.
+    /// The HTTP status code. Framing errors also close the connection, because the start of the
+    /// next request is unknown.
     package var status: Int {
         switch self {
         case .malformed, .undecodablePath, .tooManyCombiningMarks: 400
@@ -31,13 +32,13 @@ package enum HTTPFault: Error, Sendable, Equatable {
         case .requestLineTooLong: 414
         case .unsupportedExpectation: 417
         case .headersTooLarge: 431
-        case .unanswered: 500
+        case .noResponse: 500
         case .overloaded: 503
         }
     }
 
-    /// Whether the same request may be taken the next time.
-    var mayPass: Bool { self == .tooSlow || self == .overloaded || self == .unanswered }
+    /// Whether a retry of the same request may succeed.
+    var isTransient: Bool { self == .tooSlow || self == .overloaded || self == .noResponse }
 
     /// The standard Matrix error for this fault, as a JSON body.
     package var matrixErrorBody: [UInt8] {
@@ -62,13 +63,14 @@ package enum HTTPFault: Error, Sendable, Equatable {
             case .unsupportedExpectation:
                 ("M_UNKNOWN", "Unsupported Expect header. Only 100-continue is supported.")
             case .overloaded: ("M_LIMIT_EXCEEDED", "The server is overloaded. Try again later.")
-            case .unanswered: ("M_UNKNOWN", "Internal server error")
+            case .noResponse: ("M_UNKNOWN", "Internal server error")
             }
         return Array("{\"errcode\":\"\(code)\",\"error\":\"\(text)\"}".utf8)
     }
 }
 
-/// A detail that the source spells out, so that no byte of a request can reach an error text.
+/// A string that can only be created from a literal, so that request data cannot reach an error
+/// message.
 package struct StaticText: Sendable, Equatable, ExpressibleByStringLiteral,
     CustomStringConvertible
 {

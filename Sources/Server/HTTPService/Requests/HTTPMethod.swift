@@ -1,8 +1,8 @@
-/// A request method. Anything the API does not speak is `.other`: it can match no route.
+/// An HTTP request method. Unsupported methods are `.other`, which matches no route.
 package enum HTTPMethod: UInt8, Sendable, CaseIterable {
     case get, head, post, put, delete, options, patch, other
 
-    /// Reads the token of a request line; methods are case-sensitive (RFC 9110 §9.1).
+    /// Parses a method token. Methods are case-sensitive (RFC 9110 §9.1).
     package init(_ token: some Collection<UInt8>) {
         self =
             Self.allCases.first { $0 != .other && token.elementsEqual($0.name.utf8) } ?? .other

@@ -1,20 +1,21 @@
 package import Primitives
 
-/// One request, whole but for a body that its route takes as it comes. A value: handlers may keep it and pass it on as they like.
+/// An HTTP request, including its body unless the route streams it. Handlers may retain and share
+/// this value.
 ///
-/// The head stays the bytes that came (of HTTP/2 the same bytes are rebuilt), and fields are
-/// looked up in them, so a handler pays for the two or three it asks for.
+/// The head is stored as the received bytes, or as equivalent bytes for HTTP/2. Fields are decoded
+/// on demand, so a handler pays only for those that it reads.
 package struct HTTPRequest: Sendable {
     package let method: HTTPMethod
-    /// The client, also behind trusted proxies.
+    /// The client's address, as reported by trusted proxies if there are any.
     package internal(set) var remoteAddress: IPAddress
-    /// Whether the client's connection is encrypted, by the word of a trusted proxy if there is one.
+    /// Whether the client's connection uses TLS, as reported by a trusted proxy if there is one.
     package internal(set) var isTLS: Bool
     /// The route's template, as in the access log.
     package internal(set) var template = ""
     package internal(set) var parameters = PathParameters()
     package internal(set) var body: [UInt8] = []
-    /// The body where the route takes it as it comes; nil where the request has none.
+    /// The streamed body, or nil if the request has no body or the route does not stream it.
     package internal(set) var incoming: IncomingBody?
 
     let head: [UInt8]
@@ -39,24 +40,24 @@ package struct HTTPRequest: Sendable {
         }
     }
 
-    /// The first value of a field, or nil. `name` in lower case.
+    /// Returns the first value of a header field, or nil. `name` must be in lower case.
     package func header(_ name: StaticString) -> String? {
         headerBytes(name).map { String(decoding: $0, as: UTF8.self) }
     }
 
-    /// The first value's bytes, without surrounding blanks.
+    /// Returns the bytes of a header field's first value, without surrounding whitespace.
     package func headerBytes(_ name: StaticString) -> ArraySlice<UInt8>? {
         for field in fields where field.isNamed(name, in: head) { return head[field.value] }
         return nil
     }
 
-    /// All values of a field in their order.
+    /// Returns all values of a header field in the order received.
     package func headerValues(_ name: StaticString) -> [String] {
         fields.lazy.filter { $0.isNamed(name, in: head) }
             .map { String(decoding: head[$0.value], as: UTF8.self) }
     }
 
-    /// The token of `Authorization: Bearer …`, or nil. The scheme's case does not matter.
+    /// The token of `Authorization: Bearer …`, or nil. The scheme is case-insensitive.
     package var bearerToken: String? {
         guard let value = headerBytes("authorization"), value.count > 7 else { return nil }
         let scheme = value.prefix(7)
@@ -65,13 +66,13 @@ package struct HTTPRequest: Sendable {
         return token.isEmpty ? nil : String(decoding: token, as: UTF8.self)
     }
 
-    /// The first value of a query item, decoded (`+` is a blank); nil when it is absent, and when
-    /// it is not percent-encoded UTF-8.
+    /// Returns the first value of a query item, with `+` decoded as a space. Returns nil if the
+    /// item is absent or is not percent-encoded UTF-8.
     package func query(_ name: String) -> String? {
         Query(queryBytes).first(name)
     }
 
-    /// All values of a query item in their order.
+    /// Returns all values of a query item in the order received.
     package func queryValues(_ name: String) -> [String] {
         Query(queryBytes).all(name)
     }
@@ -79,7 +80,7 @@ package struct HTTPRequest: Sendable {
     /// Every query item, decoded, in order; items that are not percent-encoded UTF-8 are left out.
     package var queryItems: [(name: String, value: String)] { Query(queryBytes).items }
 
-    /// The same of a body that is a form, as browsers send it (`application/x-www-form-urlencoded`).
+    /// The decoded items of an `application/x-www-form-urlencoded` body.
     ///
     /// - Throws: `HTTPFault.tooManyCombiningMarks` if a name or a value exceeds the limit.
     package var formItems: [(name: String, value: String)] {
@@ -96,7 +97,7 @@ package struct HTTPRequest: Sendable {
     }
 }
 
-/// Where one field's name and value lie in the head.
+/// The byte ranges of one field's name and value in a request head.
 struct HeaderField: Sendable {
     private let nameStart, valueStart: UInt32
     private let nameCount, valueCount: UInt32
@@ -124,7 +125,7 @@ struct HeaderField: Sendable {
     }
 }
 
-/// ASCII only, as field names are.
+/// Lower-cases an ASCII character and leaves other bytes unchanged.
 @inline(__always)
 func lowercased(_ byte: UInt8) -> UInt8 {
     byte &- 0x41 < 26 ? byte | 0x20 : byte

@@ -1,5 +1,5 @@
-/// One response field. Control bytes in a value are dropped when it is written, so that no value
-/// can end its line.
+/// An HTTP header field. Control characters are removed when it is written, to prevent header
+/// injection.
 package struct HTTPHeader: Sendable, Equatable {
     package let name: String
     package let value: String
@@ -10,16 +10,16 @@ package struct HTTPHeader: Sendable, Equatable {
     }
 }
 
-/// A whole answer. The server adds `Content-Length`, `Date`, `Connection` and the common headers.
+/// An HTTP response. The server adds `Content-Length`, `Date`, `Connection` and the common headers.
 package struct HTTPResponse: Sendable {
     package var status: Int
     package var headers: [HTTPHeader]
     package var body: [UInt8]
-    /// Where it is there, it stands in the place of `body`.
+    /// The producer of a streamed body, which replaces `body`.
     package let source: BodySource?
-    /// False for answers that hold a secret: packed, their length would tell of it to whoever can put something
-    /// beside it (BREACH).
-    package var mayBePacked = true
+    /// Whether the body may be compressed. Set this to false if it contains a secret, which the
+    /// compressed length could leak to an attacker who controls other content (BREACH).
+    package var allowsCompression = true
 
     package init(status: Int, headers: [HTTPHeader] = [], body: [UInt8] = []) {
         precondition((200...599).contains(status), "an answer is final: 200 to 599")
@@ -29,7 +29,7 @@ package struct HTTPResponse: Sendable {
         source = nil
     }
 
-    /// An answer whose body is made while it is sent.
+    /// Creates a response with a streamed body.
     package init(status: Int = 200, headers: [HTTPHeader], source: BodySource) {
         precondition(status == 200 || status == 206, "only what was asked for is streamed")
         self.status = status
@@ -38,20 +38,22 @@ package struct HTTPResponse: Sendable {
         self.source = source
     }
 
-    /// Bytes of the body, whether or not they are there yet.
+    /// The length of the body in bytes, including bytes that have not been produced yet.
     package var bodyCount: Int { source?.count ?? body.count }
 
-    /// Whether its length is known only at its end.
+    /// Whether the body is streamed and its length is unknown.
     var isOpenEnded: Bool { source.map { $0.count == nil } ?? false }
 
-    /// A JSON answer; `body` is sent as it is.
+    /// Creates a JSON response from an encoded body.
     package init(status: Int = 200, json body: [UInt8]) {
         self.init(status: status, headers: HTTPResponse.jsonHeaders, body: body)
     }
 
-    /// "Ask again later", and no word that a client might take for a logout: where they renew their tokens, some delete
-    /// their keys for any JSON that speaks of an error.
-    package static func later(_ text: String, seconds: Int = 2) -> HTTPResponse {
+    /// Returns a plain-text 503 response with `Retry-After`.
+    ///
+    /// The body is not JSON because some clients treat any JSON error during token refresh as a
+    /// logout and delete their keys.
+    package static func retryLater(_ text: String, seconds: Int = 2) -> HTTPResponse {
         HTTPResponse(
             status: 503,
             headers: [

@@ -1,42 +1,48 @@
 import Synchronization
 
-/// A request's body on its way to a handler that takes it piece by piece (`HTTPRoute.streamsBody`). What the
-/// handler has not taken yet keeps the client waiting: little more than `bytesMax` is ever here.
+/// A request body that is streamed to its handler (`HTTPRoute.streamsBody`).
+///
+/// Unread bytes apply backpressure to the client, so the buffer never grows much beyond `bytesMax`.
 package final class IncomingBody: Sendable {
-    /// The rest will not come: the client is gone, was refused, or has its answer already.
-    package struct Lost: Error {}
+    /// An error that ends the body early because the client disconnected, was rejected, or has
+    /// already received a response.
+    package struct Aborted: Error {}
 
-    /// Held for one body at most, beside what the connection has just read.
+    /// The buffer limit for one body, excluding the connection's most recent read.
     package static let bytesMax = 256 * 1024
 
     private enum Next: Sendable {
         case bytes([UInt8])
         case end
-        case lost
+        case aborted
     }
 
     private struct State {
         var bytes: [UInt8] = []
-        var isWhole = false
-        var isLost = false
+        var isComplete = false
+        var isAborted = false
         var reader: CheckedContinuation<Next, Never>?
 
         mutating func take() -> Next? {
-            if isLost { return .lost }
+            if isAborted { return .aborted }
             guard bytes.isEmpty else {
                 var taken: [UInt8] = []
                 swap(&taken, &bytes)
                 return .bytes(taken)
             }
-            return isWhole ? .end : nil
+            return isComplete ? .end : nil
         }
     }
 
     private let state = Mutex(State())
-    private let hasRoom: @Sendable () -> Void
+    private let onSpaceAvailable: @Sendable () -> Void
 
-    /// - Parameter hasRoom: called, from any thread, once there is room again where there was none.
-    init(hasRoom: @escaping @Sendable () -> Void) { self.hasRoom = hasRoom }
+    /// Creates an empty body.
+    ///
+    /// - Parameter onSpaceAvailable: Called from any thread when a full buffer has been drained.
+    init(onSpaceAvailable: @escaping @Sendable () -> Void) {
+        self.onSpaceAvailable = onSpaceAvailable
+    }
 
     convenience init(of exchange: Exchange) {
         self.init {
@@ -44,8 +50,9 @@ package final class IncomingBody: Sendable {
         }
     }
 
-    /// The next bytes, as many as there are; nil behind the last. For one caller at a time.
-    package func next() async throws(Lost) -> [UInt8]? {
+    /// Returns all buffered bytes, waiting if there are none, or nil at the end of the body. Only
+    /// one caller may wait at a time.
+    package func next() async throws(Aborted) -> [UInt8]? {
         let next: Next = await withCheckedContinuation { reader in
             let ready = state.withLock { state -> Next? in
                 if let ready = state.take() { return ready }
@@ -57,28 +64,28 @@ package final class IncomingBody: Sendable {
         }
         switch next {
         case .bytes(let bytes):
-            if bytes.count >= Self.bytesMax { hasRoom() }
+            if bytes.count >= Self.bytesMax { onSpaceAvailable() }
             return bytes
         case .end: return nil
-        case .lost: throw Lost()
+        case .aborted: throw Aborted()
         }
     }
 
-    // MARK: on the loop
+    // MARK: Event loop only
 
     package var isFull: Bool { state.withLock { $0.bytes.count >= Self.bytesMax } }
 
     func add(_ bytes: [UInt8], isLast: Bool) {
         change { state in
             if state.bytes.isEmpty { state.bytes = bytes } else { state.bytes += bytes }
-            state.isWhole = isLast
+            state.isComplete = isLast
         }
     }
 
-    func lose() {
+    func abort() {
         change { state in
-            guard !state.isWhole else { return }
-            state.isLost = true
+            guard !state.isComplete else { return }
+            state.isAborted = true
             state.bytes = []
         }
     }

@@ -1,28 +1,28 @@
 import Glibc
 import Primitives
 
-/// Percent-decoding (RFC 3986 §2.1) with strict UTF-8: bytes that are none are refused rather
-/// than replaced, so that two different paths can never mean one name.
+/// A percent-decoder (RFC 3986 §2.1). It rejects invalid UTF-8 instead of replacing it, so that
+/// different byte sequences cannot decode to the same name.
 package enum PercentCoding {
     /// Returns nil if an escape is malformed, or if the result is invalid UTF-8 or exceeds
     /// `CombiningMarks.runLimit`.
     package static func decode(
         _ bytes: ArraySlice<UInt8>,
-        plusIsBlank: Bool = false
+        plusIsSpace: Bool = false
     ) -> String? {
         var isPlain = true
-        for byte in bytes where byte == 0x25 || byte >= 0x80 || (plusIsBlank && byte == 0x2b) {
+        for byte in bytes where byte == 0x25 || byte >= 0x80 || (plusIsSpace && byte == 0x2b) {
             isPlain = false
             break
         }
         if isPlain { return String(decoding: bytes, as: UTF8.self) }
-        guard let decoded = decodeBytes(bytes, plusIsBlank: plusIsBlank),
+        guard let decoded = decodeBytes(bytes, plusIsSpace: plusIsSpace),
             !CombiningMarks.exceedLimit(in: decoded[...])
         else { return nil }
         return String(validating: decoded, as: UTF8.self)
     }
 
-    static func decodeBytes(_ bytes: ArraySlice<UInt8>, plusIsBlank: Bool) -> [UInt8]? {
+    static func decodeBytes(_ bytes: ArraySlice<UInt8>, plusIsSpace: Bool) -> [UInt8]? {
         var result: [UInt8] = []
         result.reserveCapacity(bytes.count)
         var index = bytes.startIndex
@@ -35,7 +35,7 @@ package enum PercentCoding {
                 result.append(high << 4 | low)
                 index += 3
             } else {
-                result.append(plusIsBlank && byte == 0x2b ? 0x20 : byte)
+                result.append(plusIsSpace && byte == 0x2b ? 0x20 : byte)
                 index += 1
             }
         }
@@ -43,7 +43,7 @@ package enum PercentCoding {
     }
 }
 
-/// A query string of `application/x-www-form-urlencoded` shape, decoded item by item.
+/// A query string in `application/x-www-form-urlencoded` format whose items are decoded on demand.
 struct Query {
     private let bytes: ArraySlice<UInt8>
 
@@ -60,26 +60,26 @@ struct Query {
         else { return false }
         return bytes.split(separator: 0x26).contains { item in
             guard item.count >= CombiningMarks.shortestViolation,
-                let decoded = PercentCoding.decodeBytes(item, plusIsBlank: true)
+                let decoded = PercentCoding.decodeBytes(item, plusIsSpace: true)
             else { return false }
             return CombiningMarks.exceedLimit(in: decoded[...])
         }
     }
 
     func first(_ name: String) -> String? {
-        // Asked for a few names per request: no array is made of the items.
+        // A request looks up only a few names, so scanning avoids allocating an array of items.
         var start = bytes.startIndex
         while start < bytes.endIndex {
-            let end = Self.place(of: 0x26, in: bytes[start...])
+            let end = Self.position(of: 0x26, in: bytes[start...])
             let (key, value) = Self.halves(of: bytes[start..<end])
-            if Self.isNamed(key, name) { return PercentCoding.decode(value, plusIsBlank: true) }
+            if Self.isNamed(key, name) { return PercentCoding.decode(value, plusIsSpace: true) }
             start = end + 1
         }
         return nil
     }
 
-    /// Where a byte is, or the end.
-    private static func place(of byte: UInt8, in bytes: ArraySlice<UInt8>) -> Int {
+    /// Returns the index of the first occurrence of `byte`, or the end index.
+    private static func position(of byte: UInt8, in bytes: ArraySlice<UInt8>) -> Int {
         bytes.withUnsafeBytes { raw in
             guard let start = raw.baseAddress, let found = memchr(start, Int32(byte), raw.count)
             else { return bytes.endIndex }
@@ -91,15 +91,15 @@ struct Query {
         bytes.split(separator: 0x26).compactMap { item in
             let (key, value) = Self.halves(of: item)
             guard Self.isNamed(key, name) else { return nil }
-            return PercentCoding.decode(value, plusIsBlank: true)
+            return PercentCoding.decode(value, plusIsSpace: true)
         }
     }
 
     var items: [(name: String, value: String)] {
         bytes.split(separator: 0x26).compactMap { item in
             let (key, value) = Self.halves(of: item)
-            guard let name = PercentCoding.decode(key, plusIsBlank: true),
-                let value = PercentCoding.decode(value, plusIsBlank: true)
+            guard let name = PercentCoding.decode(key, plusIsSpace: true),
+                let value = PercentCoding.decode(value, plusIsSpace: true)
             else { return nil }
             return (name, value)
         }
@@ -108,13 +108,13 @@ struct Query {
     private static func halves(
         of item: ArraySlice<UInt8>
     ) -> (ArraySlice<UInt8>, ArraySlice<UInt8>) {
-        let equals = place(of: 0x3d, in: item)
+        let equals = position(of: 0x3d, in: item)
         return (item[..<equals], item[equals...].dropFirst())
     }
 
     private static func isNamed(_ key: ArraySlice<UInt8>, _ name: String) -> Bool {
         if key.elementsEqual(name.utf8) { return true }
         guard key.contains(where: { $0 == 0x25 || $0 == 0x2b }) else { return false }
-        return PercentCoding.decode(key, plusIsBlank: true) == name
+        return PercentCoding.decode(key, plusIsSpace: true) == name
     }
 }

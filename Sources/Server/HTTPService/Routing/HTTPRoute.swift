@@ -1,15 +1,17 @@
-/// What answers a route.
+/// The handler of one route and its request body options.
 package struct HTTPRoute: Sendable {
     package typealias Handler = @Sendable (HTTPRequest, Responder) -> Void
     package typealias Admission = @Sendable (HTTPRequest) -> HTTPResponse?
 
-    /// Bytes; nil is the service's default.
+    /// The maximum body size in bytes, or nil for the server's default.
     package var bodyBytesMax: Int?
-    /// Asked once the head is there and before any of the body is read; an answer refuses it.
+    /// A check that runs after the head is parsed and before the body is read. Returning a response
+    /// rejects the request.
     package var admit: Admission?
-    /// Hands the request over as soon as its head is there, with the body on its way (`HTTPRequest.incoming`).
+    /// Whether the handler is called as soon as the head is parsed, and reads the body from
+    /// `HTTPRequest.incoming`.
     package var streamsBody: Bool
-    /// Called on an event loop: must not block. Answers by the responder, from any thread.
+    /// The handler. It runs on an event loop and must not block, but may respond from any thread.
     package var handle: Handler
 
     package init(

@@ -1,4 +1,4 @@
-/// What a path carries in the `{places}` of its route, decoded.
+/// The decoded values of the `{name}` placeholders in a route template.
 package struct PathParameters: Sendable, Equatable {
     let names: [String]
     package let values: [String]
@@ -11,12 +11,12 @@ package struct PathParameters: Sendable, Equatable {
 
     package var count: Int { values.count }
 
-    /// The value at a place of the template, or nil where the template has no such place.
+    /// Returns the value of a parameter, or nil if the template has no parameter with that name.
     package subscript(name: String) -> String? {
         for index in names.indices where names[index] == name { return values[index] }
         return nil
     }
 
-    /// The value of the n-th place, counted from 0.
+    /// Returns the value of the parameter at a zero-based index.
     package subscript(index: Int) -> String { values[index] }
 }

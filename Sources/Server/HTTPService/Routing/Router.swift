@@ -1,9 +1,11 @@
-/// Which value answers a method and a path: a trie over path segments.
+/// A trie of path segments that maps a method and a path to a value.
 ///
-/// A template is a path whose segments are literals, `{name}` (one segment, empty only at the
-/// path's end) or, last, `{name...}` (the rest of the path). Literals win over places; literals
-/// match raw and percent-encoded segments alike. A trailing slash is a segment of its own (the
-/// Matrix API has paths that differ in it).
+/// Each segment of a template is a literal, `{name}` or `{name...}`. `{name}` matches one segment,
+/// which may be empty only at the end of the path. `{name...}` must be last and matches the rest of
+/// the path.
+///
+/// Literals take precedence over parameters and also match their percent-encoded form. A trailing
+/// slash is a separate segment, because some Matrix paths differ only in it.
 package struct Router<Value: Sendable>: Sendable {
     private struct Entry: Sendable {
         let value: Value
@@ -12,7 +14,7 @@ package struct Router<Value: Sendable>: Sendable {
     }
 
     private struct Node: Sendable {
-        /// Sorted by their bytes.
+        /// The children for literal segments, sorted by length and then by bytes.
         var literals: [(segment: [UInt8], node: Int)] = []
         var place: Int?
         var rest: Int?
@@ -27,7 +29,9 @@ package struct Router<Value: Sendable>: Sendable {
     /// The number of routes.
     package var count: Int { entries.count }
 
-    /// Adds a route. A second route for the same method and path shape is a bug of the caller.
+    /// Adds a route.
+    ///
+    /// - Precondition: No route with the same method and path pattern exists.
     package mutating func add(_ method: HTTPMethod, _ template: String, _ value: Value) {
         precondition(template.hasPrefix("/"), "a template is a path: \(template)")
         var node = 0
@@ -43,7 +47,7 @@ package struct Router<Value: Sendable>: Sendable {
                 precondition(!isRest || index == segments.count - 1, "the rest comes last")
                 if isRest { name.removeLast(3) }
                 names.append(name)
-                node = isRest ? restNode(of: node) : placeNode(of: node)
+                node = isRest ? restNode(of: node) : parameterNode(of: node)
             } else {
                 node = literalNode(of: node, segment: Array(segment))
             }
@@ -56,7 +60,7 @@ package struct Router<Value: Sendable>: Sendable {
         entries.append(Entry(value: value, template: template, names: names))
     }
 
-    /// Finds the route of a path as sent, without its query.
+    /// Finds the route for a percent-encoded path without a query.
     package func match(_ method: HTTPMethod, _ path: ArraySlice<UInt8>) -> RouteMatch<Value> {
         guard path.first == 0x2f else { return .unknown }
         var walk = Walk(path: path, method: method)
@@ -84,8 +88,8 @@ package struct Router<Value: Sendable>: Sendable {
         var allowed: [HTTPMethod] = []
     }
 
-    /// Depth first, literals before places; returns the entry's index. Depth is bounded by the
-    /// trie's, so a path of a thousand slashes costs no more than the longest template.
+    /// Returns the index of the matching entry, searching depth first with literals before
+    /// parameters. The depth of the trie bounds the recursion, however many segments the path has.
     private func find(_ walk: inout Walk, node: Int, from start: Int) -> Int? {
         let end = walk.path[start...].firstIndex(of: 0x2f) ?? walk.path.endIndex
         let isLast = end == walk.path.endIndex
@@ -123,7 +127,7 @@ package struct Router<Value: Sendable>: Sendable {
     private func literal(_ node: Node, _ segment: ArraySlice<UInt8>) -> Int? {
         guard !node.literals.isEmpty else { return nil }
         if segment.contains(0x25) {
-            guard let decoded = PercentCoding.decodeBytes(segment, plusIsBlank: false) else {
+            guard let decoded = PercentCoding.decodeBytes(segment, plusIsSpace: false) else {
                 return nil
             }
             return Self.search(node.literals, decoded[...])
@@ -146,7 +150,7 @@ package struct Router<Value: Sendable>: Sendable {
         return nil
     }
 
-    /// By length, then by bytes: any total order does.
+    /// Orders segments by length and then by bytes. The binary search works with any total order.
     private static func compare(_ left: ArraySlice<UInt8>, _ right: ArraySlice<UInt8>) -> Int {
         if left.count != right.count { return left.count - right.count }
         for (a, b) in zip(left, right) where a != b { return Int(a) - Int(b) }
@@ -166,7 +170,7 @@ package struct Router<Value: Sendable>: Sendable {
         return nodes.count - 1
     }
 
-    private mutating func placeNode(of node: Int) -> Int {
+    private mutating func parameterNode(of node: Int) -> Int {
         if let known = nodes[node].place { return known }
         nodes[node].place = nodes.count
         nodes.append(Node())
@@ -181,12 +185,12 @@ package struct Router<Value: Sendable>: Sendable {
     }
 }
 
-/// What a router says of a method and a path.
+/// The result of a route lookup.
 package enum RouteMatch<Value: Sendable>: Sendable {
     case found(Value, template: String, PathParameters)
-    /// The path is known, with these methods only.
+    /// The path exists but supports only the listed methods.
     case wrongMethod(allowed: [HTTPMethod])
-    /// The route is known, but a place holds no percent-encoded UTF-8.
+    /// The route exists, but a path parameter is not percent-encoded UTF-8.
     case undecodable
     case unknown
 }

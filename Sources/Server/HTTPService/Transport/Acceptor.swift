@@ -2,19 +2,20 @@ import NIOCore
 import NIOSSL
 import Primitives
 
-/// Gives each accepted connection its handlers, or closes it if there are too many.
+/// A channel initialiser that installs the handlers of an accepted connection, or rejects it if a
+/// connection limit is reached.
 struct Acceptor: Sendable {
     private struct Refused: Error {}
 
     let service: ServiceCore
     let loops: Loops
-    /// Nil for plain HTTP.
+    /// The certificates, or nil for plain HTTP.
     let certificates: TLSCertificates?
 
     func take(_ channel: any Channel) -> EventLoopFuture<Void> {
         let address = IPAddress(channel.remoteAddress)
-        if let limit = service.ledger.enter(address) {
-            service.noteRefused(address, limit)
+        if let limit = service.connectionLimiter.enter(address) {
+            service.logRejectedConnection(address, limit)
             return channel.eventLoop.makeFailedFuture(Refused())
         }
         let context = loops.context(of: channel.eventLoop)
@@ -22,14 +23,14 @@ struct Acceptor: Sendable {
         bump(context.counters.connectionsAccepted)
         let (service, mailbox) = (service, context.mailbox)
         channel.closeFuture.whenComplete { _ in
-            service.ledger.leave(address)
+            service.connectionLimiter.leave(address)
             bump(mailbox.counters.connectionsOpen, by: -1)
         }
         return channel.eventLoop.makeCompletedFuture {
             let pipeline = channel.pipeline.syncOperations
             if let certificates {
                 try pipeline.addHandler(NIOSSLServerHandler(context: certificates.context))
-                try pipeline.addHandler(TLSGreeter(context: context, peer: address))
+                try pipeline.addHandler(ALPNHandler(context: context, peer: address))
             } else {
                 try pipeline.addHandler(
                     HTTP1Connection(context: context, peer: address, isTLS: false)

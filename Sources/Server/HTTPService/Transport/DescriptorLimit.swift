@@ -6,10 +6,10 @@ import Musl
 import Darwin
 #endif
 
-/// How many files and sockets the system lets this process hold.
+/// The file descriptor limit of this process.
 enum DescriptorLimit {
-    /// What connections may take of it: a quarter stays for everything else, since a process
-    /// without descriptors cannot even write its log.
+    /// Caps a connection limit at three quarters of the descriptor limit. The rest is reserved,
+    /// because a process without descriptors cannot even write its log.
     static func connectionsMax(wanted: Int) -> Int {
         var limit = rlimit()
         #if canImport(Glibc)

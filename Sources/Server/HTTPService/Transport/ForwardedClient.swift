@@ -1,11 +1,12 @@
 import NIOCore
 package import Primitives
 
-/// Who really asks, behind proxies that are trusted to say so.
+/// A resolver for the address of a client behind trusted reverse proxies.
 package enum ForwardedClient {
-    /// Walks `X-Forwarded-For` from the right: each trusted hop vouches for the one before it, and
-    /// the first address that is not trusted is the client. Text that is no address ends the walk
-    /// at the hop that wrote it: nothing further left can be believed.
+    /// Returns the rightmost address in `X-Forwarded-For` that is not a trusted proxy.
+    ///
+    /// An invalid entry ends the search at the proxy that wrote it, because the entries to its left
+    /// cannot be trusted.
     package static func address(
         peer: IPAddress,
         forwardedFor: [String],
@@ -30,7 +31,7 @@ package enum ForwardedClient {
         return (try? SocketAddress(ipAddress: String(text), port: 0)).map { IPAddress($0) }
     }
 
-    /// Without blanks, brackets and port: some proxies write `1.2.3.4:567` or `[::1]:567`.
+    /// Removes whitespace, brackets and the port. Some proxies write `1.2.3.4:567` or `[::1]:567`.
     private static func bare(_ hop: Substring) -> Substring {
         var text = hop.drop { $0 == " " || $0 == "\t" }
         while text.last == " " || text.last == "\t" { text.removeLast() }

@@ -2,7 +2,7 @@ package import NIOCore
 package import Primitives
 
 extension IPAddress {
-    /// No address: a peer on a Unix socket, or one already gone.
+    /// The placeholder address of a Unix socket peer or of a peer that has already disconnected.
     package static let none = IPAddress(high: 0, low: 0)
 
     package init(_ socketAddress: SocketAddress?) {
@@ -10,7 +10,7 @@ extension IPAddress {
             self = .none
             return
         }
-        // Family, port and, behind them, the address in network order: as every system has it.
+        // On all platforms, the address follows the family and port and is in network byte order.
         self = socketAddress.withSockAddr { pointer, size in
             let bytes = UnsafeRawBufferPointer(start: pointer, count: size)
             switch socketAddress {
@@ -34,13 +34,13 @@ extension IPAddress {
         }
     }
 
-    /// What one customer of a provider commonly holds: an IPv4 address or an IPv6 /64.
+    /// The usual allocation of one ISP customer: an IPv4 address or an IPv6 /64.
     package var network: IPAddress { isIPv4 ? self : IPAddress(high: high, low: 0) }
-    /// What one household is given at most, as a rule: an IPv4 address or an IPv6 /56.
+    /// The largest usual allocation of one household: an IPv4 address or an IPv6 /56.
     package var household: IPAddress {
         isIPv4 ? self : IPAddress(high: high & ~0xFF, low: 0)
     }
-    /// What one customer holds at most, where providers are generous: an IPv4 address or an IPv6
-    /// /48, which is 65,536 networks.
+    /// The largest allocation of one customer: an IPv4 address or an IPv6 /48, which contains
+    /// 65,536 networks.
     package var site: IPAddress { isIPv4 ? self : IPAddress(high: high & ~0xFFFF, low: 0) }
 }

@@ -1,10 +1,11 @@
 import NIOCore
 
-/// Receive buffers of two sizes: a connection keeps a small one, and while a large body comes in
-/// each read borrows a large one. An adaptive allocator would leave every connection that once
-/// uploaded something with its largest buffer for the rest of its (long-polling) life.
+/// A receive buffer allocator that keeps a small buffer per connection and uses temporary large
+/// buffers during large uploads.
 ///
-/// Needs `maxMessagesPerRead` of 1: then the channel keeps only the first buffer it was given.
+/// An adaptive allocator would let a connection keep its largest buffer through all later long
+/// polls. This allocator requires `maxMessagesPerRead` to be 1, so that the channel retains only
+/// its first buffer.
 struct ReceiveBuffers: RecvByteBufferAllocator {
     private static let smallBytes = 1024
     private static let largeBytes = 32 * 1024
@@ -15,7 +16,7 @@ struct ReceiveBuffers: RecvByteBufferAllocator {
         allocator.buffer(capacity: isBusy ? Self.largeBytes : Self.smallBytes)
     }
 
-    /// True asks the channel for a new buffer instead of the one it keeps.
+    /// Returns true to make the channel allocate a new buffer instead of reusing its own.
     mutating func record(actualReadBytes: Int) -> Bool {
         isBusy = actualReadBytes >= Self.smallBytes
         return isBusy

@@ -10,13 +10,13 @@ import Musl
 import Darwin
 #endif
 
-/// Where the certificate lies and what is spoken with it.
+/// The certificate files and minimum protocol version of a TLS listener.
 package struct TLSSettings: Sendable {
-    /// PEM: the server's certificate, then the intermediates.
+    /// A PEM file with the server's certificate followed by the intermediate certificates.
     package var certificateChainPath: String
-    /// PEM.
+    /// A PEM file with the private key.
     package var privateKeyPath: String
-    /// TLS 1.2, if allowed, is ECDHE with AEAD only.
+    /// The minimum TLS version. TLS 1.2, if allowed, uses only ECDHE with AEAD ciphers.
     package var minimumVersion: TLSVersion = .tlsv13
 
     package init(certificateChainPath: String, privateKeyPath: String) {
@@ -25,25 +25,25 @@ package struct TLSSettings: Sendable {
     }
 }
 
-/// From when to when clients take a certificate, in seconds since 1970.
+/// The validity period of a certificate, in seconds since 1970.
 package struct CertificateDates: Sendable, Equatable {
     package let begin: Int
     package let end: Int
 }
 
-/// Why a certificate was not taken.
+/// An error that describes why a certificate cannot be used.
 package struct TLSError: Error, Sendable, CustomStringConvertible {
     package let description: String
 }
 
-/// The certificate in use. It is checked before it replaces the one before it; connections keep
-/// what they began with.
+/// The reloadable TLS certificate of a server. A new certificate is validated before it replaces
+/// the current one, and existing connections are unaffected.
 final class TLSCertificates: Sendable {
     private let settings: TLSSettings
     private let current: Mutex<(context: NIOSSLContext, dates: CertificateDates)>
 
-    /// One that has expired serves those who trust it all the same, and whoever looks after the node: there is no
-    /// better one to keep.
+    /// Loads the certificate. An expired one is accepted at startup because there is no previous
+    /// certificate, and it still serves administrators and clients that trust it.
     init(_ settings: TLSSettings) throws {
         self.settings = settings
         current = Mutex(try Self.load(settings))
@@ -52,7 +52,7 @@ final class TLSCertificates: Sendable {
     var context: NIOSSLContext { current.withLock { $0.context } }
     var dates: CertificateDates { current.withLock { $0.dates } }
 
-    /// Reads the files again. On an error nothing changes.
+    /// Reloads the files. If this fails, the current certificate stays in use.
     func reload() throws {
         let fresh = try Self.load(settings)
         let now = time(nil)
@@ -89,7 +89,7 @@ final class TLSCertificates: Sendable {
         configuration.applicationProtocols = ["h2", "http/1.1"]
         configuration.cipherSuites = "ECDHE+AESGCM:ECDHE+CHACHA20"
         configuration.shutdownTimeout = .seconds(2)
-        // Fails when the key does not belong to the certificate.
+        // This throws if the private key does not match the certificate.
         return (try NIOSSLContext(configuration: configuration), dates)
     }
 }

@@ -2,40 +2,44 @@ import Encryption
 import MatrixModel
 package import Primitives
 
-/// What a client gets tokens for, once. It says itself for whom and for which request it was given out, so that
-/// nothing is kept before it is used (`SpendCode`).
+/// A single-use OAuth authorisation code that a client exchanges for tokens. The code contains the
+/// user and the request, so the server stores nothing until the code is redeemed (`SpendCode`).
 package struct AuthorizationCode: Sendable, Hashable {
-    /// Milliseconds. The app opens at once, and may have to be unlocked.
+    /// The lifetime in milliseconds. The app opens immediately, but the user may have to unlock it
+    /// first.
     package static let lifetime: UInt64 = 300_000
     package static let idCount = 16
     static let prefix = "wac_"
 
-    /// Names it among those of its user.
+    /// Identifies the code among the codes of the same user.
     package let id: [UInt8]
     package let expiresAt: WallTime
-    package let person: ProvenPerson
+    package let user: AuthenticatedUser
     package let clientName: String
     package let request: AuthorizationRequest
 
-    /// - Parameter id: fresh random bytes.
+    /// Creates a code that expires after `lifetime`.
+    ///
+    /// - Parameter id: `idCount` fresh random bytes.
     package init(
         id: [UInt8],
         for request: AuthorizationRequest,
         of clientName: String,
-        _ person: ProvenPerson,
+        _ user: AuthenticatedUser,
         now: WallTime
     ) {
         precondition(id.count == Self.idCount, "a code's name is as long as all others")
         self.id = id
         expiresAt = now.adding(milliseconds: Self.lifetime)
-        self.person = person
+        self.user = user
         self.clientName = clientName
         self.request = request
     }
 
-    /// Whether it was given out to whoever brings it.
+    /// Returns whether the client ID, redirect URI and PKCE verifier match the request for which
+    /// the code was issued.
     package func isFor(client: String, redirect: String, verifier: String) -> Bool {
-        // PKCE: who saw the code in the browser's history does not know this.
+        // PKCE: an attacker who finds the code in the browser history does not know the verifier.
         (43...128).contains(verifier.utf8.count)
             && Cipher.constantTimeEquals(
                 Cipher.sha256(Array(verifier.utf8)),
@@ -44,29 +48,30 @@ package struct AuthorizationCode: Sendable, Hashable {
             && redirect == request.redirect.text
     }
 
-    private init(_ note: SealedNotes.Note) throws {
-        var reader = ByteReader(note.content)
+    private init(_ payload: EncryptedTokenCodec.Payload) throws {
+        var reader = ByteReader(payload.content)
         id = Array(try reader.raw(Self.idCount))
-        expiresAt = note.endsAt
-        person = try ProvenPerson(from: &reader)
+        expiresAt = payload.expiresAt
+        user = try AuthenticatedUser(from: &reader)
         clientName = try reader.string()
         request = try AuthorizationRequest(from: &reader)
         try reader.expectEnd()
     }
 
-    package func sealed(by notes: SealedNotes, nonce: [UInt8]) -> String {
+    package func sealed(by codec: EncryptedTokenCodec, nonce: [UInt8]) -> String {
         var writer = ByteWriter(reserving: 512)
         writer.raw(id)
-        person.encode(into: &writer)
+        user.encode(into: &writer)
         writer.string(clientName)
         request.encode(into: &writer)
-        return Self.prefix + notes.seal(writer.bytes, until: expiresAt, nonce: nonce)
+        return Self.prefix + codec.seal(writer.bytes, until: expiresAt, nonce: nonce)
     }
 
-    /// Nil for what these servers did not give out, and for what is over.
-    package static func open(_ text: String, by notes: SealedNotes, now: WallTime) -> Self? {
+    /// Decrypts a code. Returns nil if this server did not issue the code or if it has expired.
+    package static func open(_ text: String, by codec: EncryptedTokenCodec, now: WallTime) -> Self?
+    {
         guard text.hasPrefix(prefix) else { return nil }
-        return notes.open(text.utf8.dropFirst(prefix.utf8.count), now: now).flatMap {
+        return codec.open(text.utf8.dropFirst(prefix.utf8.count), now: now).flatMap {
             try? Self($0)
         }
     }

@@ -2,38 +2,39 @@ package import Encryption
 import MatrixModel
 import Primitives
 
-/// What a client sends a browser to the login page with
-/// (<https://spec.matrix.org/v1.19/client-server-api/#authorisation-code-flow>), once the client and where the answer
-/// goes are known to belong together.
+/// The parameters with which a client sends a browser to the login page. The redirect URI has
+/// already been validated against the client's registration.
+///
+/// - SeeAlso: <https://spec.matrix.org/v1.19/client-server-api/#authorisation-code-flow>
 package struct AuthorizationRequest: Sendable, Hashable {
-    /// Of what the client has the browser carry for it.
+    /// The maximum combined size of `state` and `nonce`.
     private static let bytesMax = 4_096
 
-    /// Of the client's ID.
+    /// The hash of the client ID.
     package let client: Digest
     package let redirect: RedirectAddress
     package let isFragment: Bool
-    /// Goes back with the answer, as it came.
+    /// An opaque value that is returned unchanged in the authorisation response.
     package let state: String?
-    /// SHA-256 of what only the client knows (PKCE).
+    /// The PKCE code challenge: the SHA-256 hash of the client's code verifier.
     package let challenge: Digest
     package let scope: OAuthScope
-    /// Goes into the ID token, as it came.
+    /// An opaque value that is copied unchanged into the ID token.
     package let nonce: String?
 
     package init(
         _ fields: OAuthFields,
         from client: String,
         to redirect: RedirectAddress
-    ) throws(OAuthRefusal) {
+    ) throws(OAuthError) {
         guard fields["response_type"] == "code" else {
-            throw OAuthRefusal(.unsupportedResponseType, "response_type must be code")
+            throw OAuthError(.unsupportedResponseType, "response_type must be code")
         }
         guard fields["code_challenge_method"] == "S256",
             let text = fields["code_challenge"], text.utf8.count == 43,
             let challenge = Base64.decode(text, urlSafe: true)
         else {
-            throw OAuthRefusal(
+            throw OAuthError(
                 .invalidRequest,
                 "code_challenge is required, and code_challenge_method must be S256"
             )
@@ -41,14 +42,14 @@ package struct AuthorizationRequest: Sendable, Hashable {
         switch fields["response_mode"] {
         case nil, "query": isFragment = false
         case "fragment": isFragment = true
-        default: throw OAuthRefusal(.invalidRequest, "response_mode must be query or fragment")
+        default: throw OAuthError(.invalidRequest, "response_mode must be query or fragment")
         }
         state = fields["state"]
         nonce = fields["nonce"]
         guard (state ?? "").utf8.count + (nonce ?? "").utf8.count <= Self.bytesMax else {
-            throw OAuthRefusal(.invalidRequest, "state or nonce is too long")
+            throw OAuthError(.invalidRequest, "state or nonce is too long")
         }
-        scope = try OAuthScope(try fields.need("scope"))
+        scope = try OAuthScope(try fields.requiredValue("scope"))
         self.client = Digest(of: Array(client.utf8))
         self.challenge = Digest(challenge)
         self.redirect = redirect
@@ -64,7 +65,8 @@ package struct AuthorizationRequest: Sendable, Hashable {
         writer.optional(nonce)
     }
 
-    /// Throws for what this release does not know: a login that was begun during an upgrade begins anew.
+    /// Decodes a request. Throws if this release does not support the content, so a login that
+    /// started during an upgrade must be restarted.
     init(from reader: inout ByteReader) throws {
         client = Digest(try reader.raw(Digest.count))
         guard let redirect = RedirectAddress(try reader.string()) else {
@@ -78,14 +80,15 @@ package struct AuthorizationRequest: Sendable, Hashable {
         nonce = try reader.optionalString()
     }
 
-    /// Where the browser goes in the end.
-    /// - Parameter issuer: tells a client that knows several servers which of them this is (RFC 9207).
-    package func answer(
-        _ answer: [(name: String, value: String)],
+    /// Returns the URL to which the browser is redirected with the authorisation response.
+    ///
+    /// - Parameter issuer: Identifies this server to a client that uses several servers (RFC 9207).
+    package func response(
+        _ response: [(name: String, value: String)],
         from issuer: String
     ) -> String {
         PercentEncoding.add(
-            answer + (state.map { [("state", $0)] } ?? []) + [("iss", issuer)],
+            response + (state.map { [("state", $0)] } ?? []) + [("iss", issuer)],
             to: redirect.text,
             inFragment: isFragment
         )

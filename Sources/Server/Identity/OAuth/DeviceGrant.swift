@@ -2,93 +2,105 @@ package import Encryption
 package import MatrixModel
 package import Primitives
 
-/// The codes and tokens of `warbler login` (RFC 8628). Each proves itself at every node, so that nothing is kept for
-/// whoever asks for a code. Drawn in `Specs/Reference/Formats/AccessToken.md`.
+/// An issuer and verifier of the codes and tokens for `warbler login`, the device authorisation
+/// grant (RFC 8628).
+///
+/// Every node can verify them without stored state, so requesting a code uses no storage. See
+/// `Specs/Reference/Formats/AccessToken.md`.
 package struct DeviceGrant: Sendable {
-    /// Milliseconds.
+    /// The lifetime of a user code or device code, in milliseconds.
     package static let codeLifetime: UInt64 = 10 * minute
     package static let loginLifetime: UInt64 = 8 * 60 * minute
     private static let minute: UInt64 = 60_000
     private static let tokenPrefix = "wbd_"
 
     private let key: SecretKey
-    private let deviceCodes: SealedNotes
-    private let tokens: SealedNotes
+    private let deviceCodes: EncryptedTokenCodec
+    private let tokens: EncryptedTokenCodec
 
-    /// - Parameter incarnation: nothing from before a restore opens, for it may have been used up or logged out since.
+    /// Derives the keys of the grant.
+    ///
+    /// - Parameter incarnation: The cluster's timeline. Codes and tokens from before a restore are
+    ///   rejected, because they may have been used or revoked since.
     package init(key: SecretKey, incarnation: UInt64) {
         self.key = key.expanded(for: .cliLogin, number: incarnation)
-        deviceCodes = SealedNotes(key: self.key, for: .cliDeviceCode)
-        tokens = SealedNotes(key: self.key, for: .cliToken)
+        deviceCodes = EncryptedTokenCodec(key: self.key, for: .cliDeviceCode)
+        tokens = EncryptedTokenCodec(key: self.key, for: .cliToken)
     }
 
-    private func letters(_ count: Int, _ label: KeyDerivationLabel, of text: String) -> String {
+    private func macCharacters(_ count: Int, _ label: KeyDerivationLabel, of text: String) -> String
+    {
         String(Base32.encode(Cipher.hmacSHA256(key: key, label.bytes + text.utf8)).prefix(count))
     }
 
-    /// A code however it was typed. No code has a digit that looks like a letter.
-    package static func plain(_ typed: String) -> String {
+    /// Normalises a code that a user entered. Codes never contain digits that resemble letters, so
+    /// those digits are replaced with the letters.
+    package static func normalized(_ typed: String) -> String {
         guard typed.utf8.count <= 128 else { return "" }
-        let meant: [Character: Character] = ["0": "O", "1": "I", "8": "B"]
+        let substitutions: [Character: Character] = ["0": "O", "1": "I", "8": "B"]
         return String(
             typed.uppercased().filter { $0.isLetter || $0.isNumber }.map {
-                meant[$0] ?? $0
+                substitutions[$0] ?? $0
             }
         )
     }
 
     // MARK: Codes
 
-    /// One that the terminal shows, and one that it keeps to itself.
+    /// Generates a user code, which the terminal displays, and a device code, which the terminal
+    /// keeps secret.
     package func codes(
         for network: String,
         now: WallTime,
         random: (Int) -> [UInt8]
     ) -> (userCode: String, deviceCode: String) {
         var user = Base32.encode(random(5))
-        user += letters(4, .cliUserCodeNetwork, of: "\(user) \(network)")
-        user += letters(4, .cliUserCodeTime, of: "\(user) \(now.milliseconds / Self.minute)")
+        user += macCharacters(4, .cliUserCodeNetwork, of: "\(user) \(network)")
+        user += macCharacters(4, .cliUserCodeTime, of: "\(user) \(now.milliseconds / Self.minute)")
         let end = now.adding(milliseconds: Self.codeLifetime)
         return (
             user, deviceCodes.seal(Array(user.utf8), until: end, nonce: random(Cipher.nonceCount))
         )
     }
 
-    /// Whether these servers gave it out lately. The clock of the one that did may be a moment ahead.
-    package func isAlive(_ userCode: String, now: WallTime) -> Bool {
+    /// Returns whether this server issued the user code within `codeLifetime`. The clock of the
+    /// issuing node may be slightly ahead.
+    package func isValid(_ userCode: String, now: WallTime) -> Bool {
         let start = userCode.prefix(12)
         let earliest = now.subtracting(milliseconds: Self.codeLifetime).milliseconds / Self.minute
         return (earliest...now.milliseconds / Self.minute + 1).contains {
-            userCode == start + letters(4, .cliUserCodeTime, of: "\(start) \($0)")
+            userCode == start + macCharacters(4, .cliUserCodeTime, of: "\(start) \($0)")
         }
     }
 
-    package func wasAskedFor(_ userCode: String, from network: String) -> Bool {
+    package func wasRequested(_ userCode: String, from network: String) -> Bool {
         userCode.dropFirst(8).hasPrefix(
-            letters(4, .cliUserCodeNetwork, of: "\(userCode.prefix(8)) \(network)")
+            macCharacters(4, .cliUserCodeNetwork, of: "\(userCode.prefix(8)) \(network)")
         )
     }
 
-    /// Nil for one that is over.
+    /// Returns the user code that belongs to a device code, or nil if the device code is invalid or
+    /// has expired.
     package func userCode(of deviceCode: String, now: WallTime) -> String? {
         deviceCodes.open(deviceCode.utf8, now: now).map {
             String(decoding: $0.content, as: UTF8.self)
         }
     }
 
-    /// What the page shows to who approved, and the terminal has to bring: 40 bits. Whoever sent somebody a user code
-    /// does not see it.
-    package func answer(to userCode: String, by userID: UserID) -> String {
-        letters(8, .cliConfirmationCode, of: "\(userCode) \(userID)")
+    /// Returns the 40-bit confirmation code that the page shows to the approving user and that the
+    /// terminal must submit. An attacker who sent the user code to a victim cannot see it.
+    package func confirmationCode(to userCode: String, by userID: UserID) -> String {
+        macCharacters(8, .cliConfirmationCode, of: "\(userCode) \(userID)")
     }
 
     // MARK: Tokens
 
-    /// What a login rests on: it is void once any of it is otherwise.
+    /// The account state to which a token is bound. The token becomes invalid when any of these
+    /// values changes.
     package struct Holder: Sendable, Hashable {
         package let userID: UserID
         package let passwordVersion: UInt64
-        /// Of their role.
+        /// The tenure of the user's current role.
         package let tenure: UInt64
 
         package init(userID: UserID, passwordVersion: UInt64, tenure: UInt64) {
@@ -106,12 +118,13 @@ package struct DeviceGrant: Sendable {
         return Self.tokenPrefix + tokens.seal(writer.bytes, until: end, nonce: nonce)
     }
 
-    /// Nil for any other token, and for one that is over. The account says whether it was logged out.
+    /// Decrypts a token. Returns nil if it is not a valid CLI token or has expired. The caller must
+    /// check the account to find out whether the token was revoked.
     package func holder(of token: String, now: WallTime) -> Holder? {
         guard token.hasPrefix(Self.tokenPrefix),
-            let note = tokens.open(token.utf8.dropFirst(Self.tokenPrefix.utf8.count), now: now)
+            let payload = tokens.open(token.utf8.dropFirst(Self.tokenPrefix.utf8.count), now: now)
         else { return nil }
-        var reader = ByteReader(note.content)
+        var reader = ByteReader(payload.content)
         return try? Holder(
             userID: reader.string(),
             passwordVersion: reader.varint(),

@@ -2,72 +2,74 @@ package import Encryption
 package import MatrixModel
 import Primitives
 
-/// What a client said of itself when it registered. Anybody may register anything, under any name: what counts is
-/// where the answer goes.
+/// The metadata of a dynamically registered OAuth client. Registration is open and the name is not
+/// verified, so only the redirect URIs identify the client.
 package struct OAuthClient: Sendable, Hashable {
     package static let nameBytesMax = 128
     package static let addressesMax = 16
 
-    /// Empty where it has none.
+    /// The client's name, or an empty string if it has none.
     package let name: String
     package let redirects: [RedirectAddress]
 
-    /// Reads what a client wants to be registered as
-    /// (<https://spec.matrix.org/v1.19/client-server-api/#client-metadata>).
-    package init(registering wish: JSONView) throws(OAuthRefusal) {
-        func refused(_ message: String) -> OAuthRefusal {
-            OAuthRefusal(.invalidClientMetadata, message)
+    /// Parses and validates a registration request.
+    ///
+    /// - SeeAlso: <https://spec.matrix.org/v1.19/client-server-api/#client-metadata>
+    package init(registering metadata: JSONView) throws(OAuthError) {
+        func invalidMetadata(_ message: String) -> OAuthError {
+            OAuthError(.invalidClientMetadata, message)
         }
         let name: String?
         let (website, type, method): (String?, String?, String?)
         let (addresses, grants, responses): ([String]?, [String]?, [String]?)
         do throws(MatrixError) {
-            name = try wish.text("client_name")
-            website = try wish.text("client_uri")
-            type = try wish.text("application_type")
-            method = try wish.text("token_endpoint_auth_method")
-            addresses = try wish.texts("redirect_uris")
-            grants = try wish.texts("grant_types")
-            responses = try wish.texts("response_types")
+            name = try metadata.text("client_name")
+            website = try metadata.text("client_uri")
+            type = try metadata.text("application_type")
+            method = try metadata.text("token_endpoint_auth_method")
+            addresses = try metadata.texts("redirect_uris")
+            grants = try metadata.texts("grant_types")
+            responses = try metadata.texts("response_types")
         } catch {
-            throw refused(error.message)
+            throw invalidMetadata(error.message)
         }
         guard let website = website.flatMap({ RedirectAddress($0) }), case .site = website.target
-        else { throw refused("client_uri must be an HTTPS URL") }
+        else { throw invalidMetadata("client_uri must be an HTTPS URL") }
         guard ["web", "native"].contains(type ?? "web") else {
-            throw refused("application_type must be web or native")
+            throw invalidMetadata("application_type must be web or native")
         }
         guard method ?? "none" == "none" else {
-            throw refused(
+            throw invalidMetadata(
                 "token_endpoint_auth_method must be none because this server supports only public clients"
             )
         }
         guard grants?.contains("authorization_code") ?? true, responses?.contains("code") ?? true
         else {
-            throw refused(
+            throw invalidMetadata(
                 "grant_types must include authorization_code, and response_types must include code"
             )
         }
         guard let addresses, (1...Self.addressesMax).contains(addresses.count) else {
-            throw refused("redirect_uris must contain 1 to \(Self.addressesMax) URIs")
+            throw invalidMetadata("redirect_uris must contain 1 to \(Self.addressesMax) URIs")
         }
         var redirects: [RedirectAddress] = []
         for address in addresses {
             guard let redirect = RedirectAddress(address),
                 redirect.belongs(to: website.host, isNative: type == "native")
             else {
-                throw OAuthRefusal(
+                throw OAuthError(
                     .invalidRedirectURI,
                     "Each redirect URI must be an HTTPS URL on the domain of client_uri. A native client may also use a loopback address or a private-use URI scheme."
                 )
             }
             redirects.append(redirect)
         }
-        // Shown to people between quotation marks: a line, and nothing that ends them or turns the line round.
-        let shown = (name ?? "").filter { character in
+        // The name is displayed between quotation marks, so remove quotation marks, line breaks and
+        // bidirectional control characters.
+        let displayName = (name ?? "").filter { character in
             !"\"„".contains(character) && character.unicodeScalars.allSatisfy(Self.isPlain)
         }
-        self.init(name: Self.cut(shown), redirects: redirects)
+        self.init(name: Self.truncated(displayName), redirects: redirects)
     }
 
     init(name: String, redirects: [RedirectAddress]) {
@@ -84,7 +86,7 @@ package struct OAuthClient: Sendable, Hashable {
         }
     }
 
-    private static func cut(_ name: String) -> String {
+    private static func truncated(_ name: String) -> String {
         var (text, bytes) = ("", 0)
         for character in name {
             bytes += character.utf8.count
@@ -94,12 +96,12 @@ package struct OAuthClient: Sendable, Hashable {
         return text
     }
 
-    /// The address that a request names, if it is registered.
-    package func redirect(_ text: String) throws(OAuthRefusal) -> RedirectAddress {
+    /// Parses the redirect URI of a request. Throws if the URI is not registered for this client.
+    package func redirect(_ text: String) throws(OAuthError) -> RedirectAddress {
         guard let address = RedirectAddress(text),
             redirects.contains(where: { address.isSame(as: $0) })
         else {
-            throw OAuthRefusal(
+            throw OAuthError(
                 .invalidRedirectURI,
                 "The redirect URI is not registered for this client"
             )
@@ -108,8 +110,11 @@ package struct OAuthClient: Sendable, Hashable {
     }
 }
 
-/// Registrations that nobody keeps: a client's ID is what it said of itself, under a MAC. So the same client has the
-/// same ID on all its devices, at every node and after every restore, and nobody can fill a disk with them.
+/// A stateless registry of OAuth clients, in which a client ID is the client's metadata followed by
+/// a MAC.
+///
+/// A client therefore has the same ID on every device, on every node and after every restore, and
+/// registrations cannot fill the disk.
 package struct OAuthClients: Sendable {
     private static let prefix = "wbc_"
     private static let macCount = 16
@@ -129,7 +134,7 @@ package struct OAuthClients: Sendable {
         return Self.prefix + Base64.encode(writer.bytes + mac(writer.bytes), urlSafe: true)
     }
 
-    /// Nil for an ID that these servers did not give out.
+    /// Decodes a client ID. Returns nil if this server did not issue it.
     package func client(_ id: String) -> OAuthClient? {
         guard id.hasPrefix(Self.prefix),
             let bytes = Base64.decode(id.utf8.dropFirst(Self.prefix.utf8.count), urlSafe: true),

@@ -2,38 +2,40 @@ package import Encryption
 package import MatrixModel
 package import Primitives
 
-/// A login that is under way on the login page. It travels in the page's forms, sealed, so any node goes on where
-/// another one began.
+/// The state of a login in progress on the login page. The page's forms carry it in encrypted form,
+/// so any node can continue a login that another node started.
 package struct PageLogin: Sendable, Hashable {
-    /// Milliseconds that somebody may take.
+    /// The time that a user has to complete the login, in milliseconds.
     package static let lifetime: UInt64 = 30 * 60 * 1_000
 
-    /// What comes of it.
+    /// The action that follows a successful login.
     package enum Purpose: Sendable, Hashable {
-        /// A client gets in. It calls itself so.
+        /// Authorises an OAuth client. The name is supplied by the client.
         case client(name: String, AuthorizationRequest)
-        /// A client from before OAuth does (`m.login.sso`).
-        case olderClient(RedirectAddress)
-        /// Somebody looks after their own account.
+        /// Logs in a client that does not support OAuth (`m.login.sso`).
+        case legacyClient(RedirectAddress)
+        /// Opens My account.
         case account(Account)
-        /// A client that is logged in already may do what it asked for (interactive authentication).
+        /// Confirms a request from a client that is already logged in (user-interactive
+        /// authentication).
         case confirmation(Confirmation)
-        /// The `warbler` that shows this user code may give commands.
-        case desk(code: String)
+        /// Authorises the `warbler` CLI that displays this user code.
+        case cliLogin(code: String)
     }
 
-    /// Where on the account's page somebody wanted to go.
+    /// The section of My account that the user requested.
     package enum Account: UInt8, Sendable, Hashable {
         case everything = 0
         case crossSigningReset = 1
     }
 
+    /// The user-interactive authentication request that the user is asked to confirm.
     package struct Confirmation: Sendable, Hashable {
-        /// Whose client asked.
+        /// The user whose client made the request.
         package let userID: UserID
-        /// The interactive session.
+        /// Identifies the user-interactive authentication session.
         package let name: [UInt8]
-        /// The path of what is to happen.
+        /// The path of the request to confirm.
         package let action: String
         package init(userID: UserID, name: [UInt8], action: String) {
             self.userID = userID
@@ -42,19 +44,21 @@ package struct PageLogin: Sendable, Hashable {
         }
     }
 
-    /// Of the secret in the browser's cookie: nobody goes on in another browser.
+    /// The hash of the secret in the browser's cookie. It prevents the login from being continued
+    /// in another browser.
     package let browser: Digest
-    /// As `PageLanguage` has it.
+    /// The page language, in the format of `PageLanguage`.
     package let language: String
     package let purpose: Purpose
-    /// Nil until the password was right.
-    package var person: ProvenPerson? {
+    /// The authenticated user, or nil until the password has been verified.
+    package var user: AuthenticatedUser? {
         didSet {
-            // It was shown to somebody else.
-            if person?.userID != oldValue?.userID { newSecret = [] }
+            // The TOTP secret was displayed to a different user.
+            if user?.userID != oldValue?.userID { newSecret = [] }
         }
     }
-    /// Of an authenticator app that is being set up on the way: it counts once it has shown a right code.
+    /// The TOTP secret of an authenticator app that is being enrolled during the login. It takes
+    /// effect after the user enters a correct code.
     package var newSecret: [UInt8] = []
 
     package init(in browser: Digest, language: String, for purpose: Purpose) {
@@ -63,40 +67,41 @@ package struct PageLogin: Sendable, Hashable {
         self.purpose = purpose
     }
 
-    package func sealed(by notes: SealedNotes, now: WallTime, nonce: [UInt8]) -> String {
+    package func sealed(by codec: EncryptedTokenCodec, now: WallTime, nonce: [UInt8]) -> String {
         var writer = ByteWriter(reserving: 512)
         writer.raw(browser.bytes)
         writer.string(language)
         purpose.encode(into: &writer)
-        writer.bool(person != nil)
-        person?.encode(into: &writer)
+        writer.bool(user != nil)
+        user?.encode(into: &writer)
         writer.blob(newSecret)
-        return notes.seal(
+        return codec.seal(
             writer.bytes,
             until: now.adding(milliseconds: Self.lifetime),
             nonce: nonce
         )
     }
 
-    /// Nil for what these servers did not write, for what is over, and for another browser's.
+    /// Decrypts a login. Returns nil if this server did not issue it, if it has expired or if it
+    /// belongs to another browser.
     package static func open(
         _ text: String,
         in browser: Digest,
-        by notes: SealedNotes,
+        by codec: EncryptedTokenCodec,
         now: WallTime
     ) -> Self? {
-        guard let note = notes.open(text.utf8, now: now), let login = try? Self(note),
+        guard let payload = codec.open(text.utf8, now: now), let login = try? Self(payload),
             login.browser == browser
         else { return nil }
         return login
     }
 
-    private init(_ note: SealedNotes.Note) throws {
-        var reader = ByteReader(note.content)
+    private init(_ payload: EncryptedTokenCodec.Payload) throws {
+        var reader = ByteReader(payload.content)
         browser = Digest(try reader.raw(Digest.count))
         language = try reader.string()
         purpose = try Purpose(from: &reader)
-        person = try reader.bool() ? try ProvenPerson(from: &reader) : nil
+        user = try reader.bool() ? try AuthenticatedUser(from: &reader) : nil
         newSecret = Array(try reader.blob())
         try reader.expectEnd()
     }
@@ -109,18 +114,18 @@ extension PageLogin.Purpose {
             writer.u8(1)
             writer.string(name)
             request.encode(into: &writer)
-        case .olderClient(let address):
+        case .legacyClient(let address):
             writer.u8(2)
             writer.string(address.text)
-        case .account(let place):
+        case .account(let section):
             writer.u8(3)
-            writer.u8(place.rawValue)
+            writer.u8(section.rawValue)
         case .confirmation(let confirmation):
             writer.u8(4)
             writer.string(confirmation.userID)
             writer.blob(confirmation.name)
             writer.string(confirmation.action)
-        case .desk(let code):
+        case .cliLogin(let code):
             writer.u8(5)
             writer.string(code)
         }
@@ -131,10 +136,10 @@ extension PageLogin.Purpose {
         case 1:
             self = .client(name: try reader.string(), try AuthorizationRequest(from: &reader))
         case 2:
-            guard let address = RedirectAddress(olderClient: try reader.string()) else {
+            guard let address = RedirectAddress(legacyClient: try reader.string()) else {
                 throw DecodeError.invalid("invalid redirect URI")
             }
-            self = .olderClient(address)
+            self = .legacyClient(address)
         case 3: self = .account(PageLogin.Account(rawValue: try reader.u8()) ?? .everything)
         case 4:
             self = .confirmation(
@@ -144,7 +149,7 @@ extension PageLogin.Purpose {
                     action: try reader.string()
                 )
             )
-        case 5: self = .desk(code: try reader.string())
+        case 5: self = .cliLogin(code: try reader.string())
         case let other: throw DecodeError.unknownKind(UInt64(other))
         }
     }

@@ -1,33 +1,39 @@
-/// Where a browser takes the answer to a login: to a website, an app on this device, or a program that listens on it
-/// (RFC 8252 §7, <https://spec.matrix.org/v1.19/client-server-api/#redirect-uri-validation>). Whoever gets the
-/// answer is in, so this address is all that a client proves.
+/// A validated redirect URI, which leads to a website, an app on the user's device or a program
+/// that listens on the loopback interface.
+///
+/// The recipient of the authorisation response gains access to the account, so this URI is the only
+/// proof of a client's identity.
+///
+/// - SeeAlso: RFC 8252 §7 and
+///   <https://spec.matrix.org/v1.19/client-server-api/#redirect-uri-validation>
 package struct RedirectAddress: Sendable, Hashable {
     package static let bytesMax = 1_024
 
-    /// Whom it leads to.
+    /// The kind of recipient to which the URI leads.
     package enum Target: Sendable, Hashable {
-        /// Host, with the port if there is one.
+        /// A website, identified by its host and optional port.
         case site(String)
-        /// By the loopback address.
-        case program
-        /// By a scheme of its own.
+        /// A program that listens on the loopback interface.
+        case loopback
+        /// An app with a private-use URI scheme.
         case app(String)
     }
 
     package let text: String
     package let target: Target
-    /// Without a port; empty where it leads to an app.
+    /// The host without the port, or an empty string for an app.
     let host: String
     private let textWithoutPort: String
 
-    /// Nil for what no answer may be sent to.
+    /// Returns nil if `text` is not an allowed redirect URI.
     package init?(_ text: String) { self.init(text, anyApp: false) }
 
-    /// Where a client from before OAuth wants its answer: it registered nothing, and its scheme need not have a dot.
-    package init?(olderClient text: String) { self.init(text, anyApp: true) }
+    /// Parses the redirect URI of a client that does not support OAuth. Such a client is not
+    /// registered, and its scheme need not contain a dot.
+    package init?(legacyClient text: String) { self.init(text, anyApp: true) }
 
-    /// What browsers do something else with than to open an app.
-    private static let schemesOfBrowsers: Set = [
+    /// Schemes that browsers handle specially instead of opening an app.
+    private static let browserSchemes: Set = [
         "about", "blob", "chrome", "data", "file", "filesystem", "ftp", "http", "javascript",
         "mailto", "resource", "vbscript", "view-source", "ws", "wss",
     ]
@@ -43,8 +49,8 @@ package struct RedirectAddress: Sendable, Hashable {
         let rest = text[text.index(after: colon)...]
         self.text = text
         guard rest.hasPrefix("//") else {
-            // `javascript:` and its like have no dot.
-            guard scheme.contains(".") || anyApp && !Self.schemesOfBrowsers.contains(scheme) else {
+            // Requiring a dot excludes `javascript:` and similar schemes.
+            guard scheme.contains(".") || anyApp && !Self.browserSchemes.contains(scheme) else {
                 return nil
             }
             target = .app(scheme)
@@ -52,7 +58,7 @@ package struct RedirectAddress: Sendable, Hashable {
             textWithoutPort = text
             return
         }
-        if anyApp, scheme != "https", !Self.schemesOfBrowsers.contains(scheme) {
+        if anyApp, scheme != "https", !Self.browserSchemes.contains(scheme) {
             target = .app(scheme)
             host = ""
             textWithoutPort = text
@@ -63,14 +69,15 @@ package struct RedirectAddress: Sendable, Hashable {
         let end = text.index(rest.startIndex, offsetBy: 2 + authority.count)
         switch scheme {
         case "https": target = .site(host + port)
-        case "http" where ["localhost", "127.0.0.1", "[::1]"].contains(host): target = .program
+        case "http" where ["localhost", "127.0.0.1", "[::1]"].contains(host): target = .loopback
         default: return nil
         }
         self.host = host
         textWithoutPort = "\(scheme)://\(host)\(text[end...])"
     }
 
-    /// What may stand in an address, but for `#`: the answer may go there. Browsers read a backslash as a slash.
+    /// Returns whether a redirect URI may contain `byte`. `#` is excluded because the response may
+    /// be sent in the fragment, and a backslash because browsers treat it as a slash.
     private static func isPlain(_ byte: UInt8) -> Bool {
         switch byte {
         case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
@@ -80,7 +87,8 @@ package struct RedirectAddress: Sendable, Hashable {
         }
     }
 
-    /// Host and port with its colon. Nobody's name or password stands before them.
+    /// Splits an authority into the host and the port, including its colon. Returns nil if the
+    /// authority is invalid or contains user information.
     private static func parts(of authority: String) -> (host: String, port: String)? {
         let colon =
             authority.hasPrefix("[")
@@ -96,11 +104,11 @@ package struct RedirectAddress: Sendable, Hashable {
         return (String(host), String(port))
     }
 
-    /// Whether a client may register it that names this website as its own.
+    /// Returns whether a client whose `client_uri` has the host `website` may register this URI.
     package func belongs(to website: String, isNative: Bool) -> Bool {
         switch target {
         case .site: return host == website || host.hasSuffix("." + website)
-        case .program: return isNative
+        case .loopback: return isNative
         case .app(let scheme):
             let name = website.split(separator: ".").reversed().joined(separator: ".")
             return isNative && name.contains(".")
@@ -108,20 +116,22 @@ package struct RedirectAddress: Sendable, Hashable {
         }
     }
 
-    /// Whether it is the one that was registered. A program takes whichever port is free.
+    /// Returns whether this URI matches a registered URI. Loopback ports are ignored, because a
+    /// program listens on whichever port is free.
     package func isSame(as registered: RedirectAddress) -> Bool {
         text == registered.text
-            || target == .program && registered.target == .program
+            || target == .loopback && registered.target == .loopback
                 && textWithoutPort == registered.textWithoutPort
     }
 
-    /// What a page's forms may lead to by a redirect (`form-action` of its policy). No form leads to a website.
-    package var source: String {
+    /// The Content Security Policy `form-action` source that allows a form to redirect to this URI.
+    /// It is empty for websites, because no form redirects to one.
+    package var formActionSource: String {
         switch target {
         case .site: ""
-        // There is no way to write IPv6 there.
-        case .program where host.hasPrefix("["): "http:"
-        case .program:
+        // Content Security Policy has no syntax for IPv6 addresses.
+        case .loopback where host.hasPrefix("["): "http:"
+        case .loopback:
             "http://" + text.dropFirst(7).prefix { $0 != "/" && $0 != "?" }.lowercased()
         case .app(let scheme): scheme + ":"
         }

@@ -1,31 +1,34 @@
 import Encryption
 import MatrixModel
 
-/// What the browser says of an answer: where it was given, and to which question
-/// (<https://www.w3.org/TR/webauthn-3/#dictionary-client-data>).
+/// The WebAuthn client data, in which the browser reports the origin and the challenge of a
+/// response.
+///
+/// - SeeAlso: <https://www.w3.org/TR/webauthn-3/#dictionary-client-data>
 struct PasskeyClientData: Sendable {
     static let bytesMax = 4_096
 
-    /// What the passkey signs of it.
+    /// The SHA-256 hash of the client data, which the passkey signs.
     let hash: [UInt8]
-    let question: String
+    let challenge: String
 
-    /// Browsers add members now and then, and say so: others are passed over.
+    /// Parses and validates the client data. Unknown members are ignored, because browsers may add
+    /// members.
     init(
         _ bytes: [UInt8],
-        for purpose: PasskeyQuestion.Purpose,
-        at site: PasskeySite
-    ) throws(PasskeyRefusal) {
+        for purpose: WebAuthnChallenge.Purpose,
+        at relyingParty: RelyingParty
+    ) throws(PasskeyError) {
         let limits = JSONLimits(bytes: Self.bytesMax, depth: 4, values: 64)
         guard let data = try? JSONValue(parsing: bytes, limits: limits),
-            let question = data["challenge"]?.string
+            let challenge = data["challenge"]?.string
         else { throw .malformed }
-        let type = purpose == .add ? "webauthn.create" : "webauthn.get"
-        guard data["type"] == .string(type) else { throw .otherPurpose }
-        guard data["origin"] == .string(site.origin), data["topOrigin"] == nil,
+        let type = purpose == .register ? "webauthn.create" : "webauthn.get"
+        guard data["type"] == .string(type) else { throw .wrongPurpose }
+        guard data["origin"] == .string(relyingParty.origin), data["topOrigin"] == nil,
             data["crossOrigin"] == nil || data["crossOrigin"] == false
-        else { throw .otherSite }
-        self.question = question
+        else { throw .wrongOrigin }
+        self.challenge = challenge
         hash = Cipher.sha256(bytes)
     }
 }

@@ -1,9 +1,9 @@
 import CFido
 import Primitives
 
-/// A passkey's public key, of a kind that is asked for.
+/// The public key of a passkey, for one of the supported algorithms.
 struct PasskeyKey: Sendable, Hashable {
-    /// By COSE's numbers, those first that are liked best.
+    /// The COSE algorithm identifiers, in order of preference.
     enum Kind: Int64, CaseIterable {
         case es256 = -7
         case edDSA = -8
@@ -11,11 +11,13 @@ struct PasskeyKey: Sendable, Hashable {
     }
 
     let kind: Kind
-    /// As `CFido.h` wants them.
+    /// The key in the format that `CFido.h` requires.
     let bytes: [UInt8]
 
-    /// - Parameter cose: as authenticators write it (RFC 9053 §7, RFC 8230 §4).
-    init(cose: ArraySlice<UInt8>) throws(PasskeyRefusal) {
+    /// Parses a public key.
+    ///
+    /// - Parameter cose: The key in COSE format (RFC 9053 §7, RFC 8230 §4).
+    init(cose: ArraySlice<UInt8>) throws(PasskeyError) {
         var numbers: [Int64: Int64] = [:]
         var strings: [Int64: ArraySlice<UInt8>] = [:]
         var reader = ByteReader(cose)
@@ -33,7 +35,7 @@ struct PasskeyKey: Sendable, Hashable {
             }
             try reader.expectEnd()
         } catch { throw .malformed }
-        // Its type, and the curve where it has one, say the same as its kind.
+        // The key type and the curve, if any, must match the algorithm.
         let (type, curve) = (numbers[1], numbers[-1])
         let parts: [(ArraySlice<UInt8>?, count: Int)]
         switch numbers[3].flatMap(Kind.init) {
@@ -46,25 +48,27 @@ struct PasskeyKey: Sendable, Hashable {
         case .rs256? where type == 3:
             kind = .rs256
             parts = [(strings[-1], 256), (strings[-2], 3)]
-        default: throw .unknownKey
+        default: throw .unsupportedKey
         }
-        guard parts.allSatisfy({ $0.0?.count == $0.count }) else { throw .unknownKey }
+        guard parts.allSatisfy({ $0.0?.count == $0.count }) else { throw .unsupportedKey }
         let bytes = parts.flatMap { $0.0 ?? [] }
-        guard WFIDO_is_key(Int32(kind.rawValue), bytes, bytes.count) == 1 else { throw .unknownKey }
+        guard WFIDO_is_key(Int32(kind.rawValue), bytes, bytes.count) == 1 else {
+            throw .unsupportedKey
+        }
         self.bytes = bytes
     }
 
-    func signed(
+    func verifies(
         _ data: [UInt8],
         clientDataHash: [UInt8],
-        for site: PasskeySite,
+        for relyingParty: RelyingParty,
         as signature: [UInt8]
     ) -> Bool {
         WFIDO_signed(
             Int32(kind.rawValue),
             bytes,
             bytes.count,
-            site.host,
+            relyingParty.host,
             data,
             data.count,
             clientDataHash,
@@ -76,7 +80,8 @@ struct PasskeyKey: Sendable, Hashable {
 
 // MARK: CBOR
 
-/// As much of CBOR (RFC 8949) as authenticators write: every length stands before what it counts.
+/// A reader for the subset of CBOR (RFC 8949) that authenticators produce, in which all lengths are
+/// definite.
 extension ByteReader {
     private enum Major: UInt8 {
         case positive, negative, bytes, text, list, map, tag, simple
@@ -97,13 +102,13 @@ extension ByteReader {
         return (major, value)
     }
 
-    /// Whether bytes come next.
+    /// Whether the next item is a byte string.
     var isAtCBORString: Bool {
         var ahead = self
         return (try? ahead.cborHead().major) == .bytes
     }
 
-    /// How many pairs follow.
+    /// Reads a map header and returns the number of key-value pairs.
     mutating func cborMap(limit: Int) throws(DecodeError) -> Int {
         let (major, count) = try cborHead()
         guard major == .map, count <= UInt64(limit) else {
@@ -128,8 +133,9 @@ extension ByteReader {
         return try raw(Int(count))
     }
 
-    /// Passes over whatever comes next.
-    /// - Parameter depth: how many lists and maps may stand in one another.
+    /// Skips the next item.
+    ///
+    /// - Parameter depth: The maximum nesting depth of arrays and maps.
     mutating func skipCBOR(depth: Int = 4) throws(DecodeError) {
         let (major, value) = try cborHead()
         switch major {
@@ -140,7 +146,7 @@ extension ByteReader {
             }
             _ = try raw(Int(value))
         case .list, .map:
-            // Each item takes a byte at least.
+            // Each item occupies at least one byte.
             guard depth > 0, value <= UInt64(remaining) else {
                 throw .invalid("CBOR value is too large or nested too deeply")
             }

@@ -2,12 +2,15 @@ package import Encryption
 package import MatrixModel
 package import Primitives
 
-/// Passkeys and security keys as a second factor (<https://www.w3.org/TR/webauthn-3/>), without attestation: whoever
-/// knows the password may bring what they like. Nothing is kept here; the account knows its passkeys, and which
-/// questions were answered.
+/// The WebAuthn ceremonies for passkeys and security keys, which are used as a second factor.
+///
+/// Attestation is not requested, so a user who knows the password may register any authenticator.
+/// This type is stateless: the account stores its passkeys and the challenges that were used.
+///
+/// - SeeAlso: <https://www.w3.org/TR/webauthn-3/>
 package struct Passkeys: Sendable {
-    /// One that an account has.
-    package struct Known: Sendable, Hashable {
+    /// A passkey that is registered for an account.
+    package struct RegisteredPasskey: Sendable, Hashable {
         package let id: [UInt8]
         package let publicKey: [UInt8]
         package let signCount: UInt32
@@ -18,56 +21,60 @@ package struct Passkeys: Sendable {
         }
     }
 
-    /// A right answer. It counts once the account has recorded the question's name: nobody can give it again.
-    package struct Proof: Sendable, Hashable {
+    /// A verified assertion. It takes effect only after the account has recorded the challenge's
+    /// ID, which prevents replay.
+    package struct Assertion: Sendable, Hashable {
         package let id: [UInt8]
         package let signCount: UInt32
-        package let question: [UInt8]
-        package let questionEndsAt: WallTime
+        package let challenge: [UInt8]
+        package let challengeExpiresAt: WallTime
     }
 
-    private static let questionNameCount = 16
+    private static let challengeIDCount = 16
     private static let signatureBytesMax = 512
 
-    private let questions: SealedNotes
+    private let challenges: EncryptedTokenCodec
     private let handles: SecretKey
 
     package init(key: SecretKey) {
-        questions = SealedNotes(key: key, for: .passkeyChallenge)
+        challenges = EncryptedTokenCodec(key: key, for: .passkeyChallenge)
         handles = key.expanded(for: .passkeyUserHandle)
     }
 
-    // MARK: Questions
+    // MARK: Challenges
 
-    /// What a browser makes a new passkey by (`PublicKeyCredentialCreationOptionsJSON`).
-    /// - Parameters:
-    ///   - known: are not made again.
-    ///   - nonce: 12 fresh random bytes.
-    package func wishToAdd(
+    /// Returns the `PublicKeyCredentialCreationOptionsJSON` with which a browser creates a passkey.
+    ///
+    /// - Parameter credentials: The account's existing passkeys, which must not be registered
+    ///   again.
+    /// - Parameter nonce: 12 fresh random bytes.
+    package func creationOptions(
         for holder: PasskeyHolder,
-        at site: PasskeySite,
-        besides known: [Known],
+        at relyingParty: RelyingParty,
+        excluding credentials: [RegisteredPasskey],
         now: WallTime,
         nonce: [UInt8]
     ) -> JSONValue {
-        let question = PasskeyQuestion(purpose: .add, holder: holder)
-        // Says nothing of the person, and is the same again: a device has one passkey for each.
+        let challenge = WebAuthnChallenge(purpose: .register, holder: holder)
+        // The user handle reveals nothing about the user. It is stable, so a device holds one
+        // passkey per user.
         let handle = Cipher.hmacSHA256(key: handles, Array(holder.userID.utf8))
         return [
-            "rp": ["id": .string(site.host), "name": .string(site.host)],
+            "rp": ["id": .string(relyingParty.host), "name": .string(relyingParty.host)],
             "user": [
                 "id": .string(Base64.encode(handle, urlSafe: true)),
                 "name": .string(holder.userID.raw), "displayName": .string(holder.userID.raw),
             ],
-            "challenge": .string(question.sealed(by: questions, now: now, nonce: nonce)),
+            "challenge": .string(challenge.sealed(by: challenges, now: now, nonce: nonce)),
             "pubKeyCredParams": .array(
                 PasskeyKey.Kind.allCases.map {
                     ["type": "public-key", "alg": .integer($0.rawValue)]
                 }
             ),
-            "timeout": .integer(Int64(PasskeyQuestion.lifetime)),
-            "excludeCredentials": Self.list(known),
-            // The account's name was given with the password, and security keys remember few.
+            "timeout": .integer(Int64(WebAuthnChallenge.lifetime)),
+            "excludeCredentials": Self.list(credentials),
+            // The user name was entered with the password, and security keys can store only a few
+            // resident keys.
             "authenticatorSelection": [
                 "residentKey": "discouraged", "requireResidentKey": false,
                 "userVerification": "preferred",
@@ -76,101 +83,111 @@ package struct Passkeys: Sendable {
         ]
     }
 
-    /// What a browser asks one of an account's passkeys by (`PublicKeyCredentialRequestOptionsJSON`).
-    package func wishToProve(
+    /// Returns the `PublicKeyCredentialRequestOptionsJSON` with which a browser requests an
+    /// assertion from one of the account's passkeys.
+    package func requestOptions(
         for holder: PasskeyHolder,
-        at site: PasskeySite,
-        by known: [Known],
+        at relyingParty: RelyingParty,
+        by credentials: [RegisteredPasskey],
         now: WallTime,
         nonce: [UInt8]
     ) -> JSONValue {
-        let question = PasskeyQuestion(purpose: .prove, holder: holder)
+        let challenge = WebAuthnChallenge(purpose: .authenticate, holder: holder)
         return [
-            "rpId": .string(site.host),
-            "challenge": .string(question.sealed(by: questions, now: now, nonce: nonce)),
-            "timeout": .integer(Int64(PasskeyQuestion.lifetime)),
-            "allowCredentials": Self.list(known), "userVerification": "preferred",
+            "rpId": .string(relyingParty.host),
+            "challenge": .string(challenge.sealed(by: challenges, now: now, nonce: nonce)),
+            "timeout": .integer(Int64(WebAuthnChallenge.lifetime)),
+            "allowCredentials": Self.list(credentials), "userVerification": "preferred",
         ]
     }
 
-    private static func list(_ known: [Known]) -> JSONValue {
+    private static func list(_ credentials: [RegisteredPasskey]) -> JSONValue {
         .array(
-            known.map {
+            credentials.map {
                 ["type": "public-key", "id": .string(Base64.encode($0.id, urlSafe: true))]
             }
         )
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
-    /// The passkey that was made (<https://www.w3.org/TR/webauthn-3/#sctn-registering-a-new-credential>).
-    /// - Parameter answer: client data and authenticator data, each in base64, with a dot between them.
-    package func added(
-        _ answer: String,
+    /// Verifies a registration response and returns the new passkey.
+    ///
+    /// - Parameter response: The client data and authenticator data, each in base64url, separated
+    ///   by a dot.
+    /// - SeeAlso: <https://www.w3.org/TR/webauthn-3/#sctn-registering-a-new-credential>
+    package func verifyRegistration(
+        _ response: String,
         by holder: PasskeyHolder,
-        at site: PasskeySite,
+        at relyingParty: RelyingParty,
         now: WallTime
-    ) throws(PasskeyRefusal) -> Known {
-        let parts = try Self.parts(of: answer, count: 2)
-        let client = try PasskeyClientData(parts[0], for: .add, at: site)
-        _ = try end(of: client.question, for: .add, holder, now: now)
-        let data = try AuthenticatorData(parts[1], for: site)
-        guard let made = data.passkey else { throw .malformed }
-        _ = try PasskeyKey(cose: made.key[...])
-        return Known(id: made.id, publicKey: made.key, signCount: data.signCount)
+    ) throws(PasskeyError) -> RegisteredPasskey {
+        let parts = try Self.parts(of: response, count: 2)
+        let client = try PasskeyClientData(parts[0], for: .register, at: relyingParty)
+        _ = try end(of: client.challenge, for: .register, holder, now: now)
+        let data = try AuthenticatorData(parts[1], for: relyingParty)
+        guard let created = data.passkey else { throw .malformed }
+        _ = try PasskeyKey(cose: created.key[...])
+        return RegisteredPasskey(id: created.id, publicKey: created.key, signCount: data.signCount)
     }
 
-    /// Who shows that they have one of the account's passkeys
-    /// (<https://www.w3.org/TR/webauthn-3/#sctn-verifying-assertion>).
-    /// - Parameter answer: the passkey's ID, client data, authenticator data and signature, each in base64, with dots
-    ///   between them.
-    package func proved(
-        _ answer: String,
+    /// Verifies that the user holds one of the account's passkeys.
+    ///
+    /// - Parameter response: The credential ID, client data, authenticator data and signature, each
+    ///   in base64url, separated by dots.
+    /// - SeeAlso: <https://www.w3.org/TR/webauthn-3/#sctn-verifying-assertion>
+    package func verifyAssertion(
+        _ response: String,
         by holder: PasskeyHolder,
-        at site: PasskeySite,
-        known: [Known],
+        at relyingParty: RelyingParty,
+        credentials: [RegisteredPasskey],
         now: WallTime
-    ) throws(PasskeyRefusal) -> Proof {
-        let parts = try Self.parts(of: answer, count: 4)
-        guard let passkey = known.first(where: { $0.id == parts[0] }) else { throw .unknownPasskey }
-        let client = try PasskeyClientData(parts[1], for: .prove, at: site)
-        let end = try end(of: client.question, for: .prove, holder, now: now)
-        let data = try AuthenticatorData(parts[2], for: site)
+    ) throws(PasskeyError) -> Assertion {
+        let parts = try Self.parts(of: response, count: 4)
+        guard let passkey = credentials.first(where: { $0.id == parts[0] }) else {
+            throw .unknownPasskey
+        }
+        let client = try PasskeyClientData(parts[1], for: .authenticate, at: relyingParty)
+        let end = try end(of: client.challenge, for: .authenticate, holder, now: now)
+        let data = try AuthenticatorData(parts[2], for: relyingParty)
         guard data.passkey == nil, parts[3].count <= Self.signatureBytesMax else {
             throw .malformed
         }
         let key = try PasskeyKey(cose: passkey.publicKey[...])
-        guard key.signed(parts[2], clientDataHash: client.hash, for: site, as: parts[3]) else {
+        guard key.verifies(parts[2], clientDataHash: client.hash, for: relyingParty, as: parts[3])
+        else {
             throw .wrongSignature
         }
-        // Those that do not count say 0 always.
+        // Authenticators without a signature counter always report 0.
         guard data.signCount > passkey.signCount || data.signCount == 0 && passkey.signCount == 0
-        else { throw .copied }
-        return Proof(
+        else { throw .cloned }
+        return Assertion(
             id: passkey.id,
             signCount: data.signCount,
-            question: Array(
-                Cipher.sha256(Array(client.question.utf8)).prefix(Self.questionNameCount)
+            challenge: Array(
+                Cipher.sha256(Array(client.challenge.utf8)).prefix(Self.challengeIDCount)
             ),
-            questionEndsAt: end
+            challengeExpiresAt: end
         )
     }
 
     private func end(
-        of question: String,
-        for purpose: PasskeyQuestion.Purpose,
+        of challenge: String,
+        for purpose: WebAuthnChallenge.Purpose,
         _ holder: PasskeyHolder,
         now: WallTime
-    ) throws(PasskeyRefusal) -> WallTime {
-        let asked = PasskeyQuestion(purpose: purpose, holder: holder)
-        guard let end = asked.end(of: question, by: questions, now: now) else { throw .stale }
+    ) throws(PasskeyError) -> WallTime {
+        let expected = WebAuthnChallenge(purpose: purpose, holder: holder)
+        guard let end = expected.expiry(of: challenge, by: challenges, now: now) else {
+            throw .stale
+        }
         return end
     }
 
-    private static func parts(of answer: String, count: Int) throws(PasskeyRefusal) -> [[UInt8]] {
+    private static func parts(of response: String, count: Int) throws(PasskeyError) -> [[UInt8]] {
         let limit = PasskeyClientData.bytesMax + AuthenticatorData.bytesMax + 2_048
-        guard answer.utf8.count <= Base64.encodedCount(limit) else { throw .malformed }
-        let parts = answer.utf8.split(
+        guard response.utf8.count <= Base64.encodedCount(limit) else { throw .malformed }
+        let parts = response.utf8.split(
             separator: UInt8(ascii: "."),
             omittingEmptySubsequences: false
         )

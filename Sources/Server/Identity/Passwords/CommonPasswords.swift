@@ -2,11 +2,13 @@ import Encryption
 import MatrixModel
 import Primitives
 
-/// The 10,000 commonest passwords of 8 characters or more: whoever guesses begins with them.
+/// A blocklist of the 10,000 most common passwords of 8 or more characters, which attackers try
+/// first.
 ///
-/// Made from the frequency list of zxcvbn (<https://github.com/dropbox/zxcvbn>, © 2012-2016 Dan Wheeler and
-/// Dropbox, Inc., MIT licence), which is in the order of how many people use them. Kept of each: the first four
-/// bytes of its SHA-256. A password that is not on the list is taken for one that is once in 400,000 times.
+/// The list is derived from the frequency list of zxcvbn (<https://github.com/dropbox/zxcvbn>, ©
+/// 2012-2016 Dan Wheeler and Dropbox, Inc., MIT licence), which is ordered by popularity. Only the
+/// first four bytes of each password's SHA-256 hash are stored, so the false positive rate is about
+/// 1 in 400,000.
 package enum CommonPasswords {
     private static let digests: Set<UInt32> = {
         guard let bytes = Base64.decode(differences.filter { $0 != "\n" }.utf8) else {
@@ -22,7 +24,7 @@ package enum CommonPasswords {
         return digests
     }()
 
-    /// Whether a password is on the list, in whatever letters.
+    /// Returns whether a password is on the list, ignoring case.
     package static func contains(_ password: String) -> Bool {
         let digest = Digest(of: Array(password.lowercased().utf8)).bytes
         return digests.contains(digest.prefix(4).reduce(0) { $0 << 8 | UInt32($1) })
@@ -30,7 +32,7 @@ package enum CommonPasswords {
 
     package static var count: Int { digests.count }
 
-    /// The digests in their order, each as a varint of what it is more than the one before, in base64.
+    /// The sorted hash prefixes, delta-encoded as varints and then encoded in base64.
     private static let differences = """
         i9IRmkWoqB/7vgK7yBHQvx+E6DL13gaL1wby6STY+wSuuSyqkxfe4weA9AbkjzCjkQG6lAHjxXn1rQGL6AL92TLPhQTK/R
         u/jRPDswWFvRPm2Sa49g/wnwyeEpf8A9LUA6zFE7vRFs7uHtTCE/3xE5W5GqXnGYDdEL6SEeCQINrGDpKaEYKBCp/9Tbj+

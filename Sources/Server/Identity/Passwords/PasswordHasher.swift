@@ -4,37 +4,44 @@ import Primitives
 import Synchronization
 import Platform
 
-/// Hashes and checks passwords on a few threads of their own, in a short queue. Each hash takes tens
-/// of milliseconds and megabytes: more at once would be an attack that pays for itself. Those who log in take
-/// turns by where they come from, and stand back behind all who are logged in already.
+/// A service that hashes and verifies passwords on a few dedicated threads with a bounded queue.
+///
+/// Each hash takes tens of milliseconds and megabytes of memory, so unlimited concurrency would
+/// make a denial-of-service attack cheap. Requests are scheduled fairly by source, and run at a
+/// lower priority than the work for users who are already logged in.
 package final class PasswordHasher: Sendable {
-    /// The queue is full: try again in a moment.
+    /// The queue is full. The caller should retry later.
     package struct Overloaded: Error {}
-    /// libargon2 got no memory.
+    /// libargon2 could not allocate memory.
     package struct Failed: Error {}
 
-    package enum Verdict: Sendable, Equatable {
-        case wrong
-        /// `isStale`: hashed otherwise than passwords are today.
-        case right(isStale: Bool)
+    /// The result of verifying a password.
+    package enum VerificationResult: Sendable, Equatable {
+        case incorrect
+        /// The password is correct. `isStale` is true if the stored hash does not use the current
+        /// parameters.
+        case correct(isStale: Bool)
     }
 
     private let pool: WorkerPool
-    private let turns: TurnTaking
-    private let room: Mutex<WaitingRoom>
+    private let fairQueue: FairQueue
+    private let limiter: Mutex<AdmissionLimiter>
     private let cost: PasswordCost
     private let pepper: Pepper
-    /// Checked in place of the hash of an account that does not exist: an answer takes equally
-    /// long, whoever is asked for.
+    /// A dummy hash that is verified when an account does not exist, so that the response time does
+    /// not reveal which accounts exist.
     private let decoy: String
     private let random: @Sendable (Int) -> [UInt8]
 
     private static let niceness: Int32 = 10
 
-    /// - Parameters:
-    ///   - threads: hashes at once; fewer where that would leave no processor for others.
-    ///   - waitingMax: passwords under way, waiting or not; more are refused.
-    ///   - random: fresh random bytes.
+    /// Creates the hasher and its thread pool.
+    ///
+    /// - Parameter threads: The number of concurrent hashes. It is reduced if no processor would
+    ///   remain for other work.
+    /// - Parameter waitingMax: The maximum number of queued and running requests. Further requests
+    ///   are rejected.
+    /// - Parameter random: Returns fresh random bytes.
     package init(
         threads: Int = 2,
         waitingMax: Int = 64,
@@ -45,9 +52,9 @@ package final class PasswordHasher: Sendable {
         let threads = Self.threads(wanted: threads, processors: processorCount)
         let pool = WorkerPool(threads: threads, niceness: Self.niceness)
         self.pool = pool
-        // What was let in while the pool was stopped runs where it is.
-        turns = TurnTaking { job in if !pool.submit(job) { job() } }
-        room = Mutex(WaitingRoom(places: waitingMax))
+        // A job that was admitted while the pool was stopping runs on the current thread.
+        fairQueue = FairQueue { job in if !pool.submit(job) { job() } }
+        limiter = Mutex(AdmissionLimiter(capacity: waitingMax))
         self.cost = cost
         self.pepper = Pepper(id: 1, secret: pepper)
         self.random = random
@@ -56,31 +63,33 @@ package final class PasswordHasher: Sendable {
         decoy = Self.decoy(cost: cost, salt: salt, tag: tag)
     }
 
-    /// One processor is left for the rest of the server, if there are two.
+    /// Returns the number of threads to use, leaving one processor for the rest of the server if
+    /// there are at least two.
     package static func threads(wanted: Int, processors: Int) -> Int {
         max(1, min(wanted, processors - 1))
     }
 
-    /// The text to store for a password.
-    /// - Parameter site: where it comes from.
-    package func hash(_ password: String, from site: String) async throws -> String {
+    /// Returns the encoded hash to store for a password.
+    ///
+    /// - Parameter source: The origin of the request, used for fair scheduling.
+    package func hash(_ password: String, from source: String) async throws -> String {
         let salt = random(PasswordHash.saltCount)
-        let made = try await run(for: site) { [cost, pepper] in
+        let encoded = try await run(for: source) { [cost, pepper] in
             PasswordHash.hash(Array(password.utf8), salt: salt, cost: cost, pepper: pepper)
         }
-        guard let made else { throw Failed() }
-        return made
+        guard let encoded else { throw Failed() }
+        return encoded
     }
 
-    /// Says whether the password is right. `stored` is nil where there is no account to check it
-    /// against: takes as long, and is always wrong.
+    /// Verifies a password against a stored hash. Pass nil for `stored` if the account does not
+    /// exist: the check takes the same time and always returns `.incorrect`.
     package func check(
         _ password: String,
         against stored: String?,
-        from site: String
-    ) async throws -> Verdict {
+        from source: String
+    ) async throws -> VerificationResult {
         let text = stored ?? decoy
-        let verdict = try await run(for: site) { [cost, pepper] in
+        let result = try await run(for: source) { [cost, pepper] in
             PasswordHash.verify(
                 Array(password.utf8),
                 against: text,
@@ -88,30 +97,31 @@ package final class PasswordHasher: Sendable {
                 peppers: [pepper]
             )
         }
-        switch verdict {
-        case .right(let isStale): return stored == nil ? .wrong : .right(isStale: isStale)
-        case .wrong, .unreadable: return .wrong
+        switch result {
+        case .correct(let isStale): return stored == nil ? .incorrect : .correct(isStale: isStale)
+        case .incorrect, .unreadable: return .incorrect
         case .failed: throw Failed()
         }
     }
 
     package func stop() {
-        room.withLock { $0.close() }
+        limiter.withLock { $0.close() }
         pool.stop()
     }
 
     private func run<Value: Sendable>(
-        for site: String,
+        for source: String,
         _ body: @escaping @Sendable () -> Value
     ) async throws -> Value {
-        guard room.withLock({ $0.enter(site) }) else { throw Overloaded() }
-        defer { room.withLock { $0.leave(site) } }
+        guard limiter.withLock({ $0.enter(source) }) else { throw Overloaded() }
+        defer { limiter.withLock { $0.leave(source) } }
         return await withCheckedContinuation { continuation in
-            turns.submit(for: ByteString(site)) { continuation.resume(returning: body()) }
+            fairQueue.submit(for: ByteString(source)) { continuation.resume(returning: body()) }
         }
     }
 
-    /// A hash nobody has the password of: no need to compute one.
+    /// Builds a hash string from random bytes. No password is meant to match it, so no hash needs
+    /// to be computed.
     private static func decoy(cost: PasswordCost, salt: [UInt8], tag: [UInt8]) -> String {
         "$argon2id$v=19$m=\(cost.memoryKiB),t=\(cost.passes),p=\(cost.lanes)"
             + "$\(Base64.encode(salt))$\(Base64.encode(tag))"

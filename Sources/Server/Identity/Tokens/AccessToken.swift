@@ -2,26 +2,29 @@ package import Encryption
 import MatrixModel
 package import Primitives
 
-/// Tokens that clients hold: `wbt_<partition>_<secret>`. The partition is that of the account, in
-/// base 62, so that any node knows whom to ask; the secret is 32 random bytes in base64url. The
-/// server keeps only an HMAC of the whole text: what it stores cannot log anybody in. Those of devices that
-/// renew them say more (`RenewableTokens`).
+/// The format of the tokens that clients hold: `wbt_<partition>_<secret>`.
+///
+/// The partition is the account's partition in base 62, so any node can route the lookup. The
+/// secret is 32 random bytes in base64url. The server stores only an HMAC of the whole token, so
+/// stored data cannot be used to log in. Refreshable tokens contain additional fields (see
+/// `RefreshTokens`).
 package enum AccessToken {
+    /// The kind of a token. The raw value is the token's prefix.
     package enum Kind: String, Sendable {
-        /// Of a device: `Authorization: Bearer …`.
+        /// A device's access token, sent as `Authorization: Bearer …`.
         case access = "wbt"
-        /// For one login (`m.login.token`), two minutes long.
+        /// A single-use login token (`m.login.token`), valid for two minutes.
         case login = "wlt"
-        /// Of a device that renews it.
-        case ending = "wbe"
-        /// Gets the next two.
+        /// The access token of a device that uses refresh tokens.
+        case expiring = "wbe"
+        /// A refresh token, which is exchanged for a new pair of access and refresh tokens.
         case refresh = "wbr"
 
-        /// What stands behind the partition.
+        /// The size in bytes of the payload that follows the partition.
         var bytesCount: Int {
             switch self {
             case .access, .login: secretCount
-            case .ending, .refresh: 60
+            case .expiring, .refresh: 60
             }
         }
     }
@@ -31,7 +34,10 @@ package enum AccessToken {
         "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz".utf8
     )
 
-    /// - Parameter secret: 32 fresh random bytes, or what `RenewableTokens` makes of them.
+    /// Formats a token.
+    ///
+    /// - Parameter secret: 32 fresh random bytes, or the payload that `RefreshTokens` builds from
+    ///   them.
     package static func mint(_ kind: Kind, _ partition: PartitionID, secret: [UInt8]) -> String {
         precondition(
             secret.count == kind.bytesCount,
@@ -41,7 +47,8 @@ package enum AccessToken {
             + Base64.encode(secret, urlSafe: true)
     }
 
-    /// Which partition to ask about a token; nil where the text cannot be one of ours.
+    /// Returns the partition in which to look up a token, or nil if `text` is not a well-formed
+    /// token of this kind.
     package static func partition(of text: String, _ kind: Kind = .access) -> PartitionID? {
         var bytes = text.utf8[...]
         for byte in kind.rawValue.utf8 where bytes.popFirst() != byte { return nil }
@@ -64,12 +71,12 @@ package enum AccessToken {
         return count == Base64.encodedCount(kind.bytesCount) ? PartitionID(partition) : nil
     }
 
-    /// What stands behind the partition, of a text that has one.
+    /// Decodes the payload of a token whose format `partition(of:_:)` has already validated.
     static func secret(of text: String, _ kind: Kind) -> [UInt8]? {
         Base64.decode(text.utf8.suffix(Base64.encodedCount(kind.bytesCount)), urlSafe: true)
     }
 
-    /// What is stored of a token: HMAC-SHA-256, 32 bytes.
+    /// Returns the 32-byte HMAC-SHA-256 that is stored for a token.
     package static func mac(_ text: String, key: SecretKey) -> [UInt8] {
         Cipher.hmacSHA256(key: key, Array(text.utf8))
     }
@@ -86,7 +93,7 @@ package enum AccessToken {
 
     private static let underscore = UInt8(ascii: "_")
 
-    /// What a digit of base 62 stands for, in the order of `digits`.
+    /// Returns the value of a base-62 digit, in the order of `digits`.
     private static func digit(_ byte: UInt8) -> UInt32? {
         switch byte {
         case UInt8(ascii: "0")...UInt8(ascii: "9"): UInt32(byte - UInt8(ascii: "0"))

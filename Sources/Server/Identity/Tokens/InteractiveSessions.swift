@@ -2,11 +2,11 @@ package import Encryption
 package import MatrixModel
 package import Primitives
 
-/// Whom and what an interactive session is for.
+/// The user and action to which a user-interactive authentication session is bound.
 package struct InteractiveRequest: Sendable, Hashable {
     /// Nil if the request is unauthenticated.
     package let userID: UserID?
-    /// Method and path.
+    /// The HTTP method and path.
     package let action: String
     package init(by userID: UserID?, _ action: String) {
         self.userID = userID
@@ -25,54 +25,59 @@ package struct InteractiveRequest: Sendable, Hashable {
     }
 }
 
-/// Sessions of user-interactive authentication without a table. A session's ID is sealed, and says itself how
-/// long it holds, for which request, and what the server asked it to remember: so it holds at every node.
-/// Every flow here has one stage, so there is no progress to keep.
+/// A stateless implementation of user-interactive authentication sessions.
+///
+/// A session ID is an encrypted token that contains the expiry time, the request and any data that
+/// the server saved, so it is valid on every node. Every flow has a single stage, so there is no
+/// progress to store.
 package struct InteractiveSessions: Sendable {
-    /// Milliseconds a session lives.
+    /// The lifetime of a session, in milliseconds.
     package static let lifetime: UInt64 = 30 * 60 * 1_000
 
-    package enum Finding: Sendable, Equatable {
-        case holds(remembered: [UInt8])
-        /// It was begun for another request, or by somebody else.
-        case isOfAnother
-        /// It is none of ours, or over.
-        case isUnknown
+    /// The result of looking up a session ID for a request.
+    package enum LookupResult: Sendable, Equatable {
+        case valid(remembered: [UInt8])
+        /// The session was started for another request or by another user.
+        case mismatched
+        /// The session ID is invalid or has expired.
+        case unknown
     }
 
-    private let notes: SealedNotes
+    private let codec: EncryptedTokenCodec
     private let secrets: SecretKey
 
     package init(key: SecretKey) {
-        notes = SealedNotes(key: key, for: .interactiveAuthSession)
+        codec = EncryptedTokenCodec(key: key, for: .interactiveAuthSession)
         secrets = key.expanded(for: .interactiveAuthSecret)
     }
 
-    /// - Parameters:
-    ///   - request: method, path and person.
-    ///   - nonce: 12 fresh random bytes.
+    /// Starts a session and returns its ID.
+    ///
+    /// - Parameter request: The method, path and user to which the session is bound.
+    /// - Parameter nonce: 12 fresh random bytes.
     package func begin(
         _ request: InteractiveRequest,
-        remembering memory: [UInt8],
+        remembering savedData: [UInt8],
         now: WallTime,
         nonce: [UInt8]
     ) -> String {
-        var writer = ByteWriter(reserving: 128 + memory.count)
+        var writer = ByteWriter(reserving: 128 + savedData.count)
         request.encode(into: &writer)
-        writer.raw(memory)
-        return notes.seal(
+        writer.raw(savedData)
+        return codec.seal(
             writer.bytes,
             until: now.adding(milliseconds: Self.lifetime),
             nonce: nonce
         )
     }
 
-    package func find(_ text: String, _ request: InteractiveRequest, now: WallTime) -> Finding {
-        guard let (known, memory) = read(text, now: now) else { return .isUnknown }
-        return known == request ? .holds(remembered: memory) : .isOfAnother
+    package func find(_ text: String, _ request: InteractiveRequest, now: WallTime) -> LookupResult
+    {
+        guard let (known, savedData) = read(text, now: now) else { return .unknown }
+        return known == request ? .valid(remembered: savedData) : .mismatched
     }
 
-    /// What a session is for, on the page where its user confirms it.
+    /// Returns the request of a session, for the page on which the user confirms it.
     package func request(of text: String, now: WallTime) -> InteractiveRequest? {
         read(text, now: now)?.request
     }
@@ -81,14 +86,14 @@ package struct InteractiveSessions: Sendable {
         _ text: String,
         now: WallTime
     ) -> (request: InteractiveRequest, memory: [UInt8])? {
-        guard let note = notes.open(text.utf8, now: now) else { return nil }
-        var reader = ByteReader(note.content)
+        guard let payload = codec.open(text.utf8, now: now) else { return nil }
+        var reader = ByteReader(payload.content)
         guard let request = try? InteractiveRequest(from: &reader) else { return nil }
         return (request, Array(reader.rest()))
     }
 
-    /// 32 secret bytes that are the same whenever they are asked for: what a request needs that is random, and
-    /// the same where it is repeated, without being kept.
+    /// Derives 32 secret bytes from `name` and a session ID. A request uses them for random values
+    /// that must be the same on a retry, without storing those values.
     package func secret(_ name: String, of session: String) -> [UInt8] {
         var writer = ByteWriter(reserving: 256)
         writer.string(name)

@@ -2,10 +2,11 @@ package import MatrixModel
 package import Primitives
 import Synchronization
 
-/// When and from where each device was last heard of. In memory only: a hint for the person who
-/// looks through their devices, gone with a restart.
+/// An in-memory table of the time and address of each device's last request. It provides hints for
+/// the user's device list and is lost on restart.
 package final class LastSeen: Sendable {
-    package struct Sighting: Sendable, Hashable {
+    /// The time and source address of a device's request.
+    package struct Activity: Sendable, Hashable {
         package let time: WallTime
         package let address: String
         package init(time: WallTime, address: String) {
@@ -19,28 +20,29 @@ package final class LastSeen: Sendable {
         let device: DeviceID
     }
 
-    private let sightings = Mutex<[Device: Sighting]>([:])
+    private let activities = Mutex<[Device: Activity]>([:])
     private let devicesMax: Int
 
     package init(devicesMax: Int = 100_000) { self.devicesMax = devicesMax }
 
-    /// `address` is asked for only when it is kept: once a minute for each device.
-    package func note(
+    /// Records a request, at most once a minute per device. `address` is evaluated only if the
+    /// request is recorded.
+    package func record(
         _ session: Session,
         time: WallTime,
         address: @autoclosure () -> String
     ) {
         let device = Device(user: session.userID, device: session.deviceID)
-        sightings.withLock { sightings in
-            if let last = sightings[device], last.time.adding(milliseconds: 60_000) > time {
+        activities.withLock { activities in
+            if let last = activities[device], last.time.adding(milliseconds: 60_000) > time {
                 return
             }
-            if sightings.count >= devicesMax { sightings.removeAll() }
-            sightings[device] = Sighting(time: time, address: address())
+            if activities.count >= devicesMax { activities.removeAll() }
+            activities[device] = Activity(time: time, address: address())
         }
     }
 
-    package subscript(_ user: UserID, _ device: DeviceID) -> Sighting? {
-        sightings.withLock { $0[Device(user: user, device: device)] }
+    package subscript(_ user: UserID, _ device: DeviceID) -> Activity? {
+        activities.withLock { $0[Device(user: user, device: device)] }
     }
 }

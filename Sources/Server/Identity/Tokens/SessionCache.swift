@@ -3,15 +3,15 @@ package import MatrixModel
 package import Primitives
 import Synchronization
 
-/// Who a request comes from.
+/// The authenticated user and device of a request.
 package struct Session: Sendable, Hashable {
     package let userID: UserID
     package let deviceID: DeviceID
-    /// The user's key: what they send is sealed under it.
+    /// The ID of the user key, which encrypts the content that the user sends.
     package let keyID: UInt64
     /// The account's partition.
     package let partition: PartitionID
-    /// They stay logged in, and may do nothing.
+    /// Whether the account is locked. The device stays logged in but may perform no actions.
     package let isLocked: Bool
 
     package init(
@@ -29,11 +29,12 @@ package struct Session: Sendable, Hashable {
     }
 }
 
-/// Sessions by the MAC of their token. Bounded by two generations: when the young one is full it
-/// becomes the old one, and what was not used since its turn is forgotten.
+/// A two-generation cache of sessions, keyed by the MAC of the access token. When the young
+/// generation is full, it becomes the old one, and sessions that were not used since the previous
+/// rotation are evicted.
 ///
-/// Filling goes "listen, then look": take `generation`, read the rows, hand it back to `insert`;
-/// a device that was removed in between is then not remembered.
+/// To fill the cache, read `generation`, read the state store and then pass the generation to
+/// `insert`. This prevents caching a device that was removed in between.
 package final class SessionCache: Sendable {
     private struct Generation: Sendable {
         var sessions: [Digest: Session] = [:]
@@ -65,10 +66,13 @@ package final class SessionCache: Sendable {
     private let state = Mutex(State())
     private let sessionsMax: Int
 
-    /// - Parameter sessionsMax: sessions kept, about 200 bytes each.
+    /// Creates an empty cache.
+    ///
+    /// - Parameter sessionsMax: The maximum number of sessions, each of which takes about 200
+    ///   bytes.
     package init(sessionsMax: Int = 100_000) { self.sessionsMax = max(2, sessionsMax) }
 
-    /// Rises with every removal.
+    /// A counter that increases with every removal.
     package var generation: UInt64 { state.withLock { $0.generation } }
 
     package func session(of mac: Digest) -> Session? {
@@ -80,7 +84,7 @@ package final class SessionCache: Sendable {
         }
     }
 
-    /// Remembers a session unless something was removed since `generation` was read.
+    /// Caches a session unless a removal occurred after `generation` was read.
     package func insert(_ session: Session, for mac: Digest, generation: UInt64) {
         state.withLock { state in
             guard state.generation == generation else { return }
@@ -96,7 +100,9 @@ package final class SessionCache: Sendable {
         state.young.insert(mac, session)
     }
 
-    /// - Parameter devices: Nil for all of the user's.
+    /// Removes sessions of a user.
+    ///
+    /// - Parameter devices: The devices to remove, or nil for all of the user's devices.
     package func remove(_ user: UserID, devices: [DeviceID]?) {
         remove(user) { devices?.contains($0.deviceID) ?? true }
     }

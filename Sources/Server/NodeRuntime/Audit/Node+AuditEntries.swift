@@ -7,10 +7,10 @@ import Primitives
 import Projections
 
 extension Node {
-    /// Lines of the record, opened with the keys that are left.
-    package func shownLines(_ range: Range<UInt64>) throws -> [ShownLine] {
-        zip(range, try view().reader(.audit).auditLines(range)).map { index, leaf in
-            ShownLine(leaf, at: index) { $0.openers(by: liveKey) }
+    /// Returns audit entries, decrypted with the keys that have not been destroyed.
+    package func decryptedAuditEntries(_ range: Range<UInt64>) throws -> [DecryptedAuditEntry] {
+        zip(range, try view().reader(.audit).auditEntries(range)).map { index, leaf in
+            DecryptedAuditEntry(leaf, at: index) { $0.entryKeys(by: liveKey) }
         }
     }
 

@@ -12,28 +12,30 @@ import Primitives
 import Projections
 import Platform
 
-/// Sends the record to a syslog receiver, from the node that leads the audit partition. The record itself is the queue,
-/// so a receiver may be away for any time, and no act waits for it.
+/// A forwarder that sends the audit log to a syslog receiver from the leader of the audit
+/// partition. The audit log itself is the queue, so the receiver can be down indefinitely without
+/// delaying any action.
 ///
-/// Syslog acknowledges nothing. A line counts as delivered when its connection has outlived it by a minute; after a
-/// break all behind that goes again, and so do as many before it as may have lain unread at a receiver that hung.
+/// Syslog has no acknowledgements. An entry counts as delivered once its connection has stayed open
+/// for another minute. After a reconnection, all later entries are sent again, as are enough
+/// earlier ones to cover those that a hung receiver may not have read.
 ///
-/// `@unchecked Sendable`: what changes belongs to the timer's queue.
+/// `@unchecked Sendable`: mutable state is accessed only on the timer's queue.
 final class SyslogShipper: @unchecked Sendable {
-    private static let settleMilliseconds = UInt64(3 * TLSOutlet.patienceSeconds * 1_000)
-    private static let linesRepeated: UInt64 = 1_000
+    private static let settleMilliseconds = UInt64(3 * TLSSender.timeoutSeconds * 1_000)
+    private static let entriesResent: UInt64 = 1_000
     private static let retryMilliseconds: UInt64 = 3_000
 
     private struct Connection {
-        let outlet: TLSOutlet
+        let outlet: TLSSender
         var next: UInt64
         var delivered: UInt64
         var checkpoint: Checkpoint?
-        /// How far it had come, and when that counts.
+        /// The number of entries sent, and the time at which they count as delivered.
         var settling: (lines: UInt64, at: MonotonicTime) = (0, .zero)
     }
 
-    private let settings: TLSOutlet.Settings
+    private let settings: TLSSender.Settings
     private let node: RocksNode
     private let gateway: Gateway
     private let leads: @Sendable () -> Bool
@@ -43,9 +45,9 @@ final class SyslogShipper: @unchecked Sendable {
     private var nextTry = MonotonicTime.zero
 
     private var receiver: String { "\(settings.host):\(settings.port)" }
-    private var deliveredMemo: String { "syslog/\(receiver)" }
-    /// So that every node can say it.
-    private var troubleMemo: String { "syslog trouble/\(receiver)" }
+    private var deliveredMetadataName: String { "syslog/\(receiver)" }
+    /// The error is stored in the audit partition so that every node can report it.
+    private var errorMetadataName: String { "syslog trouble/\(receiver)" }
 
     init?(
         _ audit: Configuration.Audit,
@@ -55,7 +57,7 @@ final class SyslogShipper: @unchecked Sendable {
         _ logger: Logger
     ) {
         guard let host = audit.syslogHost else { return nil }
-        var settings = TLSOutlet.Settings(host: host, port: audit.syslogPort)
+        var settings = TLSSender.Settings(host: host, port: audit.syslogPort)
         settings.authorityFile = audit.syslogAuthorityFile
         settings.identityFile = audit.syslogIdentityFile
         self.settings = settings
@@ -71,23 +73,23 @@ final class SyslogShipper: @unchecked Sendable {
     func status() throws -> AdminValue {
         [
             "receiver": .string(receiver), "last_delivered_entry": .integer(Int64(try delivered())),
-            "error": try memo(troubleMemo).map { .string($0) } ?? .null,
+            "error": try metadata(errorMetadataName).map { .string($0) } ?? .null,
         ]
     }
 
     private func delivered() throws -> UInt64 {
-        try memo(deliveredMemo).flatMap { UInt64($0) } ?? 0
+        try metadata(deliveredMetadataName).flatMap { UInt64($0) } ?? 0
     }
 
-    private func memo(_ name: String) throws -> String? {
-        // Its files may be closed by the time that a receiver answers.
+    private func metadata(_ name: String) throws -> String? {
+        // The node's files may have been closed by the time the receiver responds.
         guard !timer.isStopped else { throw NodeError.stopped }
-        return try node.view().reader(.audit).auditMemo(name)
+        return try node.view().reader(.audit).auditMetadata(name)
     }
 
     private func set(_ name: String, _ text: String) throws {
         _ = try gateway.waiting { [gateway] in
-            try await gateway.perform(.setAuditMemo(SetAuditMemo(name, text)), in: .audit)
+            try await gateway.perform(.setAuditMetadata(SetAuditMetadata(name, text)), in: .audit)
         }
     }
 
@@ -99,20 +101,20 @@ final class SyslogShipper: @unchecked Sendable {
             var open = try known ?? connect()
             try send(on: &open)
             connection = open
-            // Who does not like this side's certificate says so only after the handshake.
-            guard known != nil, try memo(troubleMemo) != nil else { return }
-            try set(troubleMemo, "")
-            logger.record(.notice, "syslog forwarding resumed")
+            // A receiver that rejects the client certificate reports this only after the handshake.
+            guard known != nil, try metadata(errorMetadataName) != nil else { return }
+            try set(errorMetadataName, "")
+            logger.log(.notice, "syslog forwarding resumed")
         } catch {
             nextTry = MonotonicTime.now.adding(milliseconds: Self.retryMilliseconds)
-            try? complain(of: error)
+            try? reportFailure(of: error)
         }
     }
 
-    private func complain(of error: any Error) throws {
-        guard try memo(troubleMemo) == nil else { return }
-        try set(troubleMemo, "failing since \(utc(WallTime.now)): \(error)")
-        logger.record(
+    private func reportFailure(of error: any Error) throws {
+        guard try metadata(errorMetadataName) == nil else { return }
+        try set(errorMetadataName, "failing since \(utc(WallTime.now)): \(error)")
+        logger.log(
             .error,
             "syslog forwarding failed; retrying",
             [.code: "E-AUDIT-SYSLOG", .reason: LogValue("\(error)")]
@@ -120,8 +122,8 @@ final class SyslogShipper: @unchecked Sendable {
     }
 
     private func connect() throws -> Connection {
-        let (outlet, delivered) = (try TLSOutlet(settings), try delivered())
-        let first = delivered - min(delivered, Self.linesRepeated)
+        let (outlet, delivered) = (try TLSSender(settings), try delivered())
+        let first = delivered - min(delivered, Self.entriesResent)
         return Connection(outlet: outlet, next: first, delivered: delivered)
     }
 
@@ -130,18 +132,19 @@ final class SyslogShipper: @unchecked Sendable {
         let size = try node.view().reader(.audit).auditTree().size
         let checkpoint = try node.view().reader(.audit).auditCheckpoint()
         if connection.next < size {
-            // A key that has not come yet would pass for one that is gone.
+            // Without the barrier, a key that has not been replicated yet would appear to be
+            // destroyed.
             try gateway.waiting { [node] in try await node.readBarrier([.keys]) }
         }
         while connection.next < size, !timer.isStopped {
             let end = Tiles.range(around: connection.next, in: size).upperBound
-            let lines = try node.shownLines(connection.next..<end)
+            let lines = try node.decryptedAuditEntries(connection.next..<end)
             try connection.outlet.send(lines.flatMap { format.frame($0) })
             connection.next = end
             try settle(&connection)
         }
-        let news = checkpoint == connection.checkpoint ? nil : checkpoint
-        try connection.outlet.send(news.map { format.frame($0, at: WallTime.now) } ?? [])
+        let newCheckpoint = checkpoint == connection.checkpoint ? nil : checkpoint
+        try connection.outlet.send(newCheckpoint.map { format.frame($0, at: WallTime.now) } ?? [])
         connection.checkpoint = checkpoint
         try settle(&connection)
     }
@@ -150,7 +153,7 @@ final class SyslogShipper: @unchecked Sendable {
         let now = MonotonicTime.now
         guard now >= connection.settling.at else { return }
         if connection.settling.lines > connection.delivered {
-            try set(deliveredMemo, String(connection.settling.lines))
+            try set(deliveredMetadataName, String(connection.settling.lines))
             connection.delivered = connection.settling.lines
         }
         connection.settling = (connection.next, now.adding(milliseconds: Self.settleMilliseconds))

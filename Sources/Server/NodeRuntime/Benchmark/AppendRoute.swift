@@ -7,9 +7,12 @@ import MultiRaft
 import Partitions
 import Primitives
 
-/// `POST /_warbler/bench/append/{userId}`, with `--bench` only: appends the body to the log of that user's partition
-/// and answers `{"position": n}` once a majority has it on disk. So one partition's log can be measured against
-/// the logs of others, through all that a message goes through: turn, chain, encryption, disks, peers, rows.
+/// The benchmark route `POST /_warbler/bench/append/{userId}`, available only with `--bench`.
+///
+/// It appends the body to the log of the user's partition and returns `{"position": n}` once the
+/// entry is durable on a majority. This allows one partition's log to be compared with other
+/// replicated logs, over the whole path of a message: scheduler, hash chain, encryption, disks,
+/// replication and state store.
 package struct AppendRoute: Sendable {
     static let template = "/_warbler/bench/append/{userId}"
 
@@ -24,11 +27,11 @@ package struct AppendRoute: Sendable {
     private func append(_ request: HTTPRequest, _ responder: Responder) {
         let command = Command(
             id: node.mintCommandID(),
-            answerLifetime: Command.mintedLifetime,
+            resultLifetime: Command.generatedIDLifetime,
             action: .appendRecord(AppendRecord(bytes: request.body))
         )
         let partition = node.map.partition(of: request.parameters["userId"] ?? "")
-        node.bring(command, to: partition) { outcome in
+        node.submitInline(command, to: partition) { outcome in
             switch outcome {
             case .answered(_, let index):
                 let text = "{\"position\":\(index.raw)}"

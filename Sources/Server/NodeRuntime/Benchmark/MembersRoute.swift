@@ -5,11 +5,13 @@ import Homeserver
 import Keyspace
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
-/// `POST /_warbler/bench/members/{roomId}`, with `--bench` only: makes the accounts that the body names, in words, and
-/// has them join the room. Each takes the road of a client's commands; but their passwords, which nobody has, cost
-/// no hashing, so that a room of a hundred thousand is there within a minute.
+/// The benchmark route `POST /_warbler/bench/members/{roomId}`, available only with `--bench`.
+///
+/// It creates the accounts named in the body (separated by spaces) and joins them to the room,
+/// using the same commands as a client. The accounts have no usable password, so no hashing is
+/// needed and 100,000 members can join within a minute.
 package struct MembersRoute: Sendable {
     static let template = "/_warbler/bench/members/{roomId}"
 

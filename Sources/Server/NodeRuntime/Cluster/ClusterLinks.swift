@@ -16,62 +16,66 @@ package import Primitives
 import Synchronization
 import Platform
 
-/// A node's side of the cluster: the connections to the others, and who they are. Nothing listens, and no
-/// file is there, before somebody wants a second node.
+/// A node's connections to the other nodes of the cluster, and its list of those nodes.
+///
+/// A single-node server opens no cluster port and has no peers file until a second node is added.
 package final class ClusterLinks: Sendable {
     private struct State: Sendable {
         var file: PeersFile?
         var links: PeerLinks?
         var node: RocksNode?
         var blobs: BlobExchange?
-        var census: FileCensus?
-        /// Who hears how the backups go on.
-        var backups: (@Sendable (BackupTroubles, _ from: NodeID) -> Void)?
-        /// Who hears that this node's keys are destroyed.
-        var lastWordTo: NodeID?
+        var inventory: BlobInventory?
+        /// The handler for backup status reports.
+        var backups: (@Sendable (BackupErrors, _ from: NodeID) -> Void)?
+        /// The node that was sent the confirmation that this node's keys are destroyed.
+        var destructionAckRecipient: NodeID?
         /// Nodes that cannot be reached.
-        var silent: [NodeID: Silence] = [:]
-        /// What the others' settings say, as they told this node when it last reached them.
+        var unreachable: [NodeID: Outage] = [:]
+        /// The settings that each peer sent when it last connected.
         var settings: [NodeID: SharedSettings] = [:]
-        /// Nodes that somebody found elsewhere than the control plane's rows say, for as long as those say so.
+        /// Addresses that an administrator overrode. An override applies while the control
+        /// partition still lists the old address.
         var moved: [NodeID: (from: PeerAddress?, to: PeerAddress)] = [:]
-        /// When a refused caller was last named: anybody can call.
+        /// The time at which a rejected connection was last logged. Logging is rate-limited because
+        /// anyone can connect.
         var refusedAt = WallTime.zero
     }
 
-    private struct Silence {
+    private struct Outage {
         var since: WallTime
-        /// Somebody was told.
-        var isKnown = false
+        /// Whether the outage has been logged.
+        var isReported = false
     }
 
-    /// Where a node is now. Without a name, this one.
-    struct Place {
+    /// A new address for a node. A nil name means this node.
+    struct AddressChange {
         var name: String?
         var host: String
         var port: UInt16?
     }
 
-    /// A node that starts again is no news.
-    private static let silenceMilliseconds: UInt64 = 5_000
-    private static let lastWordMilliseconds: UInt64 = 30_000
+    /// The time for which a peer must be unreachable before that is logged, so that restarts are
+    /// not reported.
+    private static let outageReportMilliseconds: UInt64 = 5_000
+    private static let destructionAckMilliseconds: UInt64 = 30_000
 
-    /// A port of its own for the nodes among themselves, unless another process has it.
-    static let usualPort: UInt16 = 8_449
+    /// The port for peer connections, unless another process uses it.
+    static let defaultPort: UInt16 = 8_449
 
     package let survivors = Survivors()
-    package let record = RecordWatch()
+    package let auditMonitor = AuditDivergenceMonitor()
     private let directory: String
     private let serverName: String
     private let settings: SharedSettings
-    private let clusterRing: RingKeeper<ClusterRing>
+    private let clusterRing: KeyRingKeeper<ClusterRing>
     private let key: NodeKey
     private let logger: Logger
     private let state: Mutex<State>
-    /// What rows say of the nodes is taken over one after another.
+    /// The queue that serialises updates of the member list.
     private let queue = DispatchQueue(label: "wbl-cluster")
-    private let ownRow = OwnRow()
-    /// Writes who joins into the record, once the node serves.
+    private let addressPublisher = NodeAddressPublisher()
+    /// The gateway that records joins in the audit log. It is nil until the node serves requests.
     package let recorder = Shared<Gateway?>(nil)
 
     package init(_ files: NodeFiles, _ configuration: Configuration, _ logger: Logger) throws {
@@ -84,19 +88,20 @@ package final class ClusterLinks: Sendable {
         state = Mutex(State(file: try PeersFile.read(in: files.directory)))
     }
 
-    /// The same for as long as the node exists: no change of the root key touches it.
+    /// Derives the node identity key, which never changes, even when the root key is rotated.
     static func key(of ring: KeyRing) -> NodeKey {
         NodeKey(Cipher.derive(from: ring.current(.node).secret, for: .peerKey))
     }
 
-    /// What the node's settings say of the others.
+    /// Sets this node's ID and its peers in `settings`.
     package func fill(_ settings: inout NodeSettings) {
         guard let file = state.withLock({ $0.file }) else { return }
         settings.node = file.own
         settings.peers = file.others.map(\.peer.node)
     }
 
-    /// Connects a node that was made and has not started: others may have to hand over what it needs first.
+    /// Connects a node that has been created but not started, because it may first need data from
+    /// its peers.
     package func connect(_ node: RocksNode) throws {
         let file = state.withLock { state in
             state.node = node
@@ -105,33 +110,35 @@ package final class ClusterLinks: Sendable {
         if let file { try listen(file) }
     }
 
-    /// Has the other nodes' word about uploaded files taken by these. What they say before is lost, and said again.
-    package func use(_ blobs: BlobExchange, _ census: FileCensus) {
+    /// Installs the handlers for peer messages about uploaded files. Earlier messages are dropped,
+    /// and peers send them again.
+    package func use(_ blobs: BlobExchange, _ inventory: BlobInventory) {
         state.withLock { state in
             state.blobs = blobs
-            state.census = census
+            state.inventory = inventory
         }
     }
 
-    /// Has somebody hear how the backups go on, as the node says that ships them.
-    package func hearBackups(_ body: @escaping @Sendable (BackupTroubles, _ from: NodeID) -> Void) {
+    /// Installs the handler for status reports from the node that ships backups.
+    package func onBackupErrors(_ body: @escaping @Sendable (BackupErrors, _ from: NodeID) -> Void)
+    {
         state.withLock { $0.backups = body }
     }
 
-    /// Nil while this node is still starting.
-    var census: FileCensus? { state.withLock { $0.census } }
+    /// The blob inventory, or nil while this node is starting.
+    var inventory: BlobInventory? { state.withLock { $0.inventory } }
 
     package func stop() {
         queue.sync {
             state.withLock { $0.node = nil }
-            hangUp()
+            disconnect()
         }
     }
 
-    /// False once the node must not be asked any more.
+    /// Whether the node may still be used. False after `stop`.
     var isRunning: Bool { state.withLock { $0.node != nil } }
 
-    private func hangUp() {
+    private func disconnect() {
         let links = state.withLock { state in
             defer { state.links = nil }
             return state.links
@@ -139,44 +146,46 @@ package final class ClusterLinks: Sendable {
         if let links { try? blocking { await links.stop() } }
     }
 
-    /// Takes what leaves for other nodes, from any thread.
-    package func send(_ letters: [(to: NodeID, message: PeerMessage)]) {
+    /// Sends messages to other nodes. Safe to call from any thread.
+    package func send(_ messages: [(to: NodeID, message: PeerMessage)]) {
         guard let links = state.withLock({ $0.links }) else { return }
-        guard let last = letters.first(where: { $0.message.isLastWord }) else {
-            return links.send(letters)
+        guard let last = messages.first(where: { $0.message.isKeyDestructionConfirmation }) else {
+            return links.send(messages)
         }
-        // Whether it waits to leave: without a connection it is lost, and asked for once more.
+        // Check that the confirmation was queued. Without a connection it is dropped, and the peer
+        // requests it again.
         let before = links.counters[last.to]?[.requests]?.dropped
-        links.send(letters)
-        let isKept = before != nil && before == links.counters[last.to]?[.requests]?.dropped
-        if isKept { state.withLock { $0.lastWordTo = last.to } }
+        links.send(messages)
+        let isQueued = before != nil && before == links.counters[last.to]?[.requests]?.dropped
+        if isQueued { state.withLock { $0.destructionAckRecipient = last.to } }
     }
 
-    /// This node as the others know it; nil while it is by itself.
+    /// This node as its peers know it, or nil on a single-node server.
     package var own: NamedPeer? {
         state.withLock { state in
             state.file.flatMap { file in file.nodes.first { $0.peer.node == file.own } }
         }
     }
 
-    // MARK: Figures
+    // MARK: Statistics
 
-    /// The other nodes that belong, in order, and whether they can be reached.
+    /// The other members in ID order, and whether each is reachable.
     package var reachable: [(node: NodeID, isUp: Bool)] {
         state.withLock { state in
             guard let file = state.file else { return [] }
-            return file.others.map { ($0.peer.node, state.silent[$0.peer.node] == nil) }
+            return file.others.map { ($0.peer.node, state.unreachable[$0.peer.node] == nil) }
         }
     }
 
-    /// Settings in which another node differs from this one, in words; and nodes that did not say.
+    /// Returns descriptions of the settings in which other nodes differ from this node, and the
+    /// names of nodes that have not sent their settings.
     func compareSettings() -> (differences: [String], unheard: [String]) {
         state.withLock { state in
             var differences: [String] = []
-            var unheard: [String] = []
+            var unreported: [String] = []
             for node in state.file?.others ?? [] {
                 guard let theirs = state.settings[node.peer.node]?.values else {
-                    unheard.append(node.name)
+                    unreported.append(node.name)
                     continue
                 }
                 for (name, value) in settings.values.sorted(by: { $0.key < $1.key }) {
@@ -187,29 +196,31 @@ package final class ClusterLinks: Sendable {
                     )
                 }
             }
-            return (differences, unheard)
+            return (differences, unreported)
         }
     }
 
-    var counters: [NodeID: [PeerLane: OutboxCounters]] {
+    var counters: [NodeID: [PeerLane: SendQueueCounters]] {
         state.withLock { $0.links }?.counters ?? [:]
     }
 
-    /// Waits until another node was told that this one's keys are destroyed: it would wait for that for ever.
-    package func awaitLastWord() {
-        let end = WallTime.now.adding(milliseconds: Self.lastWordMilliseconds)
+    /// Waits until the confirmation that this node's keys are destroyed has been sent. Otherwise
+    /// the peer would wait for it indefinitely.
+    package func awaitDestructionAck() {
+        let end = WallTime.now.adding(milliseconds: Self.destructionAckMilliseconds)
         while WallTime.now < end {
-            let hearer = state.withLock { $0.lastWordTo }
-            if let hearer, counters[hearer]?[.requests]?.waitingBytes == 0 { return }
-            // Connections ring nobody here, and come within a second.
+            let recipient = state.withLock { $0.destructionAckRecipient }
+            if let recipient, counters[recipient]?[.requests]?.waitingBytes == 0 { return }
+            // Poll, because there is no notification for connections here, and they are established
+            // within a second.
             usleep(50_000)
         }
     }
 
-    // MARK: Listening
+    // MARK: =
 
-    /// Begins to listen for other nodes, and has the control plane know where; does nothing where it does
-    /// already, unless another host is given.
+    /// Starts listening for other nodes and returns the peer description to register in the control
+    /// partition. Does nothing if the node already listens at that address.
     package func open(name: String, host: String, port: UInt16?) throws -> NamedPeer {
         try queue.sync { try reopen(name: name, host: host, port: port) }
     }
@@ -219,19 +230,19 @@ package final class ClusterLinks: Sendable {
         if let own, own.peer.address?.host == host, port == nil || port == known?.port {
             return own
         }
-        // Who founded the cluster, or went on with it from a snapshot.
+        // The node that bootstrapped the cluster or restored it from a snapshot.
         let number = known?.own ?? state.withLock { $0.node }?.number ?? NodeID(1)
         let address = PeerAddress(host: host, port: port ?? known?.port ?? Self.freePort())
         let peer = Peer(number, key.peerKey, at: address)
         let this = NamedPeer(name: own?.name ?? name, peer: peer)
         let others = known?.nodes.filter { $0.peer.node != number } ?? []
-        let isApart = others.contains { other in
-            guard other.peer.standing == .member, let address = other.peer.address else {
+        let hasRemoteMembers = others.contains { other in
+            guard other.peer.membership == .member, let address = other.peer.address else {
                 return false
             }
             return !IPAddress.isLoopback(host: address.host)
         }
-        guard !IPAddress.isLoopback(host: host) || !isApart else {
+        guard !IPAddress.isLoopback(host: host) || !hasRemoteMembers else {
             throw StartFailure(
                 "E-CLUSTER-ADDRESS",
                 "\(host) is a loopback address, which the nodes on other machines cannot "
@@ -244,13 +255,13 @@ package final class ClusterLinks: Sendable {
             port: address.port,
             nodes: (others + [this]).sorted { $0.peer.node < $1.peer.node }
         )
-        hangUp()
+        disconnect()
         do {
             try listen(file)
             try file.write(in: directory)
         } catch {
-            // The others still know it as it was.
-            hangUp()
+            // The other nodes still have the previous address.
+            disconnect()
             if let known { try listen(known) }
             throw error
         }
@@ -266,20 +277,20 @@ package final class ClusterLinks: Sendable {
             receive: { [weak self] message, sender, isAlone in
                 if case .settings(let settings) = message {
                     self?.state.withLock { $0.settings[sender] = settings }
-                } else if case .recordCopies(let copies) = message,
-                    self?.survivors.take(copies, from: sender) == true
+                } else if case .repairResponse(let copies) = message,
+                    self?.survivors.receive(copies, from: sender) == true
                 {
                     return
                 } else if case .blob(let message) = message {
                     self?.state.withLock { $0.blobs }?.take(message, from: sender)
                 } else if case .filesHeld(let message) = message {
-                    self?.census?.take(message, from: sender)
-                } else if case .recordHeld(let word) = message {
-                    self?.record.hear(word, from: sender)
-                } else if case .backupTroubles(let message) = message {
+                    self?.inventory?.take(message, from: sender)
+                } else if case .auditDigest(let report) = message {
+                    self?.auditMonitor.receive(report, from: sender)
+                } else if case .backupErrors(let message) = message {
                     self?.state.withLock { $0.backups }?(message, sender)
                 } else {
-                    self?.state.withLock { $0.node }?.receive(message, isAlone: isAlone)
+                    self?.state.withLock { $0.node }?.receive(message, mayRunInline: isAlone)
                 }
             },
             admit: { [weak self] in self?.admit($0, $1, $2) },
@@ -287,8 +298,8 @@ package final class ClusterLinks: Sendable {
         )
         links.setPeers(file.nodes.map(\.peer))
         let advertised = file.nodes.first { $0.peer.node == file.own }?.peer.address
-        // Whoever calls has to prove a key that is known. Still, nodes that are all on this machine have no
-        // business with others.
+        // Peers must authenticate with a known key. Even so, a cluster on one machine listens only
+        // on loopback.
         let host = Self.listeningHost(for: advertised?.host ?? "")
         let bound: PeerAddress
         do {
@@ -306,33 +317,33 @@ package final class ClusterLinks: Sendable {
             )
         }
         state.withLock { $0.links = links }
-        // Whoever connected before that was told nothing.
+        // Peers that connected before `links` was stored have not received the settings.
         send(file.others.map { ($0.peer.node, .settings(settings)) })
-        logger.record(
+        logger.log(
             .notice,
             "listening for peer connections",
             [.address: LogValue((advertised ?? bound).description)]
         )
     }
 
-    /// Where to listen for those who call a host's address.
+    /// Returns the address to bind for an advertised host.
     static func listeningHost(for advertised: String) -> String {
         guard IPAddress.isLoopback(host: advertised) else { return PortProbe.anyAddress }
         return advertised.contains(":") ? advertised : "127.0.0.1"
     }
 
-    /// The first from the usual one on that nobody listens on.
+    /// Returns the first free port, starting at the default port.
     static func freePort() -> UInt16 {
-        (usualPort..<usualPort + 100).first { PortProbe.isFree($0) } ?? usualPort
+        (defaultPort..<defaultPort + 100).first { PortProbe.isFree($0) } ?? defaultPort
     }
 
-    // MARK: Who the nodes are
+    // MARK: Member list
 
-    /// The control plane's rows may say something new.
-    package func rosterMayHaveChanged() {
+    /// Schedules an update of the member list from the control partition.
+    package func membersMayHaveChanged() {
         queue.async { [self] in
-            do { try takeRoster() } catch {
-                logger.record(
+            do { try syncMembers() } catch {
+                logger.log(
                     .error,
                     "cannot save the cluster member list",
                     [.reason: LogValue("\(error)")]
@@ -341,53 +352,56 @@ package final class ClusterLinks: Sendable {
         }
     }
 
-    /// This node is about to destroy its keys. The next start says why there are none.
+    /// Records that this node is removed and is about to destroy its keys, so that the next start
+    /// can explain why they are missing.
     package func noteRemoval() throws {
         try queue.sync {
             guard var file = state.withLock({ $0.file }) else { return }
-            for place in file.nodes.indices where file.nodes[place].peer.node == file.own {
-                file.nodes[place].peer.standing = .removed
+            for item in file.nodes.indices where file.nodes[item].peer.node == file.own {
+                file.nodes[item].peer.membership = .removed
             }
             try file.write(in: directory)
             state.withLock { [file] in $0.file = file }
         }
     }
 
-    private func takeRoster() throws {
+    private func syncMembers() throws {
         let (node, file) = state.withLock { ($0.node, $0.file) }
         guard let node, var file, !file.isRemoved else { return }
-        var nodes = try Self.roster(of: node)
-        // Rows of a newcomer that has not caught up know less than the file.
+        var nodes = try Self.registeredPeers(of: node)
+        // On a joining node that has not caught up, the state store is older than the file.
         guard let own = nodes.firstIndex(where: { $0.peer.node == file.own }) else { return }
         if let here = self.own?.peer.address, here != nodes[own].peer.address {
             nodes[own].peer.address = here
-            ownRow.tell(here, of: file.own, node, for: self)
+            addressPublisher.publish(here, of: file.own, node, for: self)
         }
-        for place in nodes.indices {
-            let moved = state.withLock { $0.moved[nodes[place].peer.node] }
-            guard let moved, moved.from == nodes[place].peer.address else { continue }
-            nodes[place].peer.address = moved.to
+        for item in nodes.indices {
+            let moved = state.withLock { $0.moved[nodes[item].peer.node] }
+            guard let moved, moved.from == nodes[item].peer.address else { continue }
+            nodes[item].peer.address = moved.to
         }
         guard nodes != file.nodes else { return }
-        // Before the file: whoever was removed is cut off also where the disk is full.
+        // Update the links before the file, so that a removed node is disconnected even if the disk
+        // is full.
         state.withLock { $0.links }?.setPeers(nodes.map(\.peer))
         file.nodes = nodes
         try file.write(in: directory)
         state.withLock { $0.file = file }
     }
 
-    // MARK: Other addresses than before
+    // MARK: Address changes
 
-    /// Machines have other addresses now. The others of a cluster find this node by its greeting, once it reaches
-    /// one of them; its row follows when there is a quorum.
-    func move(_ places: [Place]) throws {
+    /// Applies changed machine addresses. Other nodes learn this node's address from its handshake
+    /// once it reaches one of them. Its row in the control partition is updated when there is a
+    /// quorum.
+    func move(_ changes: [AddressChange]) throws {
         try queue.sync {
-            for place in places { try move(place) }
+            for item in changes { try move(item) }
         }
-        rosterMayHaveChanged()
+        membersMayHaveChanged()
     }
 
-    private func move(_ place: Place) throws {
+    private func move(_ item: AddressChange) throws {
         guard var file = state.withLock({ $0.file }), let own else {
             throw StartFailure(
                 "E-CLUSTER-ADDRESS",
@@ -396,76 +410,77 @@ package final class ClusterLinks: Sendable {
                 exitStatus: 64
             )
         }
-        let names = file.nodes.filter { $0.peer.standing == .member }.map {
+        let names = file.nodes.filter { $0.peer.membership == .member }.map {
             (id: $0.peer.node, name: $0.name)
         }
-        let found = place.name.map { NodeName.find($0, among: names) } ?? file.own
+        let found = item.name.map { NodeName.find($0, among: names) } ?? file.own
         guard let id = found, let index = file.nodes.firstIndex(where: { $0.peer.node == id })
         else {
             throw StartFailure(
                 "E-CLUSTER-ADDRESS",
-                "The cluster has no node named \(place.name ?? ""). Its nodes are: "
+                "The cluster has no node named \(item.name ?? ""). Its nodes are: "
                     + names.map(\.name).joined(separator: ", "),
                 exitStatus: 64
             )
         }
         guard id != file.own else {
-            _ = try reopen(name: own.name, host: place.host, port: place.port)
+            _ = try reopen(name: own.name, host: item.host, port: item.port)
             return
         }
         let known = file.nodes[index].peer.address
-        let port = place.port ?? known?.port ?? Self.usualPort
-        let address = PeerAddress(host: place.host, port: port)
+        let port = item.port ?? known?.port ?? Self.defaultPort
+        let address = PeerAddress(host: item.host, port: port)
         file.nodes[index].peer.address = address
         try file.write(in: directory)
-        let rows = state.withLock { $0.node }.flatMap { try? Self.roster(of: $0) }
-        let told = rows?.first { $0.peer.node == id }?.peer.address
+        let rows = state.withLock { $0.node }.flatMap { try? Self.registeredPeers(of: $0) }
+        let registered = rows?.first { $0.peer.node == id }?.peer.address
         state.withLock { [file] state in
             state.file = file
-            state.moved[id] = (told ?? known, address)
+            state.moved[id] = (registered ?? known, address)
         }
         state.withLock { $0.links }?.setPeers(file.nodes.map(\.peer))
     }
 
-    /// All nodes that the control plane's rows name with a key, in order.
-    private static func roster(of node: RocksNode) throws -> [NamedPeer] {
+    /// Returns all nodes that have a key in the control partition, in ID order.
+    private static func registeredPeers(of node: RocksNode) throws -> [NamedPeer] {
         try node.view().reader(.control).nodes().compactMap { id, row in
-            guard row.standing != .erased, let key = PeerKey(row.description.key) else {
+            guard row.state != .erased, let key = PeerKey(row.description.key) else {
                 return nil
             }
             let peer = Peer(
                 id,
                 key,
                 at: PeerAddress(row.description.address),
-                row.standing.isGone ? .removed : .member
+                row.state.isRemoved ? .removed : .member
             )
             return NamedPeer(name: row.description.name, peer: peer)
         }
     }
 
-    // MARK: Newcomers
+    // MARK: Joining nodes
 
-    /// Called on an event loop.
+    /// Handles a join request. Called on an event loop.
     private func admit(
         _ request: JoinRequest,
         _ machine: PeerKey,
         _ reply: @escaping @Sendable (JoinReply) -> Void
     ) {
         guard let node = state.withLock({ $0.node }) else {
-            return reply(.notYet("the node is still starting"))
+            return reply(.retryLater("the node is still starting"))
         }
         let (token, address) = (Cipher.sha256(request.secret), request.address)
         queue.async { [self] in
             let tokens = try? node.view().reader(.control).joinTokens()
-            // Whoever has no token must not have this node call anybody; it is turned away below.
+            // A caller without a valid token must not cause an outbound connection. The admission
+            // command rejects it.
             guard tokens?.contains(where: { $0.token.hash == token }) == true else {
                 return admit(token, machine, at: address, node, reply)
             }
             Task { [self] in
-                guard let failure = await JoinCall.knock(at: address, of: machine, with: key)
+                guard let failure = await JoinClient.probe(at: address, of: machine, with: key)
                 else { return admit(token, machine, at: address, node, reply) }
                 reply(
-                    .turnedAway(
+                    .rejected(
                         "The cluster cannot connect to this machine at \(address) "
                             + "(\(failure)). Open that port in the firewall, or specify a "
                             + "reachable address with `Deploy/run --join TOKEN --address HOST`."
@@ -488,65 +503,69 @@ package final class ClusterLinks: Sendable {
             address: address.description
         )
         guard let recorder = recorder.withLock({ $0 }) else {
-            return reply(.notYet("the node is still starting"))
+            return reply(.retryLater("the node is still starting"))
         }
-        let act = AuditAct("cluster.join", address: address.description)
-        recorder.submit(.admitNode(admission), as: act) { [self] outcome in
+        let auditEvent = AuditEvent("cluster.join", address: address.description)
+        recorder.submit(.admitNode(admission), as: auditEvent) { [self] outcome in
             switch outcome {
             case .answered(.text(let number), _):
-                node.readBarrier([.control]) { [self] trouble in
+                node.readBarrier([.control]) { [self] barrierError in
                     queue.async { [self] in
-                        reply(trouble == nil ? welcome(number, node) : .notYet("\(trouble!)"))
+                        reply(
+                            barrierError == nil
+                                ? joinReply(number, node) : .retryLater("\(barrierError!)")
+                        )
                     }
                 }
-            case .rejected(let error): reply(.turnedAway(error.message))
-            case .unavailable(let reason): reply(.notYet(reason))
-            case .outcomeUnknown, .answered: reply(.notYet("the cluster is electing a leader"))
+            case .rejected(let error): reply(.rejected(error.message))
+            case .unavailable(let reason): reply(.retryLater(reason))
+            case .outcomeUnknown, .answered: reply(.retryLater("the cluster is electing a leader"))
             }
         }
     }
 
-    private func welcome(_ number: String, _ node: RocksNode) -> JoinReply {
-        guard let id = UInt32(number), let peers = try? Self.roster(of: node),
-            let history = try? node.history()
+    private func joinReply(_ number: String, _ node: RocksNode) -> JoinReply {
+        guard let id = UInt32(number), let peers = try? Self.registeredPeers(of: node),
+            let history = try? node.historyID()
         else {
-            return .notYet("the node cannot read its state store")
+            return .retryLater("the node cannot read its state store")
         }
-        // A newcomer that knew nobody would found a cluster of its own.
-        let members = peers.filter { $0.peer.standing == .member }.map(\.peer)
+        // A joining node with no known peers would bootstrap a cluster of its own.
+        let members = peers.filter { $0.peer.membership == .member }.map(\.peer)
         guard members.contains(where: { $0.node == NodeID(id) }),
             members.contains(where: { $0.key == key.peerKey && $0.address != nil })
         else {
-            return .notYet(
+            return .retryLater(
                 "the member list is incomplete; if this persists, run `warbler cluster add NAME` again"
             )
         }
-        logger.record(.notice, "node joined the cluster", [.node: LogValue(id)])
+        logger.log(.notice, "node joined the cluster", [.node: LogValue(id)])
         return .admitted(
-            JoinAnswer(
+            JoinAcceptance(
                 node: NodeID(id),
                 serverName: serverName,
                 partitions: UInt16(node.map.count),
                 history: history,
                 peers: peers,
-                ring: clusterRing.ring.handover
+                keyRing: clusterRing.ring.handover
             )
         )
     }
 
-    // MARK: What happens to connections
+    // MARK: Connection events
 
     private func note(_ event: LinkEvent) {
         switch event {
         case .connected(let peer, .liveness):
-            guard state.withLock({ $0.silent.removeValue(forKey: peer) })?.isKnown == true else {
+            guard state.withLock({ $0.unreachable.removeValue(forKey: peer) })?.isReported == true
+            else {
                 return
             }
-            logger.record(.notice, "peer reachable again", [.node: LogValue(peer)])
+            logger.log(.notice, "peer reachable again", [.node: LogValue(peer)])
         case .failed(let peer, .liveness, let failure):
-            if failure == .ended { state.withLock { $0.node }?.noteEnd(of: peer) }
-            guard isNews(peer) else { return }
-            logger.record(
+            if failure == .connectionRefused { state.withLock { $0.node }?.recordExit(of: peer) }
+            guard shouldReportOutage(peer) else { return }
+            logger.log(
                 .warning,
                 "peer unreachable",
                 [.node: LogValue(peer), .reason: LogValue(failure.description)]
@@ -554,15 +573,15 @@ package final class ClusterLinks: Sendable {
         case .connected(let peer, .requests): send([(peer, .settings(settings))])
         case .connected, .failed: break
         case .refused(let refusal, let caller):
-            guard mayNameCaller() else { return }
-            logger.record(
+            guard mayLogRejection() else { return }
+            logger.log(
                 .warning,
                 "rejected peer connection",
-                [.node: LogValue(caller), .reason: LogValue(refusal.complaint)]
+                [.node: LogValue(caller), .reason: LogValue(refusal.inboundDescription)]
             )
         case .dropped(let peer, let reason):
-            guard mayNameCaller() else { return }
-            logger.record(
+            guard mayLogRejection() else { return }
+            logger.log(
                 .warning,
                 "dropped peer message",
                 [.node: LogValue(peer), .reason: LogValue(reason)]
@@ -570,21 +589,23 @@ package final class ClusterLinks: Sendable {
         }
     }
 
-    /// Links try again and again: whether it is time to say that they fail.
-    private func isNews(_ peer: NodeID) -> Bool {
+    /// Returns true once per outage, when it has lasted long enough to be logged. Links retry
+    /// continuously.
+    private func shouldReportOutage(_ peer: NodeID) -> Bool {
         let now = WallTime.now
         return state.withLock { state in
-            var silence = state.silent[peer] ?? Silence(since: now)
-            defer { state.silent[peer] = silence }
-            let due = silence.since.adding(milliseconds: Self.silenceMilliseconds)
-            guard !silence.isKnown, now >= due else { return false }
-            silence.isKnown = true
+            var outage = state.unreachable[peer] ?? Outage(since: now)
+            defer { state.unreachable[peer] = outage }
+            let due = outage.since.adding(milliseconds: Self.outageReportMilliseconds)
+            guard !outage.isReported, now >= due else { return false }
+            outage.isReported = true
             return true
         }
     }
 
-    /// Once a second at most: the log is not for strangers to fill.
-    private func mayNameCaller() -> Bool {
+    /// Returns true at most once per second, so that unauthenticated callers cannot flood the
+    /// diagnostic log.
+    private func mayLogRejection() -> Bool {
         let now = WallTime.now
         return state.withLock { state in
             guard now >= state.refusedAt.adding(milliseconds: 1_000) || now < state.refusedAt else {

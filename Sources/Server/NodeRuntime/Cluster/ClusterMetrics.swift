@@ -4,14 +4,14 @@ import Partitions
 import PeerLinks
 import Primitives
 
-/// Figures of each pair of nodes, from this one's side, and of each partition.
+/// The metrics for each peer connection, as seen from this node, and for each partition.
 package struct ClusterMetrics {
     let cluster: ClusterLinks
-    let upkeep: Upkeep
+    let maintenance: NodeMaintenance
 
-    package init(cluster: ClusterLinks, upkeep: Upkeep) {
+    package init(cluster: ClusterLinks, maintenance: NodeMaintenance) {
         self.cluster = cluster
-        self.upkeep = upkeep
+        self.maintenance = maintenance
     }
 
     package func register(with metrics: Metrics) {
@@ -19,25 +19,27 @@ package struct ClusterMetrics {
             cluster.reachable.map { Metrics.Sample($0.isUp ? 1 : 0, "\($0.node)") }
         }
         metrics.gauge(.auditDivergentNodes) { [cluster] in
-            Double(cluster.record.verdict.findings.count)
+            Double(cluster.auditMonitor.result.findings.count)
         }
-        family(.peerSentBytes, of: metrics) { (one: OutboxCounters) in Double(one.sentBytes) }
-        family(.peerSendQueueBytes, of: metrics) { (one: OutboxCounters) in Double(one.waitingBytes)
+        family(.peerSentBytes, of: metrics) { (one: SendQueueCounters) in Double(one.sentBytes) }
+        family(.peerSendQueueBytes, of: metrics) { (one: SendQueueCounters) in
+            Double(one.waitingBytes)
         }
-        family(.peerDroppedMessages, of: metrics) { (one: OutboxCounters) in Double(one.dropped) }
-        family(.partitionIsLeader, of: metrics) { (one: PartitionPicture) in one.isLeader ? 1 : 0 }
-        family(.partitionTerm, of: metrics) { (one: PartitionPicture) in Double(one.term.raw) }
-        family(.partitionCommitted, of: metrics) { (one: PartitionPicture) in
+        family(.peerDroppedMessages, of: metrics) { (one: SendQueueCounters) in Double(one.dropped)
+        }
+        family(.partitionIsLeader, of: metrics) { (one: PartitionStatus) in one.isLeader ? 1 : 0 }
+        family(.partitionTerm, of: metrics) { (one: PartitionStatus) in Double(one.term.raw) }
+        family(.partitionCommitted, of: metrics) { (one: PartitionStatus) in
             Double(one.committed.raw)
         }
-        family(.partitionApplied, of: metrics) { (one: PartitionPicture) in Double(one.applied.raw)
+        family(.partitionApplied, of: metrics) { (one: PartitionStatus) in Double(one.applied.raw)
         }
     }
 
     private func family(
         _ name: MetricName,
         of metrics: Metrics,
-        _ value: @escaping @Sendable (OutboxCounters) -> Double
+        _ value: @escaping @Sendable (SendQueueCounters) -> Double
     ) {
         metrics.family(name) { [cluster] in
             cluster.counters.sorted { $0.key < $1.key }.flatMap { node, lanes in
@@ -51,10 +53,10 @@ package struct ClusterMetrics {
     private func family(
         _ name: MetricName,
         of metrics: Metrics,
-        _ value: @escaping @Sendable (PartitionPicture) -> Double
+        _ value: @escaping @Sendable (PartitionStatus) -> Double
     ) {
-        metrics.family(name) { [upkeep] in
-            upkeep.partitions.map { Metrics.Sample(value($0), $0.partition.description) }
+        metrics.family(name) { [maintenance] in
+            maintenance.partitions.map { Metrics.Sample(value($0), $0.partition.description) }
         }
     }
 }

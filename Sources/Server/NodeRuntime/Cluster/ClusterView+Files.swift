@@ -6,64 +6,72 @@ import MultiRaft
 package import Partitions
 package import Primitives
 
-/// Uploaded files come to a node after the log. Whoever goes before they have may take the only copies along.
+/// Checks of media replication. Uploaded files reach a node later than the log, so a node that
+/// leaves too early may hold the only copies.
 extension ClusterView {
-    /// A node with much to do may take a while.
-    private static var patience: UInt64 { 5_000 }
-    /// Whoever only looks does not wait for a node that hangs.
-    private static var glance: UInt64 { 1_000 }
+    /// The timeout for inventory responses, long enough for a busy node.
+    private static var timeoutMilliseconds: UInt64 { 5_000 }
+    /// A shorter timeout, so that a hung node does not delay a status query.
+    private static var statusTimeoutMilliseconds: UInt64 { 1_000 }
 
+    /// A description of incomplete media replication.
     package struct FilesBehind {
-        /// Of the node that lacks most.
+        /// The highest number of files that any one node is missing.
         package var missing: UInt64
-        /// Whom files are still to come to, in words.
+        /// A description of the nodes that are still missing files.
         package var text: String
     }
 
-    /// What stands in the way of a node that is about to go, or to be off for a while; nil where nothing does.
+    /// Returns the incomplete replication that prevents removing or stopping a node, or nil if
+    /// there is none.
     package func filesBehind(
         without node: NodeID,
-        _ picture: ClusterPicture,
-        isForGood: Bool
+        _ cluster: ClusterStatus,
+        isPermanent: Bool
     ) throws(AdminFailure) -> FilesBehind? {
-        guard let census = links.census else { return nil }
-        let others = try nodes(picture).filter { other in
-            other.id != node && other.row?.standing.isGone != true
+        guard let inventory = links.inventory else { return nil }
+        let others = try nodes(cluster).filter { other in
+            other.id != node && other.row?.state.isRemoved != true
         }
-        // Those that are to go as well keep nothing for long.
-        let staying = others.filter { $0.row?.standing != .draining }
-        let keepers = isForGood && !staying.isEmpty ? staying : others
-        // As many as have a new file before its sender is told that it is kept; while a node is off, one will do.
-        let copies = isForGood ? keepers.count / 2 + 1 : 1
-        let up = keepers.map(\.id).filter { picture.isUp($0) }
-        let answers = census.ask(Set(up), milliseconds: Self.patience) { $0.areFiles(on: copies) }
-        guard !keepers.isEmpty, !answers.areFiles(on: copies) else { return nil }
-        let lines = keepers.compactMap { keeper -> String? in
-            guard picture.isUp(keeper.id) else { return "\(keeper.name) is down" }
-            guard let count = answers.counts[keeper.id] else {
-                return "\(keeper.name) did not respond"
+        // Draining nodes will not keep their copies for long.
+        let staying = others.filter { $0.row?.state != .draining }
+        let holders = isPermanent && !staying.isEmpty ? staying : others
+        // Removal needs a majority of copies, as an upload does before it is acknowledged. One copy
+        // is enough while a node is stopped temporarily.
+        let copies = isPermanent ? holders.count / 2 + 1 : 1
+        let up = holders.map(\.id).filter { cluster.isUp($0) }
+        let responses = inventory.query(Set(up), milliseconds: Self.timeoutMilliseconds) {
+            $0.areFiles(on: copies)
+        }
+        guard !holders.isEmpty, !responses.areFiles(on: copies) else { return nil }
+        let lines = holders.compactMap { holder -> String? in
+            guard cluster.isUp(holder.id) else { return "\(holder.name) is down" }
+            guard let count = responses.counts[holder.id] else {
+                return "\(holder.name) did not respond"
             }
-            return count.missing == 0 ? nil : "\(keeper.name) is missing \(count.missing)"
+            return count.missing == 0 ? nil : "\(holder.name) is missing \(count.missing)"
         }
         return FilesBehind(
-            missing: answers.counts.values.map(\.missing).max() ?? 0,
-            text: "Replication of \(answers.named) media files is incomplete: "
+            missing: responses.counts.values.map(\.missing).max() ?? 0,
+            text: "Replication of \(responses.named) media files is incomplete: "
                 + lines.joined(separator: ", ") + "."
         )
     }
 
-    /// How many files each node is still to get, by nodes that say so at once.
-    func filesMissing(_ picture: ClusterPicture) -> [NodeID: UInt64] {
-        // Without a quorum nobody could tell.
-        guard picture.awaited == 0, picture.withoutQuorum.isEmpty, let census = links.census else {
+    /// Returns the number of missing files for each node that responds promptly.
+    func filesMissing(_ cluster: ClusterStatus) -> [NodeID: UInt64] {
+        // The numbers cannot be determined without a quorum.
+        guard cluster.awaited == 0, cluster.withoutQuorum.isEmpty, let inventory = links.inventory
+        else {
             return [:]
         }
-        let up = picture.nodes.map(\.id).filter { picture.isUp($0) }
+        let up = cluster.nodes.map(\.id).filter { cluster.isUp($0) }
         let view = node.storedView()
         let hasFiles = node.map.all.contains { partition in
-            (try? view.reader(partition).mediaTallies().isEmpty) != true
+            (try? view.reader(partition).allMediaUsage().isEmpty) != true
         }
         guard hasFiles else { return Dictionary(uniqueKeysWithValues: up.map { ($0, 0) }) }
-        return census.ask(Set(up), milliseconds: Self.glance).counts.mapValues(\.missing)
+        return inventory.query(Set(up), milliseconds: Self.statusTimeoutMilliseconds).counts
+            .mapValues(\.missing)
     }
 }

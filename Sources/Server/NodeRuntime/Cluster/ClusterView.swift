@@ -7,8 +7,8 @@ package import Partitions
 import PeerLinks
 package import Primitives
 
-/// What an operator asks about the cluster, answered from what this node knows: a cluster without a quorum
-/// is when people need it most.
+/// A handler for administrative queries about the cluster. It uses this node's local state, because
+/// the queries matter most when the cluster has no quorum.
 package struct ClusterView: Sendable {
     package let node: RocksNode
     package let links: ClusterLinks
@@ -20,38 +20,41 @@ package struct ClusterView: Sendable {
 
     private static var ticksPerSecond: UInt64 { 10 }
 
-    /// A node with its row, if it has one: the founder of a cluster of one has none.
-    package struct Known {
+    /// A node and its row in the control partition. The node of a single-node server has no row.
+    package struct KnownNode {
         package var id: NodeID
         package var row: NodeRow?
         package var name: String { row.map(\.description.name) ?? "node-\(id)" }
     }
 
-    package func picture() throws(AdminFailure) -> ClusterPicture {
-        guard let picture = node.cluster() else {
+    package func clusterStatus() throws(AdminFailure) -> ClusterStatus {
+        guard let clusterStatus = node.cluster() else {
             throw AdminFailure(
                 code: "E-NODE-REPLAY",
                 message:
                     "The node is still starting and has not loaded the cluster membership. Try again shortly."
             )
         }
-        return picture
+        return clusterStatus
     }
 
-    func nodes(_ picture: ClusterPicture) throws(AdminFailure) -> [Known] {
+    func nodes(_ clusterStatus: ClusterStatus) throws(AdminFailure) -> [KnownNode] {
         let rows: [(id: NodeID, row: NodeRow)]
         do { rows = try node.storedView().reader(.control).nodes() } catch {
             throw AdminFailure(code: "E-DISK-CORRUPT", message: "\(error)")
         }
-        let others = picture.nodes.filter { seen in !rows.contains { $0.id == seen.id } }
+        let others = clusterStatus.nodes.filter { seen in !rows.contains { $0.id == seen.id } }
         return
-            (rows.filter { $0.row.standing != .erased }.map { Known(id: $0.id, row: $0.row) }
-            + others.map { Known(id: $0.id) }).sorted { $0.id < $1.id }
+            (rows.filter { $0.row.state != .erased }.map { KnownNode(id: $0.id, row: $0.row) }
+            + others.map { KnownNode(id: $0.id) }).sorted { $0.id < $1.id }
     }
 
-    /// By its name, or by its number.
-    package func find(_ name: String, _ picture: ClusterPicture) throws(AdminFailure) -> Known {
-        let nodes = try nodes(picture).filter { $0.row?.standing != .removed }
+    /// Finds a node by name or by ID.
+    package func find(
+        _ name: String,
+        _ clusterStatus: ClusterStatus
+    ) throws(AdminFailure) -> KnownNode {
+        let nodes = try nodes(clusterStatus).filter { $0.row?.state != .removed }
         let id = NodeName.find(name, among: nodes.map { ($0.id, $0.name) })
         guard let found = nodes.first(where: { $0.id == id }) else {
             throw AdminFailure(
@@ -65,52 +68,56 @@ package struct ClusterView: Sendable {
 
     /// Returns the `cluster` section of `warbler status`, without contacting other nodes.
     package func summary() throws(AdminFailure) -> AdminValue {
-        let picture = try picture()
-        let members = try nodes(picture).filter { $0.row?.standing != .removed }
-        let own = members.first { $0.id == picture.own } ?? Known(id: picture.own)
+        let clusterStatus = try clusterStatus()
+        let members = try nodes(clusterStatus).filter { $0.row?.state != .removed }
+        let own = members.first { $0.id == clusterStatus.own } ?? KnownNode(id: clusterStatus.own)
         // The quorums are unknown until this node has received all its replicas.
         func ifKnown(_ count: Int) -> AdminValue {
-            picture.awaited == 0 ? .integer(Int64(count)) : .null
+            clusterStatus.awaited == 0 ? .integer(Int64(count)) : .null
         }
         return [
             "node": .string(own.name),
             "nodes": .integer(Int64(members.count)),
-            "nodes_up": .integer(Int64(members.count { picture.isUp($0.id) })),
+            "nodes_up": .integer(Int64(members.count { clusterStatus.isUp($0.id) })),
             "partitions": .integer(Int64(node.map.groups.count)),
-            "partitions_available": ifKnown(picture.groups.count - picture.withoutQuorum.count),
-            "partitions_led": .integer(Int64(picture.nodes.first { $0.id == own.id }?.leads ?? 0)),
-            "failure_tolerance": ifKnown(max(0, picture.failuresLeft)),
+            "partitions_available": ifKnown(
+                clusterStatus.groups.count - clusterStatus.withoutQuorum.count
+            ),
+            "partitions_led": .integer(
+                Int64(clusterStatus.nodes.first { $0.id == own.id }?.leads ?? 0)
+            ),
+            "failure_tolerance": ifKnown(max(0, clusterStatus.failuresLeft)),
         ]
     }
 
     package func status() throws(AdminFailure) -> AdminValue {
-        let picture = try picture()
-        let nodes = try nodes(picture)
-        let own = nodes.first { $0.id == picture.own }?.name ?? "node-\(picture.own)"
-        let members = nodes.filter { $0.row?.standing != .removed }
-        let up = members.count { picture.isUp($0.id) }
-        let lost = picture.withoutQuorum.count
+        let clusterStatus = try clusterStatus()
+        let nodes = try nodes(clusterStatus)
+        let own = nodes.first { $0.id == clusterStatus.own }?.name ?? "node-\(clusterStatus.own)"
+        let members = nodes.filter { $0.row?.state != .removed }
+        let up = members.count { clusterStatus.isUp($0.id) }
+        let lost = clusterStatus.withoutQuorum.count
         let settings = links.compareSettings()
-        let missing = filesMissing(picture)
-        let record = record(members)
+        let missing = filesMissing(clusterStatus)
+        let auditLog = auditLogStatus(members)
         let next =
             missing.values.contains { $0 > 0 } && members.count > 2 && members.count == up
             ? "Wait until no media files are missing before you remove a node."
-            : advice(picture, members)
+            : advice(clusterStatus, members)
         return [
             "reported_by": .string(own),
             "nodes_up": .string("\(up) of \(members.count)"),
             "quorum": .string(
                 lost > 0
-                    ? "no: \(lost) of \(picture.groups.count) partitions have no quorum"
-                    : picture.awaited == 0
+                    ? "no: \(lost) of \(clusterStatus.groups.count) partitions have no quorum"
+                    : clusterStatus.awaited == 0
                         ? "yes"
-                        : "unknown: this node has not received \(picture.awaited) of its replicas yet"
+                        : "unknown: this node has not received \(clusterStatus.awaited) of its replicas yet"
             ),
-            "failure_tolerance": picture.awaited > 0
-                ? "unknown" : .integer(Int64(max(0, picture.failuresLeft))),
-            "audit_log": .string(record.text),
-            "next_step": .string(lost > 0 ? next : record.advice ?? next),
+            "failure_tolerance": clusterStatus.awaited > 0
+                ? "unknown" : .integer(Int64(max(0, clusterStatus.failuresLeft))),
+            "audit_log": .string(auditLog.text),
+            "next_step": .string(lost > 0 ? next : auditLog.advice ?? next),
             "config_differences": settings.differences.isEmpty
                 ? .string(
                     settings.unheard.isEmpty
@@ -120,7 +127,7 @@ package struct ClusterView: Sendable {
             "nodes": .array(
                 nodes.map { node in
                     let files = missing[node.id].map { AdminValue.integer(Int64($0)) } ?? "unknown"
-                    let line = line(node, picture).object ?? []
+                    let line = line(node, clusterStatus).object ?? []
                     return .object(line + [.init("files_missing", files)])
                 }
             ),
@@ -128,25 +135,30 @@ package struct ClusterView: Sendable {
     }
 
     package func show(_ request: NameRequest) throws(AdminFailure) -> AdminValue {
-        let picture = try picture()
-        return line(try find(request.name, picture), picture)
+        let clusterStatus = try clusterStatus()
+        return line(try find(request.name, clusterStatus), clusterStatus)
     }
 
-    /// Addresses of this node, or of any with `NAME=` before them, for when machines got others. It needs nobody's
-    /// consent: without them, there may be no quorum.
+    /// Changes the address of this node, or of another node if the address is prefixed with
+    /// `NAME=`. The change is local and needs no consensus, because there may be no quorum until
+    /// the addresses are corrected.
     package func move(_ request: NodeAddressRequest) throws(AdminFailure) -> AdminValue {
-        var places: [ClusterLinks.Place] = []
+        var changes: [ClusterLinks.AddressChange] = []
         for text in request.addresses {
             let words = text.split(separator: "=", maxSplits: 1).map(String.init)
             guard let last = words.last, let (host, port) = PeerAddress.parts(of: last) else {
                 throw .badArgument("Invalid address \(text). Use the form [NAME=]HOST[:PORT].")
             }
-            places.append(
-                ClusterLinks.Place(name: words.count > 1 ? words[0] : nil, host: host, port: port)
+            changes.append(
+                ClusterLinks.AddressChange(
+                    name: words.count > 1 ? words[0] : nil,
+                    host: host,
+                    port: port
+                )
             )
         }
-        guard !places.isEmpty else { throw .badArgument("Specify at least one address.") }
-        do { try links.move(places) } catch {
+        guard !changes.isEmpty else { throw .badArgument("Specify at least one address.") }
+        do { try links.move(changes) } catch {
             let failure = StartFailure(error)
             throw AdminFailure(code: failure.code, message: failure.message)
         }
@@ -156,14 +168,15 @@ package struct ClusterView: Sendable {
         ]
     }
 
-    private func line(_ node: Known, _ picture: ClusterPicture) -> AdminValue {
-        let seen = picture.nodes.first { $0.id == node.id }
-        let silence = seen?.silentTicks.map { $0 / Self.ticksPerSecond }
+    private func line(_ node: KnownNode, _ clusterStatus: ClusterStatus) -> AdminValue {
+        let seen = clusterStatus.nodes.first { $0.id == node.id }
+        let downSeconds = seen?.silentTicks.map { $0 / Self.ticksPerSecond }
         let state =
-            switch node.row?.standing {
+            switch node.row?.state {
             case .removed: "removed"
-            case _ where picture.isUp(node.id): node.row?.standing == .draining ? "draining" : "up"
-            default: silence.map { "down for \($0)s" } ?? "unknown"
+            case _ where clusterStatus.isUp(node.id):
+                node.row?.state == .draining ? "draining" : "up"
+            default: downSeconds.map { "down for \($0)s" } ?? "unknown"
             }
         return [
             "name": .string(node.name),
@@ -171,34 +184,34 @@ package struct ClusterView: Sendable {
             "state": .string(state),
             "voter_count": .integer(Int64(seen?.votes ?? 0)),
             "leader_count": .integer(Int64(seen?.leads ?? 0)),
-            "lag_entries": node.id == picture.own
+            "lag_entries": node.id == clusterStatus.own
                 ? 0 : seen?.behind.map { .integer(Int64($0)) } ?? "unknown",
             "disk": .string(seen.map { $0.space == .enough ? "ok" : "nearly full" } ?? "unknown"),
             "address": node.row.map { .string($0.description.address) } ?? .null,
         ]
     }
 
-    private func advice(_ picture: ClusterPicture, _ nodes: [Known]) -> String {
-        let down = nodes.filter { !picture.isUp($0.id) }
+    private func advice(_ clusterStatus: ClusterStatus, _ nodes: [KnownNode]) -> String {
+        let down = nodes.filter { !clusterStatus.isUp($0.id) }
         if let first = down.first {
-            // Whoever waits for its own copies is hardly the one to judge the others.
-            guard picture.awaited == 0 else {
+            // A node that has not received its own replicas cannot reliably assess the other nodes.
+            guard clusterStatus.awaited == 0 else {
                 return
                     "Check that node \(first.name) is running and that it and this node can connect to each other."
             }
-            return picture.withoutQuorum.isEmpty
+            return clusterStatus.withoutQuorum.isEmpty
                 ? "Start node \(first.name), or remove it if it is permanently lost."
                 : "Start node \(first.name). If a majority of the nodes is permanently lost, run `warbler cluster recover`."
         }
-        // Others are up, and have lost what they had promised.
-        if !picture.withoutQuorum.isEmpty {
+        // All nodes are up, but some have lost acknowledged writes.
+        if !clusterStatus.withoutQuorum.isEmpty {
             return "Too few intact replicas remain for a quorum. Run `warbler cluster recover`."
         }
-        guard picture.awaited == 0 else {
+        guard clusterStatus.awaited == 0 else {
             return "Wait until this node has received its replicas. If it makes no progress, run "
                 + "`warbler cluster status` on another node."
         }
-        if let full = picture.nodes.first(where: { $0.space != .enough }),
+        if let full = clusterStatus.nodes.first(where: { $0.space != .enough }),
             let node = nodes.first(where: { $0.id == full.id })
         {
             return "Free disk space on node \(node.name). The node exits when its disk is full."
@@ -208,44 +221,44 @@ package struct ClusterView: Sendable {
         case 2:
             return "To tolerate a node failure, add a third node with `warbler cluster add NAME`."
         default:
-            // Whoever is new or comes back votes once it has the log.
-            let staying = nodes.count { $0.row?.standing == .member }
-            return staying > 2 && picture.failuresLeft < 1
+            // A new or returning node becomes a voter once it has the log.
+            let staying = nodes.count { $0.row?.state == .member }
+            return staying > 2 && clusterStatus.failuresLeft < 1
                 ? "Wait until the new nodes have caught up and become voters." : "none"
         }
     }
 
     package func canStop(_ request: CanStopRequest) throws(AdminFailure) -> AdminValue {
-        let picture = try picture()
+        let clusterStatus = try clusterStatus()
         let node =
             try (request.name == "" ? nil : request.name).map { name throws(AdminFailure) in
-                try find(name, picture)
-            } ?? Known(id: picture.own)
-        guard picture.awaited == 0 else {
+                try find(name, clusterStatus)
+            } ?? KnownNode(id: clusterStatus.own)
+        guard clusterStatus.awaited == 0 else {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
                 message:
                     "This node is still receiving its replicas. Run the command on another node."
             )
         }
-        let lost = picture.withoutQuorum
+        let lost = clusterStatus.withoutQuorum
         guard lost.isEmpty else {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
                 message:
-                    "Do not stop the node: \(lost.count) of \(picture.groups.count) partitions already have no quorum."
+                    "Do not stop the node: \(lost.count) of \(clusterStatus.groups.count) partitions already have no quorum."
             )
         }
-        let losing = picture.losingQuorum(without: node.id)
+        let losing = clusterStatus.losingQuorum(without: node.id)
         guard losing.isEmpty else {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
                 message:
-                    "Do not stop the node: \(losing.count) of \(picture.groups.count) partitions would lose "
+                    "Do not stop the node: \(losing.count) of \(clusterStatus.groups.count) partitions would lose "
                     + "their quorum."
             )
         }
-        if let files = try filesBehind(without: node.id, picture, isForGood: false) {
+        if let files = try filesBehind(without: node.id, clusterStatus, isPermanent: false) {
             throw AdminFailure(
                 code: "E-CLUSTER-MEDIA",
                 message: "Do not stop the node: some media would become unavailable. \(files.text)"

@@ -10,38 +10,40 @@ import Primitives
 import RocksKeyValue
 import Platform
 
-/// Makes an empty data folder that of a new node: asks a member to be let in, and keeps what it says. The
-/// next start then fetches everything else.
+/// The operation that initialises an empty data directory as a new cluster node. It requests
+/// admission from a member and stores the response. The next start fetches all other data.
 package struct JoinCluster {
     let configuration: Configuration
     let mode: StoreMode
-    let line: String
-    /// Where others reach this machine, with a port if it matters; empty for where the member sees it call from.
+    let token: String
+    /// The address at which other nodes reach this machine, optionally with a port. If it is empty,
+    /// the member uses the source address of the connection.
     let host: String
-    /// A snapshot to begin with, and the file with its recovery key.
+    /// A snapshot to load initially, and the file that contains its recovery key.
     package var seed: (snapshot: String, recoveryFile: String)?
 
-    package init(configuration: Configuration, mode: StoreMode, line: String, host: String) {
+    package init(configuration: Configuration, mode: StoreMode, token: String, host: String) {
         self.configuration = configuration
         self.mode = mode
-        self.line = line
+        self.token = token
         self.host = host
     }
 
-    /// A cluster that elects a leader takes a few seconds.
+    /// The number of attempts, one per second. A leader election can take several seconds.
     private static var attemptsMax: Int { 30 }
 
-    // MARK: Joining that was cut off
+    // MARK: Interrupted joins
 
-    private static func note(in directory: String) -> String { directory + "/joining" }
+    private static func markerPath(in directory: String) -> String { directory + "/joining" }
 
-    private static func isCutOff(_ directory: String) -> Bool {
-        access(note(in: directory), F_OK) == 0
+    private static func isInterrupted(_ directory: String) -> Bool {
+        access(markerPath(in: directory), F_OK) == 0
     }
 
-    /// Half of what a snapshot has would pass for a log that lost its end.
-    static func checkIsWhole(_ directory: String) throws {
-        guard !isCutOff(directory) else {
+    /// Throws if an earlier join was interrupted, because a partly loaded snapshot would look like
+    /// a truncated log.
+    static func checkNotInterrupted(_ directory: String) throws {
+        guard !isInterrupted(directory) else {
             throw StartFailure(
                 "E-JOIN-INTERRUPTED",
                 "An earlier attempt to join a cluster was interrupted. Run the same join "
@@ -51,22 +53,22 @@ package struct JoinCluster {
         }
     }
 
-    // MARK: Joining
+    // MARK: =
 
     package func run() throws -> AdminValue {
         let directory = configuration.data.directory
-        try NodeFiles.claimFolder(directory)
+        try NodeFiles.claimDirectory(directory)
         let keys = directory + "/keys"
         let cluster = ClusterRingFile(directory: keys)
-        let isCutOff = Self.isCutOff(directory)
-        if !isCutOff, cluster.exists, let file = try PeersFile.read(in: directory),
+        let isInterrupted = Self.isInterrupted(directory)
+        if !isInterrupted, cluster.exists, let file = try PeersFile.read(in: directory),
             let own = file.nodes.first(where: { $0.peer.node == file.own })
         {
-            return try answerAgain(file, own)
+            return try repeatResult(file, own)
         }
-        // Until another cluster has let this machine in, the folder goes on saying what it is.
+        // The directory keeps its old identity until the new cluster has admitted this machine.
         let isLeftOver = try NodeFiles.isLeftOver(directory)
-        guard isLeftOver || isCutOff || !NodeFiles.hasLog(directory) else {
+        guard isLeftOver || isInterrupted || !NodeFiles.hasLog(directory) else {
             throw StartFailure(
                 "E-JOIN-DATA",
                 "Cannot join a cluster, because \(directory) contains the data of a "
@@ -74,7 +76,7 @@ package struct JoinCluster {
                 exitStatus: 78
             )
         }
-        let line = try readToken()
+        let token = try readToken()
         guard host.isEmpty || PeerAddress.parts(of: host) != nil else {
             throw StartFailure(
                 "E-JOIN-ADDRESS",
@@ -83,13 +85,13 @@ package struct JoinCluster {
                 exitStatus: 64
             )
         }
-        // Before the line is used up.
+        // Validate the snapshot before the single-use token is consumed.
         if let seed { _ = try open(seed) }
         let root = try NodeFiles.rootKey(configuration)
-        try NodeFiles.makeFolder(keys)
-        let ring = try RingKeeper<KeyRing>(keys, root: root.secret, isNew: true).ring
-        let welcome = try ask(line, with: ClusterLinks.key(of: ring))
-        guard let own = welcome.peers.first(where: { $0.peer.node == welcome.node }),
+        try NodeFiles.createDirectory(keys)
+        let ring = try KeyRingKeeper<KeyRing>(keys, root: root.secret, isNew: true).ring
+        let admission = try requestAdmission(token, with: ClusterLinks.key(of: ring))
+        guard let own = admission.peers.first(where: { $0.peer.node == admission.node }),
             let port = own.peer.address?.port
         else {
             throw StartFailure(
@@ -98,7 +100,8 @@ package struct JoinCluster {
                 exitStatus: 75
             )
         }
-        guard welcome.peers.contains(where: { $0.peer.key == line.host && $0.peer.address != nil })
+        guard
+            admission.peers.contains(where: { $0.peer.key == token.host && $0.peer.address != nil })
         else {
             throw StartFailure(
                 "E-JOIN-REFUSED",
@@ -107,33 +110,36 @@ package struct JoinCluster {
                 exitStatus: 75
             )
         }
-        try TextFile.write("this machine is joining a cluster\n", to: Self.note(in: directory))
-        // There is no log that anybody could read: what lies beside it would pass for this node's.
+        try TextFile.write(
+            "this machine is joining a cluster\n",
+            to: Self.markerPath(in: directory)
+        )
+        // No readable log exists here, and leftover files would be mistaken for this node's data.
         for name in ["state", "log", "mark", "seeded"] {
-            try RecoveredFolder.remove("\(directory)/\(name)")
+            try RecoveredDirectory.remove("\(directory)/\(name)")
         }
-        let identity = FolderIdentity(
-            serverName: welcome.serverName,
-            partitions: Int(welcome.partitions),
+        let identity = DataDirectoryIdentity(
+            serverName: admission.serverName,
+            partitions: Int(admission.partitions),
             mode: mode.name
         )
         try identity.write(in: directory)
-        let file = PeersFile(own: welcome.node, port: port, nodes: welcome.peers)
+        let file = PeersFile(own: admission.node, port: port, nodes: admission.peers)
         try file.write(in: directory)
         if cluster.exists { try cluster.destroy() }
         _ = try cluster.create(
-            ClusterRing(joining: welcome.ring, root: root.secret, random: Entropy.bytes)
+            ClusterRing(joining: admission.keyRing, root: root.secret, random: Entropy.bytes)
         )
-        if let seed { try fill(from: seed, welcome, root) }
-        try removeFile(Self.note(in: directory))
-        try NodeFiles.syncFolder(of: Self.note(in: directory))
-        return answer(identity, own, isNew: true)
+        if let seed { try fill(from: seed, admission, root) }
+        try removeFile(Self.markerPath(in: directory))
+        try NodeFiles.syncParentDirectory(of: Self.markerPath(in: directory))
+        return result(identity, own, isNew: true)
     }
 
-    private func readToken() throws -> JoinLine {
-        // From standard input: what is on a command line, others can see.
-        let typed = line == "-" ? readLine() ?? "" : line
-        guard let line = JoinLine(typed.trimmingWhitespace) else {
+    private func readToken() throws -> EncodedJoinToken {
+        // Standard input is supported because other users can see command-line arguments.
+        let typed = token == "-" ? readLine() ?? "" : token
+        guard let token = EncodedJoinToken(typed.trimmingWhitespace) else {
             throw StartFailure(
                 "E-JOIN-TOKEN",
                 "The join token is malformed. Copy the complete command that `warbler "
@@ -141,15 +147,15 @@ package struct JoinCluster {
                 exitStatus: 64
             )
         }
-        return line
+        return token
     }
 
-    /// The same line once more does no harm, nor does a second one. One of another cluster would: this machine would go on
-    /// in the one that it was in.
-    private func answerAgain(_ file: PeersFile, _ own: NamedPeer) throws -> AdminValue {
+    /// Handles a repeated join. Any token of the same cluster succeeds. A token of another cluster
+    /// is rejected, because the machine would remain in its current cluster.
+    private func repeatResult(_ file: PeersFile, _ own: NamedPeer) throws -> AdminValue {
         let directory = configuration.data.directory
-        let line = try readToken()
-        guard file.nodes.contains(where: { $0.peer.key == line.host }) else {
+        let token = try readToken()
+        guard file.nodes.contains(where: { $0.peer.key == token.host }) else {
             throw StartFailure(
                 "E-JOIN-DATA",
                 "\(directory) contains the data of a cluster member, but the join token "
@@ -162,7 +168,7 @@ package struct JoinCluster {
         if seed != nil {
             writeError("This machine is already a cluster member, so the snapshot is ignored.")
         }
-        return answer(try FolderIdentity.read(in: directory), own, isNew: false)
+        return result(try DataDirectoryIdentity.read(in: directory), own, isNew: false)
     }
 
     private func open(
@@ -172,9 +178,11 @@ package struct JoinCluster {
             guard let text = try readSmallFile(seed.recoveryFile),
                 let recovery = RecoveryFile(String(decoding: text, as: UTF8.self))
             else {
-                throw ArchiveError.foreign("\(seed.recoveryFile) does not contain a recovery key")
+                throw ArchiveError.unrecognized(
+                    "\(seed.recoveryFile) does not contain a recovery key"
+                )
             }
-            return try SnapshotReader(seed.snapshot, with: recovery.opener)
+            return try SnapshotReader(seed.snapshot, with: recovery.credentials)
         } catch {
             throw StartFailure(
                 ArchiveError.versionCode(of: error) ?? "E-SNAPSHOT-READ",
@@ -184,26 +192,27 @@ package struct JoinCluster {
         }
     }
 
-    /// Where that fails, this machine is a node all the same, and the others send everything.
+    /// Loads the snapshot. If that fails, the machine is still a member and copies all data from
+    /// its peers.
     private func fill(
         from seed: (snapshot: String, recoveryFile: String),
-        _ welcome: JoinAnswer,
+        _ admission: JoinAcceptance,
         _ root: RootKey
     ) throws {
-        let folder = SeededFolder(configuration: configuration, mode: mode, root: root)
+        let seeded = SeededDirectory(configuration: configuration, mode: mode, root: root)
         do {
             var reader = try open(seed)
             let manifest = reader.manifest
-            guard manifest.cluster == ClusterID(bytes: welcome.ring.clusterID),
-                manifest.history == welcome.history
+            guard manifest.cluster == ClusterID(bytes: admission.keyRing.clusterID),
+                manifest.history == admission.history
             else {
-                throw ArchiveError.foreign(
+                throw ArchiveError.unrecognized(
                     "the snapshot belongs to a different cluster, or predates a restore or "
                         + "an accepted data loss"
                 )
             }
-            let records = try folder.fill(from: &reader, as: welcome.node)
-            writeError("Loaded \(records) log entries from \(seed.snapshot).")
+            let entryCount = try seeded.fill(from: &reader, as: admission.node)
+            writeError("Loaded \(entryCount) log entries from \(seed.snapshot).")
         } catch {
             for name in ["state", "log"] {
                 try DatabaseCopy.empty(configuration.data.directory + "/" + name)
@@ -215,36 +224,39 @@ package struct JoinCluster {
         }
     }
 
-    private func ask(_ line: JoinLine, with key: NodeKey) throws -> JoinAnswer {
+    private func requestAdmission(
+        _ token: EncodedJoinToken,
+        with key: NodeKey
+    ) throws -> JoinAcceptance {
         let given = PeerAddress.parts(of: host)
         let own = PeerAddress(
             host: given?.host ?? "",
             port: given?.port ?? ClusterLinks.freePort()
         )
-        let door = try openDoor(at: own, with: key)
-        defer { try? blocking { await door.stop() } }
-        let request = JoinRequest(secret: line.secret, address: own)
+        let listener = try startListener(at: own, with: key)
+        defer { try? blocking { await listener.stop() } }
+        let request = JoinRequest(secret: token.secret, address: own)
         var reason = ""
         for attempt in 1...Self.attemptsMax {
             let reply: JoinReply
             do {
                 reply = try blocking {
-                    try await JoinCall.ask(request, at: line.address, of: line.host, with: key)
+                    try await JoinClient.send(request, at: token.address, of: token.host, with: key)
                 }
             } catch {
                 throw StartFailure(
                     "E-JOIN-UNREACHABLE",
-                    "Cannot connect to the cluster at \(line.address): \(error)",
+                    "Cannot connect to the cluster at \(token.address): \(error)",
                     exitStatus: 75
                 )
             }
             switch reply {
-            case .admitted(let answer): return answer
-            case .turnedAway(let why):
+            case .admitted(let result): return result
+            case .rejected(let why):
                 throw StartFailure("E-JOIN-REFUSED", why, exitStatus: 77)
-            case .notYet(let why): reason = why
+            case .retryLater(let why): reason = why
             }
-            writeError("\(line.address) cannot add this node yet (\(reason)). Retrying.")
+            writeError("\(token.address) cannot add this node yet (\(reason)). Retrying.")
             if attempt < Self.attemptsMax { sleep(1) }
         }
         throw StartFailure(
@@ -254,9 +266,10 @@ package struct JoinCluster {
         )
     }
 
-    /// The member calls back before it lets this machine in: one that nobody can call would wait for its copies for ever.
-    private func openDoor(at own: PeerAddress, with key: NodeKey) throws -> PeerLinks {
-        let door = try PeerLinks(
+    /// Listens for the connection that the member makes before it admits this machine. An
+    /// unreachable node would never receive its replicas.
+    private func startListener(at own: PeerAddress, with key: NodeKey) throws -> PeerLinks {
+        let listener = try PeerLinks(
             of: NodeID(0),
             in: ClusterID(high: 0, low: 0),
             key: key,
@@ -265,7 +278,7 @@ package struct JoinCluster {
         let host = ClusterLinks.listeningHost(for: own.host)
         do {
             _ = try blocking {
-                try await door.start(listeningOn: PeerAddress(host: host, port: own.port))
+                try await listener.start(listeningOn: PeerAddress(host: host, port: own.port))
             }
         } catch {
             throw StartFailure(
@@ -274,10 +287,14 @@ package struct JoinCluster {
                 exitStatus: 75
             )
         }
-        return door
+        return listener
     }
 
-    private func answer(_ identity: FolderIdentity, _ own: NamedPeer, isNew: Bool) -> AdminValue {
+    private func result(
+        _ identity: DataDirectoryIdentity,
+        _ own: NamedPeer,
+        isNew: Bool
+    ) -> AdminValue {
         [
             "server_name": .string(identity.serverName),
             "partitions": .integer(Int64(identity.partitions)),

@@ -1,8 +1,8 @@
 import Glibc
 
-/// The addresses of this machine that others may reach it at.
+/// The network addresses at which other machines may reach this machine.
 package enum MachineAddresses {
-    /// Without loopback and link-local ones; IPv4 first.
+    /// Returns all addresses except loopback and link-local ones, IPv4 first.
     package static func all() -> [String] {
         var first: UnsafeMutablePointer<ifaddrs>?
         guard getifaddrs(&first) == 0 else { return [] }
@@ -15,8 +15,8 @@ package enum MachineAddresses {
                 entry.ifa_flags & UInt32(IFF_LOOPBACK) == 0,
                 [AF_INET, AF_INET6].contains(Int32(address.pointee.sa_family))
             else { continue }
-            let isOld = Int32(address.pointee.sa_family) == AF_INET
-            let size = isOld ? MemoryLayout<sockaddr_in>.size : MemoryLayout<sockaddr_in6>.size
+            let isIPv4 = Int32(address.pointee.sa_family) == AF_INET
+            let size = isIPv4 ? MemoryLayout<sockaddr_in>.size : MemoryLayout<sockaddr_in6>.size
             var text = [CChar](repeating: 0, count: Int(NI_MAXHOST))
             guard
                 getnameinfo(

@@ -1,26 +1,28 @@
 package import PeerLinks
 package import Primitives
 
-/// Who is who in the cluster, as this node knew last: enough to find the others before it has a partition,
-/// and after it has lost its log. The control plane's rows say the same, and are copied here whenever they
-/// change. No secrets are in it.
+/// The file that caches the cluster's member list, so that a node can find its peers before it has
+/// any partition or after it has lost its log. It is updated whenever the list in the control
+/// partition changes, and contains no secrets.
 ///
-///     warbler peers 1
-///     self 2 8449
-///     node 1 a 10.0.0.1:8449 5f0c… member
-///     node 2 b 10.0.0.2:8449 91aa… member
+/// Its lines have this form:
+///
+/// - `warbler peers 1`
+/// - `self 2 8449`
+/// - `node 1 a 10.0.0.1:8449 5f0c… member`
+/// - `node 2 b 10.0.0.2:8449 91aa… member`
 package struct PeersFile: Equatable {
     var own: NodeID
-    /// Where this node listens for the others.
+    /// The port on which this node listens for peers.
     var port: UInt16
-    /// This node among them, in order.
+    /// All nodes, including this one, in ID order.
     var nodes: [NamedPeer]
 
     private static let title = "warbler peers 1"
 
     package static func path(in directory: String) -> String { directory + "/peers" }
 
-    /// Nil for a node by itself that nobody was let in by.
+    /// Reads the file, or returns nil on a single-node server that has never added a node.
     package static func read(in directory: String) throws -> PeersFile? {
         let path = path(in: directory)
         guard let text = TextFile.read(path) else { return nil }
@@ -44,21 +46,21 @@ package struct PeersFile: Equatable {
         self.nodes = nodes
     }
 
-    /// The other nodes that belong, in order.
+    /// The other members, in ID order.
     package var others: [NamedPeer] {
-        nodes.filter { $0.peer.node != own && $0.peer.standing == .member }
+        nodes.filter { $0.peer.node != own && $0.peer.membership == .member }
     }
 
-    /// Whether the others do without this node for good, as far as it knows.
-    package var isRemoved: Bool { nodes.first { $0.peer.node == own }?.peer.standing == .removed }
+    /// Whether this node has been permanently removed, according to the file.
+    package var isRemoved: Bool { nodes.first { $0.peer.node == own }?.peer.membership == .removed }
 
     var text: String {
         var lines = [Self.title, "self \(own) \(port)"]
         for node in nodes {
             let address = node.peer.address?.description ?? "-"
-            let standing = node.peer.standing == .member ? "member" : "removed"
+            let membership = node.peer.membership == .member ? "member" : "removed"
             lines.append(
-                "node \(node.peer.node) \(node.name) \(address) \(node.peer.key) \(standing)"
+                "node \(node.peer.node) \(node.name) \(address) \(node.peer.key) \(membership)"
             )
         }
         return lines.joined(separator: "\n") + "\n"

@@ -1,8 +1,8 @@
 import Glibc
 
-/// Looks whether a port is free, without keeping it.
+/// A check of whether a port is free, which does not reserve the port.
 enum PortProbe {
-    /// Stands for all addresses of this machine, also where it knows IPv4 only.
+    /// The wildcard address: IPv6 if the machine supports it, otherwise IPv4.
     static var anyAddress: String { isFree(0, AF_INET6) ? "::" : "0.0.0.0" }
 
     static func isFree(_ port: UInt16) -> Bool {
@@ -13,7 +13,8 @@ enum PortProbe {
         let socket = socket(family, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
         guard socket >= 0 else { return false }
         defer { close(socket) }
-        // Both kinds of addresses have the port at the same place, and zeros stand for any address.
+        // Both address structures store the port at the same offset, and zeros mean the wildcard
+        // address.
         var address = sockaddr_in6()
         address.sin6_family = sa_family_t(family)
         address.sin6_port = port.bigEndian

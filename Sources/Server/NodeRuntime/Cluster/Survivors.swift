@@ -4,9 +4,10 @@ import Partitions
 package import Primitives
 import Synchronization
 
-/// What other nodes still have of a cluster that lost its majority, asked one stretch after the other.
+/// A client that fetches log entries from the surviving nodes during quorum loss recovery, one
+/// range at a time.
 package final class Survivors: Sendable {
-    struct Silence: Error, CustomStringConvertible {
+    struct NoResponse: Error, CustomStringConvertible {
         let node: NodeID
         var description: String {
             "Node \(node) is running but did not report its log entries. Try again, or "
@@ -14,60 +15,62 @@ package final class Survivors: Sendable {
         }
     }
 
-    private struct Question {
+    private struct PendingRequest {
         let node: NodeID
         let partition: PartitionID
         let first: LogIndex
-        var answer: RecordCopies?
+        var response: RepairResponse?
     }
 
-    private static let patienceSeconds = 10
+    private static let timeoutSeconds = 10
 
-    private let question = Mutex<Question?>(nil)
-    private let answered = DispatchSemaphore(value: 0)
+    private let pending = Mutex<PendingRequest?>(nil)
+    private let responded = DispatchSemaphore(value: 0)
 
-    /// Whether that was asked here: a replica with damaged records asks, too.
-    func take(_ copies: RecordCopies, from node: NodeID) -> Bool {
-        let isAnswer = question.withLock { question in
-            guard let asked = question, asked.answer == nil, asked.node == node,
-                asked.partition == copies.partition, copies.first ?? asked.first == asked.first
+    /// Accepts a response and returns whether this object requested it. Replicas that repair
+    /// corrupt entries receive the same kind of message.
+    func receive(_ copies: RepairResponse, from node: NodeID) -> Bool {
+        let isResponse = pending.withLock { pending in
+            guard let request = pending, request.response == nil, request.node == node,
+                request.partition == copies.partition,
+                copies.first ?? request.first == request.first
             else { return false }
-            question?.answer = copies
+            pending?.response = copies
             return true
         }
-        if isAnswer { answered.signal() }
-        return isAnswer
+        if isResponse { responded.signal() }
+        return isResponse
     }
 
-    /// All that a node has of a partition behind a record, committed or not.
+    /// Returns all entries of a partition that a node has after `last`, committed or not.
     ///
-    /// - Parameters:
-    ///   - last: Committed, and so the same everywhere.
-    ///   - bytesMax: Where there is more, nil is returned: it is better to go on from there.
-    package func records(
+    /// - Parameter last: A committed entry, which is therefore the same on every node.
+    /// - Parameter bytesMax: The size limit. Above it the result is nil, and the recovery should
+    ///   run on that node instead.
+    package func entries(
         of partition: PartitionID,
-        behind last: (index: LogIndex, clock: HybridTimestamp),
+        after last: (index: LogIndex, clock: HybridTimestamp),
         at node: NodeID,
-        asking own: NodeID,
+        requester own: NodeID,
         by links: ClusterLinks,
         bytesMax: Int
     ) throws -> [LogEntry]? {
         var (found, last, bytes) = ([LogEntry](), last, 0)
         while true {
-            question.withLock {
-                $0 = Question(node: node, partition: partition, first: last.index.next)
+            pending.withLock {
+                $0 = PendingRequest(node: node, partition: partition, first: last.index.next)
             }
-            defer { question.withLock { $0 = nil } }
-            let wanted = RecordsWanted(
+            defer { pending.withLock { $0 = nil } }
+            let wanted = RepairRequest(
                 partition,
                 from: own,
                 first: last.index.next,
-                last: RecordsWanted.end
+                last: RepairRequest.end
             )
-            links.send([(node, .recordsWanted(wanted))])
-            guard answered.wait(timeout: .now() + .seconds(Self.patienceSeconds)) == .success,
-                let copies = question.withLock({ $0?.answer })
-            else { throw Silence(node: node) }
+            links.send([(node, .repairRequest(wanted))])
+            guard responded.wait(timeout: .now() + .seconds(Self.timeoutSeconds)) == .success,
+                let copies = pending.withLock({ $0?.response })
+            else { throw NoResponse(node: node) }
             let more = try copies.records(after: last.clock)
             guard let end = more.last else { return found }
             found += more

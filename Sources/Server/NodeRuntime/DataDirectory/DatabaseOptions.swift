@@ -4,7 +4,7 @@ import MessageLog
 import Projections
 import RocksKeyValue
 
-/// How the two databases of a node are kept.
+/// The RocksDB options for a node's log database and state store.
 extension RocksOptions {
     static func log(_ configuration: Configuration, _ encryption: Encryption) -> RocksOptions {
         var options = RocksOptions(
@@ -18,7 +18,7 @@ extension RocksOptions {
                     compaction: .log
                 ),
                 RocksFamily(
-                    LogFamilies.passing,
+                    LogFamilies.compactable,
                     compression: .none,
                     bloomBitsPerKey: 0,
                     insertHintPrefixBytes: 2,
@@ -40,9 +40,10 @@ extension RocksOptions {
             families: [
                 RocksFamily(
                     .state,
-                    // Partition, generation and table: a batch has each table's rows in order.
+                    // The prefix is the partition, generation and table. A batch contains each
+                    // table's rows in order.
                     insertHintPrefixBytes: 4,
-                    // Every command asks for an answer that is not there.
+                    // Every command looks up a stored result that usually does not exist.
                     filtersMemory: true,
                     compaction: .init(
                         levelZeroFiles: 6,

@@ -3,7 +3,8 @@ import Glibc
 package import Homeserver
 import Synchronization
 
-/// Watches how full the disk is. What is still recorded then, the partitions' leaders say (`StorageSpace`).
+/// A monitor of free disk space. Partition leaders use its level to decide which writes to accept
+/// (see `StorageSpace`).
 package final class DiskReserve: Sendable {
     private let directory: String
     package let lowBytes: UInt64
@@ -14,25 +15,26 @@ package final class DiskReserve: Sendable {
         directory = configuration.data.directory
         lowBytes = UInt64(configuration.storage.reserveLowBytes)
         criticalBytes = UInt64(configuration.storage.reserveCriticalBytes)
-        look()
+        refresh()
     }
 
-    /// Bytes that an ordinary user could still write there.
+    /// The number of bytes available to an unprivileged user.
     package var freeBytes: UInt64 {
-        var figures = statvfs()
-        guard statvfs(directory, &figures) == 0 else { return .max }
-        return UInt64(figures.f_bavail) * UInt64(figures.f_frsize)
+        var statistics = statvfs()
+        guard statvfs(directory, &statistics) == 0 else { return .max }
+        return UInt64(statistics.f_bavail) * UInt64(statistics.f_frsize)
     }
 
-    /// Looks again. Returns whether it changed, and to what.
+    /// Measures the free space again. Returns the level and whether it changed.
     @discardableResult
-    func look() -> (changed: Bool, level: StorageSpace) {
-        // Coming back takes a little more room than going: leads would move to and fro.
+    func refresh() -> (changed: Bool, level: StorageSpace) {
+        // Hysteresis: leaving a low level needs extra space, otherwise leadership would move back
+        // and forth.
         let free = freeBytes / 6 * (level == .enough ? 6 : 5)
         let now: StorageSpace = free < criticalBytes ? .critical : free < lowBytes ? .low : .enough
         return (found.exchange(now.rawValue, ordering: .relaxed) != now.rawValue, now)
     }
 
-    /// As it was found last.
+    /// The level at the last measurement.
     package var level: StorageSpace { StorageSpace(rawValue: found.load(ordering: .relaxed))! }
 }

@@ -13,7 +13,7 @@ package import RocksKeyValue
 import Synchronization
 import Platform
 
-/// How the stores are opened. Only `--bench` differs from a normal start.
+/// The storage mode of a node. Only `--bench` differs from a normal start.
 package struct StoreMode: Sendable {
     package var isBench: Bool
     var isPlain: Bool
@@ -23,31 +23,33 @@ package struct StoreMode: Sendable {
         self.isPlain = isPlain
     }
 
-    /// Written into the data folder at its first start: a store opens only in the mode it was made.
+    /// The name that is stored in the data directory at the first start. A store opens only in the
+    /// mode in which it was created.
     package var name: String { isBench ? (isPlain ? "bench-plain" : "bench") : "encrypted" }
 }
 
-/// Everything a node has on disk: the data folder, opened.
+/// An open data directory: the key rings, log, state store and durability watermark of a node.
 package struct NodeFiles: Sendable {
     package let directory: String
     package let root: RootKey
-    package let nodeRing: RingKeeper<KeyRing>
-    package let clusterRing: RingKeeper<ClusterRing>
+    package let nodeRing: KeyRingKeeper<KeyRing>
+    package let clusterRing: KeyRingKeeper<ClusterRing>
     let dataKeys: DataKeyring
-    /// In a process that only looks, it cannot be written.
+    /// The log database. It is not writable if the purpose is `readOnly`.
     package let log: RocksKeyValueStore
     let logDatabase: LogDatabase<RocksKeyValueStore>
     package let state: RocksKeyValueStore
-    package let mark: MarkKeeper
+    package let watermark: WatermarkStore
     let encryption: RocksOptions.Encryption
 
-    /// Makes the folder this process's, before anything of it is opened. Once per process.
+    /// Locks and validates the data directory. Call this once per process, before opening any of
+    /// its files.
     package static func claim(_ configuration: Configuration, _ mode: StoreMode) throws {
-        try claimFolder(configuration.data.directory)
-        try RecoveredFolder.finish(in: configuration.data.directory)
-        RecoveredFolder.removeOld(in: configuration.data.directory)
+        try claimDirectory(configuration.data.directory)
+        try RecoveredDirectory.finish(in: configuration.data.directory)
+        RecoveredDirectory.removeOld(in: configuration.data.directory)
         guard try !isLeftOver(configuration.data.directory) else {
-            // A crash may have come between the two.
+            // A crash may have occurred between the destruction of the two key rings.
             let ring = ClusterRingFile(directory: configuration.data.directory + "/keys")
             if ring.exists { try ring.destroy() }
             throw StartFailure(
@@ -60,29 +62,31 @@ package struct NodeFiles: Sendable {
             )
         }
         try RestoreMarker.checkIsAbsent(in: configuration.data.directory)
-        try JoinCluster.checkIsWhole(configuration.data.directory)
-        // Benchmarks begin anew all the time.
-        let known = mode.isBench ? nil : KnownFolders(configuration.keys)
-        try FolderIdentity(configuration, mode).check(
+        try JoinCluster.checkNotInterrupted(configuration.data.directory)
+        // Benchmarks routinely start with an emptied directory.
+        let known = mode.isBench ? nil : KnownDirectories(configuration.keys)
+        try DataDirectoryIdentity(configuration, mode).check(
             in: configuration.data.directory,
             willBegin: { try known?.checkIsNew($0) }
         )
-        known?.note(configuration.data.directory)
+        known?.add(configuration.data.directory)
         try RebuildCheck.removeLeftovers(in: configuration.data.directory)
     }
 
     /// Locks the data directory for this process. A directory of another format version is refused
     /// before any file is created or changed.
-    package static func claimFolder(_ directory: String) throws {
-        try FolderIdentity.checkVersion(in: directory)
+    package static func claimDirectory(_ directory: String) throws {
+        try DataDirectoryIdentity.checkVersion(in: directory)
         // During an interrupted quorum loss recovery, the identity file may exist only here.
-        try FolderIdentity.checkVersion(in: RecoveredFolder.path(in: directory))
-        try makeFolder(directory)
+        try DataDirectoryIdentity.checkVersion(in: RecoveredDirectory.path(in: directory))
+        try createDirectory(directory)
         try lock(directory)
     }
 
-    /// Whether a folder is what remains of a node that was removed from its cluster. Its own ring is destroyed
-    /// first: one that is there without the cluster's was made to join again.
+    /// Returns whether a directory is the remains of a node that was removed from its cluster.
+    ///
+    /// The node's key ring is destroyed first, so a node key ring without a cluster key ring was
+    /// created in order to rejoin.
     static func isLeftOver(_ directory: String) throws -> Bool {
         let keys = directory + "/keys"
         return try PeersFile.read(in: directory)?.isRemoved == true
@@ -97,17 +101,17 @@ package struct NodeFiles: Sendable {
         return try source(configuration.keys).load(policy, retryingFor: 30)
     }
 
-    /// What the log is opened for.
+    /// The purpose for which the log is opened.
     package enum Purpose {
-        /// To go on with it.
+        /// Normal operation.
         case serving
-        /// To fill it: nothing counts before all of it is on the disk.
+        /// Bulk loading. No data counts as durable until all of it is on disk.
         case filling
-        /// To look at it: not a byte of it changes.
-        case looking
+        /// Inspection. The log is not modified.
+        case readOnly
     }
 
-    /// Opens what is there or makes what is not, in a claimed folder.
+    /// Opens the files in a claimed directory, and creates those that do not exist.
     package init(
         _ configuration: Configuration,
         _ mode: StoreMode,
@@ -121,12 +125,12 @@ package struct NodeFiles: Sendable {
         let root = if let root { root } else { try Self.rootKey(configuration) }
         self.root = root
         let keys = directory + "/keys"
-        try Self.makeFolder(keys)
+        try Self.createDirectory(keys)
         let peers = try PeersFile.read(in: directory)
-        // Whoever joined has the cluster's ring from the others, and makes none.
+        // A node that joined received the cluster key ring from its peers and must not create one.
         let isNew = !Self.hasLog(directory) && peers == nil
-        nodeRing = try RingKeeper(keys, root: root.secret, isNew: isNew)
-        clusterRing = try RingKeeper(keys, root: root.secret, isNew: isNew)
+        nodeRing = try KeyRingKeeper(keys, root: root.secret, isNew: isNew)
+        clusterRing = try KeyRingKeeper(keys, root: root.secret, isNew: isNew)
         dataKeys = try Self.dataKeys(of: nodeRing.ring)
         encryption =
             mode.isPlain ? .plain : .keyring(dataKeys)
@@ -136,7 +140,7 @@ package struct NodeFiles: Sendable {
             options.backgroundError = backgroundError
             return options
         }
-        mark = try MarkKeeper(
+        watermark = try WatermarkStore(
             path: directory + "/mark",
             partitions: PartitionMap(count: configuration.partitions.count).groups.count
         )
@@ -146,16 +150,16 @@ package struct NodeFiles: Sendable {
             records.durability = .noWAL
             records.writeBufferBytes = min(records.writeBufferBytes, 32 << 20)
         }
-        if purpose == .looking {
+        if purpose == .readOnly {
             state = try RocksKeyValueStore(rows)
-            logDatabase = LogDatabase(options: records, rows: state, mark: mark.found)
-            log = try logDatabase.isThere() ? logDatabase.look() : logDatabase.open()
+            logDatabase = LogDatabase(options: records, rows: state, watermark: watermark.found)
+            log = try logDatabase.exists() ? logDatabase.openReadOnly() : logDatabase.open()
             return
         }
         let databases = try NodeDatabases(
             log: records,
             state: rows,
-            mark: mark.found,
+            watermark: watermark.found,
             hasPeers: (peers?.nodes.count ?? 0) > 1
         ) {
             infoLog(.warning, Self.message(about: $0))
@@ -165,12 +169,12 @@ package struct NodeFiles: Sendable {
         logDatabase = databases.logDatabase
     }
 
-    private static func message(about mended: NodeDatabases.Mended) -> String {
-        switch mended {
-        case .rows(let damage, let original):
+    private static func message(about repair: NodeDatabases.DatabaseRepair) -> String {
+        switch repair {
+        case .rows(let corruption, let original):
             return
                 "the state store is corrupt and will be rebuilt from the log "
-                + "(\(damage.message)); the corrupt files were moved to \(original)"
+                + "(\(corruption.message)); the corrupt files were moved to \(original)"
         case .log(let log):
             let files = log.damage.map(\.description).joined(separator: "; ")
             let whole = log.findings.isEmpty ? "the log cannot be read" : "the log is truncated"
@@ -178,8 +182,8 @@ package struct NodeFiles: Sendable {
             let loss =
                 files.isEmpty || !log.findings.isEmpty
                 ? "the missing entries will be copied from other nodes" : "no data was lost"
-            let place = log.original.map { "; the original log was moved to \($0)" } ?? ""
-            return "\(what): \(loss)\(place)"
+            let location = log.original.map { "; the original log was moved to \($0)" } ?? ""
+            return "\(what): \(loss)\(location)"
         }
     }
 
@@ -208,9 +212,9 @@ package struct NodeFiles: Sendable {
 
     private static func exists(_ path: String) -> Bool { access(path, F_OK) == 0 }
 
-    package static func makeFolder(_ path: String) throws {
+    package static func createDirectory(_ path: String) throws {
         if mkdir(path, 0o700) == 0 {
-            try syncFolder(of: path)
+            try syncParentDirectory(of: path)
             return
         }
         guard errno != EEXIST else { return }
@@ -221,7 +225,8 @@ package struct NodeFiles: Sendable {
         )
     }
 
-    /// One process per data folder. The lock goes with the process.
+    /// Ensures that only one process uses the directory. The lock is released when the process
+    /// exits.
     private static func lock(_ directory: String) throws {
         let descriptor = open(directory + "/lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else {
@@ -241,44 +246,46 @@ package struct NodeFiles: Sendable {
         }
     }
 
-    /// A new name in a folder is there after a power cut only when the folder is synced too.
-    package static func syncFolder(of path: String) throws {
+    /// Syncs the directory that contains `path`. A new directory entry survives a power failure
+    /// only after this.
+    package static func syncParentDirectory(of path: String) throws {
         let cut = path.lastIndex(of: "/").map { path[..<$0] } ?? "."
-        let folder = cut.isEmpty ? "/" : String(cut)
-        let descriptor = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        let directoryPath = cut.isEmpty ? "/" : String(cut)
+        let descriptor = open(directoryPath, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         defer { if descriptor >= 0 { Glibc.close(descriptor) } }
         guard descriptor >= 0, fsync(descriptor) == 0 else {
             let why = String(cString: strerror(errno))
             throw StartFailure(
                 "E-DISK-IO",
-                "Cannot sync the directory \(folder): \(why)",
+                "Cannot sync the directory \(directoryPath): \(why)",
                 exitStatus: 74
             )
         }
     }
 
-    /// The log without what is damaged of its files, to name losses in and to accept them.
-    package func undamagedLog() throws(AdminFailure) -> UndamagedLog {
-        do { return try logDatabase.undamaged() } catch {
+    /// Returns a copy of the log without the corrupt parts of its files, for listing and accepting
+    /// losses.
+    package func salvagedLog() throws(AdminFailure) -> SalvagedLog {
+        do { return try logDatabase.salvage() } catch {
             let failure = StartFailure(error)
             throw AdminFailure(code: failure.code, message: failure.message)
         }
     }
 
-    /// The data-key epochs that a file of this data folder is under, among them those of rows that
-    /// were set aside.
-    func namedDataEpochs() throws -> Set<UInt32> {
+    /// Returns the data key epochs that any file in the data directory uses, including state stores
+    /// that were moved aside.
+    func referencedDataEpochs() throws -> Set<UInt32> {
         var named: Set<UInt32> = []
-        for folder in try Self.folders(in: directory) {
-            for file in try RocksKeyValueStore.storedFiles(in: directory + "/" + folder) {
+        for directoryPath in try Self.subdirectories(in: directory) {
+            for file in try RocksKeyValueStore.storedFiles(in: directory + "/" + directoryPath) {
                 if let epoch = file.epoch { named.insert(epoch) }
             }
         }
         return named
     }
 
-    /// Names of the folders in a folder.
-    static func folders(in path: String) throws -> [String] {
+    /// Returns the names of the subdirectories of `path`.
+    static func subdirectories(in path: String) throws -> [String] {
         guard let listing = opendir(path) else {
             let why = String(cString: strerror(errno))
             throw StartFailure(
@@ -308,48 +315,51 @@ package struct NodeFiles: Sendable {
     }
 }
 
-/// The mark file with what it should hold, for the storage thread.
-package final class MarkKeeper: Sendable {
+/// The durability watermark file together with its current value, for use by the storage thread.
+package final class WatermarkStore: Sendable {
     private struct State: ~Copyable {
-        var file: MarkFile
-        var mark: Mark
+        var file: WatermarkFile
+        var watermark: DurabilityWatermark
         var isDisowned = false
     }
     private let state: Mutex<State>
-    /// What was there at start; nil for a new node.
-    package let found: Mark?
+    /// The watermark found at startup, or nil for a new node.
+    package let found: DurabilityWatermark?
 
-    /// Looks, and writes nothing: a node that refuses its logs must find them refused again.
+    /// Reads the file without writing it, so that a node that rejects its logs also rejects them at
+    /// the next start.
     init(path: String, partitions: Int) throws(StoreError) {
-        let file = try MarkFile(path: path, partitions: partitions)
+        let file = try WatermarkFile(path: path, partitions: partitions)
         found = file.found
-        var mark = file.found ?? Mark(incarnation: 0)
-        mark.incarnation = Mark.incarnation(after: found)
-        state = Mutex(State(file: file, mark: mark))
+        var watermark = file.found ?? DurabilityWatermark(bootEpoch: 0)
+        watermark.bootEpoch = DurabilityWatermark.bootEpoch(after: found)
+        state = Mutex(State(file: file, watermark: watermark))
     }
 
-    /// Every start raises the incarnation, durably before the first turn, and takes over what was
-    /// found: the mark may have lagged behind it when the node died.
-    package func begin(_ found: [MarkEntry]) throws { try keep(found) }
+    /// Durably stores the new boot epoch and the log positions found at startup, before the
+    /// scheduler first runs. The watermark may have lagged behind those positions when the node
+    /// crashed.
+    package func begin(_ found: [WatermarkEntry]) throws { try save(found) }
 
-    /// The last thing that is written here: the next start counts what is stored as lost.
+    /// Marks the data as rolled back, so that the next start treats it as lost. Later updates of
+    /// the watermark are ignored.
     package func disown(_ disks: RolledBackDisks, now: WallTime) throws {
         try state.withLock { state in
             let seconds = UInt32(truncatingIfNeeded: now.milliseconds / 1_000)
-            state.mark.disown(disks, seconds: seconds)
+            state.watermark.invalidateReplicas(disks, seconds: seconds)
             state.isDisowned = true
-            try state.file.write(state.mark)
+            try state.file.write(state.watermark)
         }
     }
 
-    package func keep(_ entries: [MarkEntry]) throws {
+    package func save(_ entries: [WatermarkEntry]) throws {
         try state.withLock { state in
             guard !state.isDisowned else { return }
-            for entry in entries { state.mark.set(entry) }
-            try state.file.write(state.mark)
+            for entry in entries { state.watermark.set(entry) }
+            try state.file.write(state.watermark)
         }
     }
 
-    /// What the file holds by now, for who looks at a running node.
-    package var current: Mark { state.withLock { $0.mark } }
+    /// The current watermark, for inspecting a running node.
+    package var current: DurabilityWatermark { state.withLock { $0.watermark } }
 }

@@ -1,10 +1,10 @@
 import Glibc
 
-/// The few small files of a data folder that people may read.
+/// Functions that read and write the small plain-text files of a data directory.
 package enum TextFile {
     private static let bytesMax = 1 << 20
 
-    /// Nil where there is none.
+    /// Returns the contents of the file, or nil if it cannot be opened.
     static func read(_ path: String) -> String? {
         guard let file = fopen(path, "r") else { return nil }
         defer { fclose(file) }
@@ -18,7 +18,7 @@ package enum TextFile {
         return String(decoding: text, as: UTF8.self)
     }
 
-    /// Whole and on disk when this returns, or as it was before.
+    /// Replaces the file atomically. The new contents are durable when this method returns.
     package static func write(_ text: String, to path: String) throws {
         func failure() -> StartFailure {
             let why = String(cString: strerror(errno))
@@ -29,6 +29,6 @@ package enum TextFile {
         guard fclose(file) == 0, isWritten, rename(path + ".new", path) == 0 else {
             throw failure()
         }
-        try NodeFiles.syncFolder(of: path)
+        try NodeFiles.syncParentDirectory(of: path)
     }
 }

@@ -5,18 +5,19 @@ package import Partitions
 import Primitives
 import Synchronization
 
-/// Whether the node should be sent traffic, and why not.
+/// The readiness of a node to receive traffic, with the reasons if it is not ready.
 package final class Health: Sendable {
+    /// The reasons why a node is not ready.
     package enum Reason: String, Sendable, CaseIterable {
-        /// The log's newest records are being folded.
+        /// The node is applying the newest log entries.
         case replaying
-        /// Most partitions have no leader that this node could ask.
+        /// Most partitions have no leader that this node can reach.
         case noQuorum = "no_quorum"
-        /// The storage failed; the node is about to end.
+        /// Storage has failed, and the node is about to exit.
         case faulty = "storage_failure"
-        /// Less than the reserve is left of the disk: writes are refused.
+        /// Free disk space is below the reserve, so writes are rejected.
         case outOfSpace = "out_of_space"
-        /// Stopping: requests under way are finished, new ones refused.
+        /// The node is stopping. It completes requests in flight and rejects new ones.
         case draining
     }
 
@@ -36,12 +37,12 @@ package final class Health: Sendable {
         state.withLock { $0.reasons.removeAll { $0 == reason } }
     }
 
-    /// Who can tell how far the replay is, once that is known.
+    /// Sets the source of the replay progress.
     package func follow(_ replay: @escaping @Sendable () -> ReplayProgress) {
         state.withLock { $0.replay = replay }
     }
 
-    /// Who can tell which partitions are out of service. The node is ready without them.
+    /// Sets the source of the list of unavailable partitions. These do not affect readiness.
     package func follow(faults: @escaping @Sendable () -> [PartitionFault]) {
         state.withLock { $0.faults = faults }
     }
@@ -50,16 +51,18 @@ package final class Health: Sendable {
 
     package var reasons: [Reason] {
         let reasons = state.withLock { $0.reasons }
-        // What a start cannot fold then, the others have not confirmed.
+        // Without a quorum, the remaining entries cannot be applied because other nodes have not
+        // confirmed them.
         return reasons.contains(.noQuorum) ? reasons.filter { $0 != .replaying } : reasons
     }
     package var isReady: Bool { reasons.isEmpty }
-    /// Zeros while nobody knows.
+    /// The replay progress, or zeros if it is not known yet.
     package var replay: ReplayProgress {
         state.withLock { $0.replay }.map { $0() } ?? ReplayProgress()
     }
 
-    /// `{"ready":false,"reasons":["replaying"],"replay":{"entries":90,"entries_remaining":12}}`
+    /// The readiness report, for example
+    /// `{"ready":false,"reasons":["replaying"],"replay":{"entries":90,"entries_remaining":12}}`.
     package var report: AdminValue {
         let reasons = self.reasons
         var members: [AdminValue.Member] = [
@@ -73,7 +76,7 @@ package final class Health: Sendable {
                     "replay",
                     [
                         "entries": .integer(Int64(replay.entries)),
-                        "entries_remaining": .integer(Int64(replay.left)),
+                        "entries_remaining": .integer(Int64(replay.remaining)),
                     ]
                 )
             )
@@ -98,7 +101,7 @@ package final class Health: Sendable {
         "This node has no quorum: it cannot reach a majority of the voters. Run "
         + "`warbler cluster status` to see which nodes are down."
 
-    /// What whoever asked for something is told that no node can do alone.
+    /// The error for a command that needs a quorum when there is none.
     package static let withoutQuorum = AdminFailure(code: "E-CLUSTER-QUORUM", message: noQuorumHint)
 
     private static func describe(_ fault: PartitionFault) -> AdminValue {
@@ -109,7 +112,7 @@ package final class Health: Sendable {
         ]
     }
 
-    package var answer: HTTPResponse {
+    package var httpResponse: HTTPResponse {
         let isReady = self.isReady
         var response = HTTPResponse(
             status: isReady ? 200 : 503,

@@ -2,8 +2,8 @@ package import HTTPService
 package import Observability
 import Synchronization
 
-/// Counts answers by method, route and status, and how long they took by route. Called on event
-/// loops for every answer: it looks the instruments up once and keeps them.
+/// The HTTP metrics: response counts by method, route and status, and durations by route. It runs
+/// on event loops for every response, so it caches the instruments.
 package final class RequestMeter: Sendable {
     private struct Kind: Hashable {
         var method: HTTPMethod
@@ -12,18 +12,18 @@ package final class RequestMeter: Sendable {
     }
 
     private struct Instruments {
-        var answers: Counter
-        /// Nil for a sync, which takes as long as there is nothing to say.
+        var responses: Counter
+        /// Nil for `/sync`, whose duration depends on how long the long poll waits.
         var seconds: Histogram?
     }
 
     private let metrics: Metrics
-    /// Bounded by the routes and the statuses they answer with.
+    /// The cache is bounded by the number of routes and their status codes.
     private let known = Mutex<[Kind: Instruments]>([:])
 
     package init(_ metrics: Metrics) { self.metrics = metrics }
 
-    package func note(_ record: AccessRecord) {
+    package func observe(_ record: AccessRecord) {
         let kind = Kind(method: record.method, template: record.template, status: record.status)
         let instruments = known.withLock { known in
             if let found = known[kind] { return found }
@@ -31,14 +31,14 @@ package final class RequestMeter: Sendable {
             known[kind] = made
             return made
         }
-        instruments.answers.add()
+        instruments.responses.add()
         guard record.durationNanoseconds > 0 else { return }
         instruments.seconds?.observe(Double(record.durationNanoseconds) / 1e9)
     }
 
     private func make(_ kind: Kind) -> Instruments {
         Instruments(
-            answers: metrics.counter(
+            responses: metrics.counter(
                 .httpRequests,
                 "\(kind.method)",
                 kind.template,

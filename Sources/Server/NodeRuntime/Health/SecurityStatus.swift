@@ -22,7 +22,7 @@ package struct SecurityStatus {
             .compactMap { $0 }
         return [
             "mfa_required_for": .string(configuration.effectiveSecondFactorPolicy.rawValue),
-            "login_page": .bool(configuration.oauthObstacle == nil),
+            "login_page": .bool(configuration.oauthDisabledReason == nil),
             "registration": .string(server.registration.rawValue),
             "encrypt_new_rooms": .string(server.encryptNewRooms.rawValue),
             "public_room_directory": .bool(server.directoryWithoutLogin),
@@ -39,13 +39,13 @@ package struct SecurityStatus {
 
     package func logWarnings(to logger: Logger) {
         if let warning = configuration.mfaWarning {
-            logger.record(.warning, "MFA is not enforced", [.reason: LogValue(warning)])
+            logger.log(.warning, "MFA is not enforced", [.reason: LogValue(warning)])
         }
         if let warning = thumbnailWarning {
-            logger.record(.warning, "thumbnails are disabled", [.reason: LogValue(warning)])
+            logger.log(.warning, "thumbnails are disabled", [.reason: LogValue(warning)])
         }
         if let warning = configuration.testingWarning {
-            logger.record(.warning, "test-only settings are in use", [.reason: LogValue(warning)])
+            logger.log(.warning, "test-only settings are in use", [.reason: LogValue(warning)])
         }
     }
 

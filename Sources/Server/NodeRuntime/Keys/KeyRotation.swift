@@ -11,15 +11,15 @@ import RocksKeyValue
 import Synchronization
 import Platform
 
-/// New data-key epochs: when somebody asks, and when the one in use is old enough. Files go on
-/// under the epoch they were written with; those written from then on use the new one.
+/// The rotation of a node's data key, on request or when the current key reaches its maximum age.
+/// Existing files keep the epoch with which they were written, and new files use the new epoch.
 package final class KeyRotation: Sendable {
     private let files: NodeFiles
     private let node: RocksNode
     private let logger: Logger
     private let days: Int
-    /// One at a time: by hand and by age.
-    private let turn = Mutex(())
+    /// The lock that serialises manual and scheduled rotations.
+    private let lock = Mutex(())
 
     package init(
         _ configuration: Configuration,
@@ -33,10 +33,10 @@ package final class KeyRotation: Sendable {
         days = configuration.keys.rotationDays
     }
 
-    /// A new epoch of data keys, which it returns. The cluster's wrap epochs change when destroyed
-    /// keys are made unrecoverable (`KeyErasure`).
+    /// Starts a new data key epoch and returns its number. The cluster's wrap epochs change
+    /// separately, during key erasure (see `KeyErasure`).
     package func rotate() throws -> UInt32 {
-        try turn.withLock { _ in try begin() }
+        try lock.withLock { _ in try begin() }
     }
 
     private func begin() throws -> UInt32 {
@@ -45,19 +45,19 @@ package final class KeyRotation: Sendable {
             ring.rotating(.data, milliseconds: WallTime.now.milliseconds, random: Entropy.bytes)
         }
         let current = ring.current(.data)
-        // The ring is durable before a file is written under the new key.
+        // The key ring must be durable before any file is written with the new key.
         try files.dataKeys.add(current)
         try files.dataKeys.setCurrent(current.epoch)
-        logger.record(.notice, "data key rotated", [.epoch: LogValue(current.epoch)])
+        logger.log(.notice, "data key rotated", [.epoch: LogValue(current.epoch)])
         return current.epoch
     }
 
-    /// The epochs a node can hold are bounded. At the bound, those go that no file is under.
+    /// Removes the epochs that no file uses, if the node holds the maximum number of epochs.
     private func makeRoom() throws {
         let epochs = files.nodeRing.ring.epochs(of: .data)
         guard epochs.count >= DataKeyring.epochsMax else { return }
-        let named = try files.namedDataEpochs()
-        // A file that is being made may be under one of the last.
+        let named = try files.referencedDataEpochs()
+        // A file that is being created may use one of the newest epochs.
         let unused = epochs.dropLast(Self.epochsSpared).filter { !named.contains($0) }
         guard !unused.isEmpty else {
             throw KeyError(
@@ -72,7 +72,7 @@ package final class KeyRotation: Sendable {
             try ring.dropping(.data, epochs: unused)
         }
         for epoch in unused { try files.dataKeys.remove(epoch: epoch) }
-        logger.record(
+        logger.log(
             .notice,
             "unused data keys removed",
             [.count: LogValue(unused.count)]
@@ -81,24 +81,25 @@ package final class KeyRotation: Sendable {
 
     private static let epochsSpared = 8
 
-    /// The time at which the epoch in use is too old.
+    /// The time at which the current epoch must be rotated.
     package var due: WallTime {
         WallTime(milliseconds: files.nodeRing.ring.current(.data).createdMilliseconds)
             .adding(milliseconds: UInt64(days) * 86_400_000)
     }
 
-    /// Cheap; call it now and then. What fails is logged and tried at the next call.
+    /// Rotates the key if it is due. This is cheap to call periodically. A failure is logged and
+    /// retried at the next call.
     func rotateIfDue(now: WallTime) {
         do {
-            try turn.withLock { _ in
+            try lock.withLock { _ in
                 guard now >= due else { return }
-                try DeferredActs(in: files.directory).add(AuditAct("keys.rotate", .begun))
+                try AuditSpool(in: files.directory).add(AuditEvent("keys.rotate", .begun))
                 _ = try begin()
-                try DeferredActs(in: files.directory).add(AuditAct("keys.rotate"))
+                try AuditSpool(in: files.directory).add(AuditEvent("keys.rotate"))
             }
         } catch {
             let code = (error as? KeyError)?.code ?? .ringUnusable
-            logger.record(
+            logger.log(
                 .error,
                 "data key rotation failed",
                 [.code: LogValue(code.rawValue), .reason: LogValue("\(error)")]
@@ -106,7 +107,8 @@ package final class KeyRotation: Sendable {
         }
     }
 
-    /// Never a key: the epochs of both rings, when each began, and what still lies under it.
+    /// Returns the epochs of both key rings, their creation times and the files that use them. The
+    /// result contains no key material.
     package func status() throws -> AdminValue {
         let ring = self.files.nodeRing.ring
         var files: [UInt32: (count: Int64, bytes: Int64)] = [:]
@@ -141,7 +143,7 @@ package final class KeyRotation: Sendable {
     }
 
     private func wrapEpochs(of ring: ClusterRing) -> [AdminValue] {
-        let current = ring.wrapper.epoch
+        let current = ring.currentWrapKey.epoch
         return ring.epochs.map { held in
             [
                 "epoch": .integer(Int64(held.epoch.number)),
@@ -155,7 +157,7 @@ package final class KeyRotation: Sendable {
 }
 
 extension DataKeyring {
-    /// Takes over a key of the node's ring.
+    /// Adds a key from the node's key ring.
     func add(_ key: RingKey) throws {
         try key.secret.withExposedBytes { bytes in try add(epoch: key.epoch, key: bytes) }
     }

@@ -10,7 +10,8 @@ import Projections
 package import RocksKeyValue
 import Platform
 
-/// Looks at the log, of a running node or a stopped one, with the verdicts of a start.
+/// The commands that verify and inspect the log of a running or stopped node. They apply the same
+/// checks as startup.
 package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
     let recovery: LogRecovery<Log, Rows>
 
@@ -38,8 +39,8 @@ package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
         }
     }
 
-    /// Reads every record of the log, follows every chain, checks every body, and holds the end
-    /// of each against the mark.
+    /// Reads every log entry, verifies the hash chains and bodies, and compares the end of each log
+    /// with the durability watermark.
     func examine(
         _ request: LogVerifyRequest,
         _ progress: (AdminValue) -> Void
@@ -65,21 +66,23 @@ package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
         return found
     }
 
-    /// - Parameter damage: Of the files this log was copied from.
+    /// Runs `warbler log verify`.
+    ///
+    /// - Parameter corruption: The corruption in the files from which this log was copied.
     package func verify(
         _ request: LogVerifyRequest,
         _ progress: (AdminValue) -> Void,
-        damage: [DatabaseCopy.Damage] = []
+        corruption: [DatabaseCopy.CorruptFile] = []
     ) throws(AdminFailure) -> AdminValue {
         let found = try examine(request, progress)
         return [
             "intact_entries": .integer(Int64(found.reduce(0) { $0 + $1.intact })),
-            "corrupt": .array(LossList(found, damage).rows),
-            "corrupt_files": .array(damage.map { .string("log/\($0)") }),
+            "corrupt": .array(LossList(found, corruption).rows),
+            "corrupt_files": .array(corruption.map { .string("log/\($0)") }),
         ]
     }
 
-    /// Headers and kinds of facts; never content.
+    /// Returns the headers of log entries and the kinds of their facts, but never their content.
     package func inspect(_ request: LogInspectRequest) throws(AdminFailure) -> AdminValue {
         guard let partition = PartitionID(argument: request.partition)
         else { throw .badArgument(Self.invalidPartition) }
@@ -97,7 +100,10 @@ package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
                 .init("index", .integer(Int64(index))),
                 .init("term", .integer(Int64(record.header.term.raw))),
                 .init("kind", .string("\(record.header.kind)")),
-                .init("retention", record.header.retention == .kept ? "permanent" : "compactable"),
+                .init(
+                    "retention",
+                    record.header.retention == .permanent ? "permanent" : "compactable"
+                ),
                 .init("timestamp", .integer(Int64(record.header.clock.milliseconds))),
                 .init("bytes", .integer(Int64(record.body?.count ?? 0))),
                 .init("blank", .bool(record.entry.isBlank)),
@@ -124,84 +130,89 @@ package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
     }
 }
 
-/// What is wrong with a node's logs, each with the word that gives it up.
+/// The losses in a node's logs, each with the ID that an administrator passes to accept it.
 struct LossList {
-    /// Gives up whatever else was promised, when the mark is gone and nobody knows what it was.
-    static let mark = "watermark"
+    /// The loss ID for a missing watermark. It accepts the loss of any acknowledged writes, whose
+    /// extent is then unknown.
+    static let watermarkID = "watermark"
 
     struct Item {
-        let word: String
+        let lossID: String
         let examination: LogExamination
-        /// Nil: no record is known to be missing, but a promise is.
-        let stretch: LostStretch?
+        /// The lost entries, or nil if no entry is known to be missing but acknowledged state is.
+        let range: LostRange?
 
         var isEnd: Bool {
-            guard case .amnesia = examination.verdict else { return false }
-            return stretch == examination.losses.first
+            guard case .durabilityViolation = examination.checkResult else { return false }
+            return range == examination.losses.first
         }
     }
 
     let items: [Item]
-    let isMarkMissing: Bool
-    /// Files that the log was copied around.
-    let damage: [DatabaseCopy.Damage]
+    let isWatermarkMissing: Bool
+    /// The corrupt files that were skipped when the log was copied.
+    let corruption: [DatabaseCopy.CorruptFile]
 
-    init(_ found: [LogExamination], _ damage: [DatabaseCopy.Damage]) {
-        self.damage = damage
-        isMarkMissing = found.contains { $0.verdict == .amnesia(.markMissing) }
+    init(_ found: [LogExamination], _ corruption: [DatabaseCopy.CorruptFile]) {
+        self.corruption = corruption
+        isWatermarkMissing = found.contains {
+            $0.checkResult == .durabilityViolation(.watermarkMissing)
+        }
         items = found.flatMap { one -> [Item] in
             if one.losses.isEmpty, !one.isClean {
-                let isMark = one.verdict == .amnesia(.markMissing)
-                let word = isMark ? Self.mark : "\(one.partition):hard-state"
-                return [Item(word: word, examination: one, stretch: nil)]
+                let isWatermark = one.checkResult == .durabilityViolation(.watermarkMissing)
+                let lossID = isWatermark ? Self.watermarkID : "\(one.partition):hard-state"
+                return [Item(lossID: lossID, examination: one, range: nil)]
             }
             return one.losses.map {
                 Item(
-                    word: "\(one.partition):\($0.first)-\($0.last)",
+                    lossID: "\(one.partition):\($0.first)-\($0.last)",
                     examination: one,
-                    stretch: $0
+                    range: $0
                 )
             }
         }
     }
 
-    var isEmpty: Bool { items.isEmpty && damage.isEmpty }
+    var isEmpty: Bool { items.isEmpty && corruption.isEmpty }
 
-    /// One word each, in order. A damaged file goes with the records that were lost with it; it has
-    /// a word of its own only where there are none.
-    var words: [String] {
-        var words: [String] = []
-        for item in items where !words.contains(item.word) { words.append(item.word) }
-        return words.isEmpty ? damage.map(\.file) : words
+    /// The distinct loss IDs, in order. A corrupt file has an ID of its own only if no entries were
+    /// lost.
+    var lossIDs: [String] {
+        var lossIDs: [String] = []
+        for item in items where !lossIDs.contains(item.lossID) { lossIDs.append(item.lossID) }
+        return lossIDs.isEmpty ? corruption.map(\.file) : lossIDs
     }
 
     var rows: [AdminValue] {
         guard !items.isEmpty else {
-            return damage.map {
-                row(word: $0.file, "\($0); no log entries are affected", partition: "-")
+            return corruption.map {
+                row(lossID: $0.file, "\($0); no log entries are affected", partition: "-")
             }
         }
-        var isMarkTold = false
+        var isWatermarkListed = false
         return items.compactMap { item in
-            guard let stretch = item.stretch else {
-                let isMark = item.word == Self.mark
-                if isMark, isMarkTold { return nil }
-                isMarkTold = isMarkTold || isMark
+            guard let range = item.range else {
+                let isWatermark = item.lossID == Self.watermarkID
+                if isWatermark, isWatermarkListed { return nil }
+                isWatermarkListed = isWatermarkListed || isWatermark
                 var reason = ""
-                if case .amnesia(let why) = item.examination.verdict { reason = why.description }
-                let partition = isMark ? "all" : item.examination.partition.description
-                return row(word: item.word, reason, partition: partition)
+                if case .durabilityViolation(let why) = item.examination.checkResult {
+                    reason = why.description
+                }
+                let partition = isWatermark ? "all" : item.examination.partition.description
+                return row(lossID: item.lossID, reason, partition: partition)
             }
             return [
                 "partition": .string(item.examination.partition.description),
-                "first_index": .integer(Int64(stretch.first.raw)),
-                "last_index": .integer(Int64(stretch.last.raw)),
-                "bytes": .integer(Int64(stretch.storedBytes)),
-                "previous_entry_at": stretch.after.map { .integer(Int64($0.milliseconds)) }
+                "first_index": .integer(Int64(range.first.raw)),
+                "last_index": .integer(Int64(range.last.raw)),
+                "bytes": .integer(Int64(range.storedBytes)),
+                "previous_entry_at": range.after.map { .integer(Int64($0.milliseconds)) }
                     ?? .null,
-                "next_entry_at": stretch.before.map { .integer(Int64($0.milliseconds)) } ?? .null,
-                "loss_id": .string(item.word),
-                "reason": .string(stretch.reason + consequence(item)),
+                "next_entry_at": range.before.map { .integer(Int64($0.milliseconds)) } ?? .null,
+                "loss_id": .string(item.lossID),
+                "reason": .string(range.reason + consequence(item)),
             ]
         }
     }
@@ -213,18 +224,18 @@ struct LossList {
             : ""
     }
 
-    private func row(word: String, _ reason: String, partition: String) -> AdminValue {
+    private func row(lossID: String, _ reason: String, partition: String) -> AdminValue {
         [
             "partition": .string(partition), "first_index": .null, "last_index": .null,
             "bytes": .integer(0),
-            "previous_entry_at": .null, "next_entry_at": .null, "loss_id": .string(word),
+            "previous_entry_at": .null, "next_entry_at": .null, "loss_id": .string(lossID),
             "reason": .string(reason),
         ]
     }
 }
 
 extension PartitionID {
-    /// As the command line has it: a number, or the name of one that has a name.
+    /// Parses a command-line argument: a partition number, `keys` or `audit`.
     init?(argument: AdminValue) {
         if let number = argument.integer ?? argument.string.flatMap({ Int64($0) }) {
             guard let raw = UInt16(exactly: number) else { return nil }
@@ -237,5 +248,5 @@ extension PartitionID {
     }
 }
 
-/// `2026-11-21T10:15:02Z`
+/// Formats a timestamp as, for example, `2026-11-21T10:15:02Z`.
 package func utc(_ clock: HybridTimestamp) -> String { utc(clock.wallTime) }

@@ -13,12 +13,12 @@ import Projections
 import RocksKeyValue
 import Platform
 
-/// `warbler log accept-loss` on the data of a stopped node: what is gone is recorded as lost in
-/// the log itself, and the node starts again without it (architecture 2.5).
+/// The command `warbler log accept-loss`, which runs on the data of a stopped node. It records the
+/// losses in the log itself, so that the node can start without the lost entries.
 ///
-/// Nothing is given up that the operator did not name with the words `log verify` prints. All of it
-/// happens in a copy of the log, which takes the log's place at the end: a crash leaves the one or
-/// the other, and the log as it was stays beside it.
+/// Only losses that the administrator names, by the IDs that `log verify` prints, are accepted. All
+/// changes are made in a copy that replaces the log at the end, so a crash leaves either the old or
+/// the new log. The old log is kept next to the new one.
 package struct LossAcceptance {
     let files: NodeFiles
     let logger: Logger
@@ -32,84 +32,90 @@ package struct LossAcceptance {
         _ request: AcceptLossRequest,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
-        let copy = try files.undamagedLog()
-        let recovery = LogRecovery(log: copy.store, rows: files.state, mark: files.mark.found)
-        // All partitions, whatever is asked for: a new mark must know every one of them.
+        let copy = try files.salvagedLog()
+        let recovery = LogRecovery(
+            log: copy.store,
+            rows: files.state,
+            watermark: files.watermark.found
+        )
+        // Examine all partitions regardless of the request, because a new watermark must cover
+        // every one.
         let everything = LogVerifyRequest()
         let found = try LogTools(recovery: recovery).examine(everything, progress)
         let list = LossList(found, copy.damage)
-        let words = request.lossIDs
+        let lossIDs = request.lossIDs
         guard !list.isEmpty else {
             throw AdminFailure(
                 code: "E-LOG-INTACT",
                 message: "The log is intact. Nothing was changed."
             )
         }
-        try check(words, against: list)
+        try check(lossIDs, against: list)
         let wanted = found.compactMap { one in
             let named = list.items.contains {
-                $0.examination.partition == one.partition && words.contains($0.word)
+                $0.examination.partition == one.partition && lossIDs.contains($0.lossID)
             }
             return named
-                ? one.keeping { words.contains("\(one.partition):\($0.first)-\($0.last)") } : nil
+                ? one.keeping { lossIDs.contains("\(one.partition):\($0.first)-\($0.last)") } : nil
         }
-        try checkIsAlone(recovery)
-        try DeferredActs(in: files.directory).add(
+        try checkIsUnreplicated(recovery)
+        try AuditSpool(in: files.directory).add(
             offline: AdminRequest(\.logAcceptLoss, request),
             .begun
         )
         var accepted: [AdminValue] = []
-        var movedRows: String?
+        var movedStateStore: String?
         let log = files.logDatabase.options.path
         let movedLog = "\(log)-before-loss-\(WallTime.now.milliseconds / 1_000)"
         do {
-            let folded = try wanted.contains { one in
+            let wasApplied = try wanted.contains { one in
                 let applied = try recovery.applied(one.partition)
                 return one.losses.contains { $0.first <= applied }
             }
-            var marks: [MarkEntry] = []
+            var watermarks: [WatermarkEntry] = []
             for one in wanted {
                 let identity = try recovery.identity(of: one.partition)
                 let (rows, mark) = try accept(one, as: identity, in: copy.store)
                 accepted += rows
-                marks.append(mark)
+                watermarks.append(mark)
             }
-            if folded { movedRows = try setRowsAside() }
+            if wasApplied { movedStateStore = try moveStateStoreAside() }
             try copy.replaceOriginal(keepingItAt: movedLog)
-            logger.record(.warning, "previous log moved aside", [.file: LogValue(movedLog)])
-            try files.mark.keep(marks)
+            logger.log(.warning, "previous log moved aside", [.file: LogValue(movedLog)])
+            try files.watermark.save(watermarks)
         } catch { throw AdminFailure(code: "E-DISK-IO", message: "\(error)") }
-        try DeferredActs(in: files.directory).add(offline: AdminRequest(\.logAcceptLoss, request))
-        let left = list.words.filter { !words.contains($0) }
+        try AuditSpool(in: files.directory).add(offline: AdminRequest(\.logAcceptLoss, request))
+        let left = list.lossIDs.filter { !lossIDs.contains($0) }
         return [
             "accepted": .array(accepted), "remaining": .array(left.map { .string($0) }),
-            "old_state_directory": movedRows.map { .string($0) } ?? .null,
+            "old_state_directory": movedStateStore.map { .string($0) } ?? .null,
             "old_log_directory": .string(movedLog),
         ]
     }
 
-    /// Rows say what the log says: those that were folded from lost records make place for new
-    /// ones. They are moved before the log is replaced, so that no crash leaves the two at odds.
-    /// Returns where they are.
-    private func setRowsAside() throws -> String {
+    /// Moves aside a state store that contains the effects of lost entries, so that it is rebuilt,
+    /// and returns its new path. This happens before the log is replaced, so that a crash cannot
+    /// leave the two inconsistent.
+    private func moveStateStoreAside() throws -> String {
         try files.state.close()
         let old = files.directory + "/state"
         let new = old + "-before-loss-\(WallTime.now.milliseconds / 1_000)"
         guard rename(old, new) == 0 else {
             throw StoreError(.ioError, "\(old): \(String(cString: strerror(errno)))")
         }
-        // Or a power cut could bring them back beside a log that says otherwise.
-        try NodeFiles.syncFolder(of: new)
-        logger.record(.warning, "previous state store moved aside", [.file: LogValue(new)])
+        // Otherwise a power failure could restore the old state store next to the new log.
+        try NodeFiles.syncParentDirectory(of: new)
+        logger.log(.warning, "previous state store moved aside", [.file: LogValue(new)])
         return new
     }
 
-    /// Also where no record is known to be lost: a damaged file may have held a promise that others rely on.
-    private func checkIsAlone(
+    /// Throws if other nodes have copies of the log. This applies even if no entry is known to be
+    /// lost, because a corrupt file may have held an acknowledgement that other nodes rely on.
+    private func checkIsUnreplicated(
         _ recovery: LogRecovery<RocksKeyValueStore, RocksKeyValueStore>
     ) throws(AdminFailure) {
         let isShared: Bool
-        do { isShared = try recovery.isHeldElsewhere() } catch {
+        do { isShared = try recovery.isReplicatedElsewhere() } catch {
             throw AdminFailure(code: "E-DISK-IO", message: "\(error)")
         }
         guard isShared else { return }
@@ -122,39 +128,40 @@ package struct LossAcceptance {
         )
     }
 
-    private func check(_ words: [String], against list: LossList) throws(AdminFailure) {
-        let known = list.words
-        guard !words.isEmpty else {
+    private func check(_ lossIDs: [String], against list: LossList) throws(AdminFailure) {
+        let known = list.lossIDs
+        guard !lossIDs.isEmpty else {
             throw AdminFailure(
                 code: "E-LOG-UNCONFIRMED",
                 message:
                     "Pass the IDs of the losses to accept to --confirm-loss: \(known.joined(separator: " "))"
             )
         }
-        for word in words where !known.contains(word) {
+        for lossID in lossIDs where !known.contains(lossID) {
             throw AdminFailure(
                 code: "E-LOG-UNCONFIRMED",
                 message:
-                    "Unknown loss ID \(word). The valid IDs are: \(known.joined(separator: " "))"
+                    "Unknown loss ID \(lossID). The valid IDs are: \(known.joined(separator: " "))"
             )
         }
-        // The end comes first: the record of another loss would take an index that was promised.
-        for item in list.items where item.isEnd && !words.contains(item.word) {
+        // A lost end must be accepted first. Otherwise the entry that records another loss would
+        // reuse an acknowledged index.
+        for item in list.items where item.isEnd && !lossIDs.contains(item.lossID) {
             let partition = item.examination.partition
             guard
                 !list.items.contains(where: {
-                    $0.examination.partition == partition && words.contains($0.word)
+                    $0.examination.partition == partition && lossIDs.contains($0.lossID)
                 })
             else {
                 throw AdminFailure(
                     code: "E-LOG-UNCONFIRMED",
                     message:
                         "The end of the log of partition \(partition) is also lost and must be "
-                        + "accepted at the same time. Add \(item.word) to --confirm-loss."
+                        + "accepted at the same time. Add \(item.lossID) to --confirm-loss."
                 )
             }
         }
-        guard !list.isMarkMissing || known.allSatisfy(words.contains) else {
+        guard !list.isWatermarkMissing || known.allSatisfy(lossIDs.contains) else {
             throw AdminFailure(
                 code: "E-LOG-UNCONFIRMED",
                 message:
@@ -162,7 +169,7 @@ package struct LossAcceptance {
                     + known.joined(separator: " ")
             )
         }
-        guard list.damage.isEmpty || known.allSatisfy(words.contains) else {
+        guard list.corruption.isEmpty || known.allSatisfy(lossIDs.contains) else {
             throw AdminFailure(
                 code: "E-LOG-UNCONFIRMED",
                 message:
@@ -176,29 +183,29 @@ package struct LossAcceptance {
         _ wanted: LogExamination,
         as identity: LogIdentity?,
         in store: RocksKeyValueStore
-    ) throws -> (rows: [AdminValue], mark: MarkEntry) {
+    ) throws -> (rows: [AdminValue], mark: WatermarkEntry) {
         let partition = wanted.partition
-        let promised = files.mark.found?.expectation(for: partition)
-        var log = try MessageLog.recover(partition, from: store, mark: promised).log
-        try log.giveUp(
+        let acknowledged = files.watermark.found?.expectation(for: partition)
+        var log = try MessageLog.recover(partition, from: store, watermark: acknowledged).log
+        try log.acceptLosses(
             wanted,
-            promised: promised,
+            acknowledged: acknowledged,
             identity: identity,
             now: WallTime.now
         ) { try store.write($0, sync: true) }
-        let stretches: [LostStretch?] = wanted.losses.isEmpty ? [nil] : wanted.losses
-        let rows = stretches.map { stretch -> AdminValue in
-            let indexes = stretch.map { "\($0.first)-\($0.last)" } ?? "none"
-            logger.record(
+        let ranges: [LostRange?] = wanted.losses.isEmpty ? [nil] : wanted.losses
+        let rows = ranges.map { range -> AdminValue in
+            let indexes = range.map { "\($0.first)-\($0.last)" } ?? "none"
+            logger.log(
                 .warning,
                 "log loss accepted",
                 [
                     .partition: LogValue(partition.description), .index: LogValue(indexes),
-                    .reason: LogValue(stretch?.reason ?? "\(wanted.verdict)"),
+                    .reason: LogValue(range?.reason ?? "\(wanted.checkResult)"),
                 ]
             )
             return ["partition": .string(partition.description), "indexes": .string(indexes)]
         }
-        return (rows, log.markEntry)
+        return (rows, log.watermarkEntry)
     }
 }

@@ -11,12 +11,12 @@ import Projections
 package import RocksKeyValue
 import Synchronization
 
-/// Folds the whole log into an empty store and compares every row with the live ones
-/// (`warbler rebuild`): what the log says is what the server serves.
+/// The check behind `warbler rebuild`. It replays the whole log into an empty store and compares
+/// every row with the live state store.
 package struct RebuildCheck {
-    /// Two at once would fold into the same folder.
-    private static let turn = Mutex(())
-    private static let folderPrefix = "rebuild-"
+    /// Concurrent checks would write to the same directory.
+    private static let lock = Mutex(())
+    private static let directoryPrefix = "rebuild-"
 
     private let log: RocksKeyValueStore
     private let state: RocksKeyValueStore
@@ -31,7 +31,7 @@ package struct RebuildCheck {
         log = files.log
         state = files.state
         encryption = files.encryption
-        directory = "\(files.directory)/\(Self.folderPrefix)\(purpose)-\(getpid())"
+        directory = "\(files.directory)/\(Self.directoryPrefix)\(purpose)-\(getpid())"
     }
 
     package func run(
@@ -39,16 +39,17 @@ package struct RebuildCheck {
         _ progress: (AdminValue) -> Void
     ) throws -> AdminValue {
         let map = PartitionMap(count: configuration.partitions.count)
-        return try alone { try run(map.groups, progress) }
+        return try exclusively { try run(map.groups, progress) }
     }
 
-    /// Empties its folder.
+    /// Deletes the working directory.
     package func clear() throws { try DatabaseCopy.remove(directory) }
 
-    /// One at a time, in an empty folder that goes with it.
-    package func alone<Result>(_ body: () throws -> Result) throws -> Result {
-        let result = try Self.turn.withLockIfAvailable { _ in
-            // What an earlier run could not clear away.
+    /// Runs `body` with an empty working directory that is deleted afterwards. Throws if another
+    /// check is running.
+    package func exclusively<Result>(_ body: () throws -> Result) throws -> Result {
+        let result = try Self.lock.withLockIfAvailable { _ in
+            // An earlier run may have failed to clean up.
             try? clear()
             defer { try? clear() }
             return try body()
@@ -63,14 +64,18 @@ package struct RebuildCheck {
         return result
     }
 
-    /// Clears away what a process left that ended in the middle.
+    /// Deletes the working directories of processes that were interrupted.
     static func removeLeftovers(in directory: String) throws {
-        for name in try NodeFiles.folders(in: directory) where name.hasPrefix(folderPrefix) {
+        for name in try NodeFiles.subdirectories(in: directory)
+        where name.hasPrefix(directoryPrefix) {
             try? DatabaseCopy.remove(directory + "/" + name)
         }
     }
 
-    /// - Parameter backup: Folds what comes from elsewhere. The log goes on from there.
+    /// Rebuilds the partitions and compares them with the live state store.
+    ///
+    /// - Parameter backup: Applies entries from another source first. The replay continues from
+    ///   there with the local log.
     package func run(
         _ partitions: [PartitionID],
         backup: (inout RebuiltRows) throws -> Void = { _ in },
@@ -80,14 +85,14 @@ package struct RebuildCheck {
         defer { try? fresh.close(flushing: false) }
         var rebuilt = try makeRows(partitions, in: fresh)
         try backup(&rebuilt)
-        // One look: the live rows stand still while the log is folded up to where they are.
+        // Use one snapshot, so that the live rows do not change during the replay.
         let view = state.view()
-        // Behind it, so that the log reaches to where the rows are; and one look as well, for a
-        // log may be trimmed meanwhile.
+        // Take the log snapshot second, so that it covers everything in the state store. It must be
+        // a snapshot because the log may be trimmed meanwhile.
         let log = self.log.view()
         for (done, partition) in partitions.enumerated() {
             let end = try StateReader(rebuilt.space(of: partition), view).applied?.index ?? .zero
-            try rebuilt.fold(partition, of: log, upTo: end) { index, last in
+            try rebuilt.apply(partition, of: log, upTo: end) { index, last in
                 try progress([
                     "replaying": .string(partition.description),
                     "index": .integer(Int64(index.raw)), "last_index": .integer(Int64(last.raw)),
@@ -109,7 +114,7 @@ package struct RebuildCheck {
             rebuilt: rebuilt,
             absent: "missing from the rebuilt state store"
         )
-        try compare(live, isWhole: true, &differences, &rows, compared)
+        try compare(live, comparesValues: true, &differences, &rows, compared)
         var ignored: UInt64 = 0
         let again = Side(
             rows: fresh,
@@ -117,8 +122,8 @@ package struct RebuildCheck {
             rebuilt: rebuilt,
             absent: "missing from the live state store"
         )
-        // What differs was told from the other side.
-        try compare(again, isWhole: false, &differences, &ignored, compared)
+        // The first pass has already reported differing values.
+        try compare(again, comparesValues: false, &differences, &ignored, compared)
         return [
             "equal": .bool(differences.isEmpty), "entries": .integer(Int64(rebuilt.entries)),
             "rows": .integer(Int64(rows)), "first_difference": differences.first ?? .null,
@@ -144,7 +149,7 @@ package struct RebuildCheck {
         RebuiltRows(store, partitions, spaces: try spaces(of: partitions))
     }
 
-    /// Where the live rows are: that stays for as long as the node runs.
+    /// Returns the row spaces of the live state store, which do not change while the node runs.
     private func spaces(of partitions: [PartitionID]) throws -> RowSpaces {
         let view = state.view()
         var spaces = RowSpaces()
@@ -160,15 +165,18 @@ package struct RebuildCheck {
     private struct Side<One: KeyValueReader, Other: KeyValueReader> {
         let rows: One
         let other: Other
-        /// What lies beside them is no row, or of a generation that is about to go.
+        /// The rebuilt partitions. Keys outside them are not rows, or belong to a generation that
+        /// is about to be deleted.
         let rebuilt: RebuiltRows
         let absent: String
     }
 
-    /// - Parameter isWhole: Values are compared too, not only whether there is a row.
+    /// Looks up every row of one side in the other side.
+    ///
+    /// - Parameter comparesValues: Whether to compare values as well as the presence of rows.
     private func compare<One, Other>(
         _ side: Side<One, Other>,
-        isWhole: Bool,
+        comparesValues: Bool,
         _ differences: inout [AdminValue],
         _ rows: inout UInt64,
         _ progress: (UInt64) throws -> Void
@@ -182,9 +190,11 @@ package struct RebuildCheck {
             count += 1
             do {
                 if count.isMultiple(of: Self.rowsPerProgress) { try progress(count) }
-                let twin = try side.other.get(key, in: .state)
-                if let twin, !isWhole || twin == Array(value) { return true }
-                found.append(Self.difference(key, twin == nil ? side.absent : "the values differ"))
+                let counterpart = try side.other.get(key, in: .state)
+                if let counterpart, !comparesValues || counterpart == Array(value) { return true }
+                found.append(
+                    Self.difference(key, counterpart == nil ? side.absent : "the values differ")
+                )
                 return found.count < Self.differencesMax
             } catch {
                 failure = error
@@ -196,7 +206,7 @@ package struct RebuildCheck {
         rows = count
     }
 
-    /// A key begins with its partition and table; the rest names rooms and people, so that only
+    /// Describes a difference. After the partition and table, a key names rooms and users, so only
     /// its beginning is shown, in hexadecimal.
     private static func difference(_ key: [UInt8], _ what: String) -> AdminValue {
         let space = RowSpace(ofKey: key)

@@ -1,21 +1,21 @@
 import Dispatch
 import Synchronization
 
-/// Runs what may block once a second, on a queue of its own.
+/// A timer that runs possibly blocking work once per second on its own queue.
 final class EverySecond: Sendable {
-    /// A node that stops does not wait for another machine that hangs.
+    /// The longest wait in `stop`, so that a hung remote machine cannot block shutdown.
     private static let stopSeconds = 2
 
     private let queue: DispatchQueue
     private let work = DispatchGroup()
-    private let isOver = Atomic(false)
+    private let isCancelled = Atomic(false)
 
     init(_ label: String) { queue = DispatchQueue(label: label) }
 
-    var isStopped: Bool { isOver.load(ordering: .sequentiallyConsistent) }
+    var isStopped: Bool { isCancelled.load(ordering: .sequentiallyConsistent) }
 
-    func start(at moment: DispatchTime = .now(), _ body: @escaping @Sendable () -> Void) {
-        queue.asyncAfter(deadline: moment) { [self] in
+    func start(at deadline: DispatchTime = .now(), _ body: @escaping @Sendable () -> Void) {
+        queue.asyncAfter(deadline: deadline) { [self] in
             work.enter()
             defer { work.leave() }
             guard !isStopped else { return }
@@ -24,9 +24,11 @@ final class EverySecond: Sendable {
         }
     }
 
-    /// - Parameter last: runs behind what is under way.
+    /// Stops the timer.
+    ///
+    /// - Parameter last: A closure that runs after the work in flight.
     func stop(after last: @escaping @Sendable () -> Void = {}) {
-        isOver.store(true, ordering: .sequentiallyConsistent)
+        isCancelled.store(true, ordering: .sequentiallyConsistent)
         queue.async(group: work, execute: last)
         _ = work.wait(timeout: .now() + .seconds(Self.stopSeconds))
     }

@@ -3,112 +3,119 @@ import Glibc
 import Primitives
 import Platform
 
-/// One person, or whatever else the directory knows.
+/// An entry returned by an LDAP search, usually a user.
 struct LDAPEntry: Sendable {
-    /// Where it is in the tree, as the directory writes it.
-    let place: String
-    /// Values by the names that were asked for.
+    /// The distinguished name, as returned by the LDAP server.
+    let dn: String
+    /// The values of the requested attributes, by attribute name.
     let values: [ByteString: [[UInt8]]]
 }
 
-/// A conversation with a directory. Blocks; one thread at a time.
+/// A blocking connection to an LDAP server, for use by one thread at a time.
 ///
-/// After any failure the connection is good for nothing: libldap would connect anew by itself, and without TLS.
+/// The connection must be discarded after any failure, because libldap would reconnect
+/// automatically without TLS.
 ///
-/// `@unchecked Sendable`: whoever has it has taken it out of the pool.
+/// The type is `@unchecked Sendable` because a thread removes the connection from the pool before
+/// using it.
 final class LDAPConnection: @unchecked Sendable {
     private let handle: OpaquePointer
     private let socket: LDAPSocket
-    private let alarms: Alarms
+    private let timers: TimerQueue
     private let settings: LDAPSettings
     private(set) var usedAt = MonotonicTime.now
 
-    /// More than any person has to say.
-    private static let answerBytesMax = 1 << 20
+    /// The maximum response size, which exceeds that of any legitimate user entry.
+    private static let responseBytesMax = 1 << 20
 
-    /// With TLS, unless the settings do without.
+    /// Connects and establishes TLS, unless the settings disable TLS.
     init(
         to address: LDAPAddress,
         _ settings: LDAPSettings,
-        _ alarms: Alarms
+        _ timers: TimerQueue
     ) throws(LDAPFailure) {
-        let deadline = MonotonicTime.now.adding(milliseconds: settings.answerMilliseconds)
-        let (speak, socket) = try LDAPSocket.connect(to: address, until: deadline)
+        let deadline = MonotonicTime.now.adding(milliseconds: settings.timeoutMilliseconds)
+        let (descriptor, socket) = try LDAPSocket.connect(to: address, until: deadline)
         var handle: OpaquePointer?
-        let authorities = settings.isPlain ? nil : settings.authorityFile
+        let caFile = settings.isPlaintext ? nil : settings.caFile
         let result = warbler_ldap_open(
-            speak,
+            descriptor,
             address.description,
-            authorities,
-            Self.answerBytesMax,
+            caFile,
+            Self.responseBytesMax,
             &handle
         )
         guard result == LDAP_SUCCESS, let handle else {
-            throw LDAPFailure(result == LDAP_PARAM_ERROR ? .noAuthorities : .other)
+            throw LDAPFailure(result == LDAP_PARAM_ERROR ? .invalidCAFile : .other)
         }
         self.handle = handle
         self.socket = socket
-        self.alarms = alarms
+        self.timers = timers
         self.settings = settings
-        guard !settings.isPlain else { return }
-        let greeting = within(settings.answerMilliseconds) {
+        guard !settings.isPlaintext else { return }
+        let handshake = withTimeout(settings.timeoutMilliseconds) {
             address.isTLS ? ldap_install_tls(handle) : ldap_start_tls_s(handle, nil, nil)
         }
-        guard greeting == LDAP_SUCCESS, ldap_tls_inplace(handle) != 0 else {
-            throw LDAPFailure(socket.isCut ? .away : .insecure, "\(address): \(words(greeting))")
+        guard handshake == LDAP_SUCCESS, ldap_tls_inplace(handle) != 0 else {
+            throw LDAPFailure(
+                socket.isAborted ? .unreachable : .insecure,
+                "\(address): \(errorMessage(handshake))"
+            )
         }
     }
 
     deinit { ldap_unbind_ext(handle, nil, nil) }
 
-    /// Its time was over: nobody asks the same again.
-    var isLate: Bool { socket.isCut }
+    /// Whether an operation timed out, in which case it must not be retried.
+    var hasTimedOut: Bool { socket.isAborted }
 
-    // MARK: Questions
+    // MARK: Operations
 
-    enum Verdict: Sendable { case right, wrong }
+    enum BindResult: Sendable { case accepted, rejected }
 
-    /// Says who speaks from now on.
-    func bind(_ place: String, _ password: String) throws(LDAPFailure) -> Verdict {
-        // Directories take either of these for somebody who does not say who they are, and let them in.
-        guard !place.isEmpty, !password.isEmpty else { return .wrong }
-        // Never in the clear, whatever became of the connection.
-        guard settings.isPlain || ldap_tls_inplace(handle) != 0 else {
+    /// Authenticates the connection as `dn` with a simple bind.
+    func bind(_ dn: String, _ password: String) throws(LDAPFailure) -> BindResult {
+        // LDAP servers treat an empty DN or password as an anonymous bind, which succeeds.
+        guard !dn.isEmpty, !password.isEmpty else { return .rejected }
+        // Never send the password unencrypted, whatever state the connection is in.
+        guard settings.isPlaintext || ldap_tls_inplace(handle) != 0 else {
             throw LDAPFailure(.insecure)
         }
         let secret = Array(password.utf8)
-        let result = within(settings.answerMilliseconds) {
+        let result = withTimeout(settings.timeoutMilliseconds) {
             secret.withUnsafeBufferPointer { secret in
                 secret.withMemoryRebound(to: CChar.self) {
-                    warbler_ldap_bind(handle, place, $0.baseAddress, $0.count)
+                    warbler_ldap_bind(handle, dn, $0.baseAddress, $0.count)
                 }
             }
         }
         switch result {
-        case LDAP_SUCCESS: return .right
-        // What directories say of wrong passwords, of people who are disabled or locked out, and of those without one.
+        case LDAP_SUCCESS: return .accepted
+        // LDAP servers return these codes for wrong passwords, disabled or locked users, and users
+        // without a password.
         case LDAP_INVALID_CREDENTIALS, LDAP_INAPPROPRIATE_AUTH, LDAP_UNWILLING_TO_PERFORM,
             LDAP_CONSTRAINT_VIOLATION, LDAP_INSUFFICIENT_ACCESS, LDAP_NO_SUCH_OBJECT,
             LDAP_INVALID_DN_SYNTAX:
-            return .wrong
+            return .rejected
         default: throw failure(result)
         }
     }
 
-    /// Those who pass, all or none. `isSample`: the first few will do.
+    /// Returns all entries that match `filter`, or throws if the result is incomplete. If
+    /// `isSample` is true, a result that was truncated by the size limit is accepted.
     func search(
         _ filter: String,
         max: Int,
         isSample: Bool = false,
         withinMilliseconds time: UInt64? = nil
     ) throws(LDAPFailure) -> [LDAPEntry] {
-        let time = time ?? settings.answerMilliseconds
-        // The directory gives up first, if it can.
+        let time = time ?? settings.timeoutMilliseconds
+        // The server's time limit is set so that it normally expires before the local timeout.
         var limit = timeval(tv_sec: Swift.max(1, Int(time / 1_000)), tv_usec: 0)
-        var answer: OpaquePointer?
-        defer { ldap_msgfree(answer) }
+        var response: OpaquePointer?
+        defer { ldap_msgfree(response) }
         let result = withCStrings(settings.attributes) { names in
-            within(time + 500) {
+            withTimeout(time + 500) {
                 ldap_search_ext_s(
                     handle,
                     settings.base,
@@ -120,7 +127,7 @@ final class LDAPConnection: @unchecked Sendable {
                     nil,
                     &limit,
                     Int32(max),
-                    &answer
+                    &response
                 )
             }
         }
@@ -128,7 +135,7 @@ final class LDAPConnection: @unchecked Sendable {
             throw failure(result)
         }
         var entries: [LDAPEntry] = []
-        var next = ldap_first_entry(handle, answer)
+        var next = ldap_first_entry(handle, response)
         while let entry = next {
             entries.append(read(entry))
             next = ldap_next_entry(handle, entry)
@@ -137,8 +144,8 @@ final class LDAPConnection: @unchecked Sendable {
     }
 
     private func read(_ entry: OpaquePointer) -> LDAPEntry {
-        let place = ldap_get_dn(handle, entry)
-        defer { ldap_memfree(place) }
+        let dn = ldap_get_dn(handle, entry)
+        defer { ldap_memfree(dn) }
         var values: [ByteString: [[UInt8]]] = [:]
         for name in settings.attributes {
             guard let found = ldap_get_values_len(handle, entry, name) else { continue }
@@ -155,13 +162,13 @@ final class LDAPConnection: @unchecked Sendable {
                 }
             }
         }
-        return LDAPEntry(place: place.map { String(cString: $0) } ?? "", values: values)
+        return LDAPEntry(dn: dn.map { String(cString: $0) } ?? "", values: values)
     }
 
-    // MARK: Waiting
+    // MARK: Timeouts
 
-    private func within(_ milliseconds: UInt64, _ body: () -> Int32) -> Int32 {
-        let cancel = alarms.schedule(afterMilliseconds: milliseconds) { [socket] in socket.cut() }
+    private func withTimeout(_ milliseconds: UInt64, _ body: () -> Int32) -> Int32 {
+        let cancel = timers.schedule(afterMilliseconds: milliseconds) { [socket] in socket.abort() }
         defer {
             cancel()
             usedAt = MonotonicTime.now
@@ -174,23 +181,23 @@ final class LDAPConnection: @unchecked Sendable {
             switch result {
             case LDAP_SERVER_DOWN, LDAP_TIMEOUT, LDAP_CONNECT_ERROR, LDAP_BUSY, LDAP_UNAVAILABLE,
                 LDAP_TIMELIMIT_EXCEEDED:
-                .away
-            case LDAP_SIZELIMIT_EXCEEDED: .tooMany
+                .unreachable
+            case LDAP_SIZELIMIT_EXCEEDED: .sizeLimitExceeded
             case LDAP_FILTER_ERROR: .badFilter
             case LDAP_NO_SUCH_OBJECT, LDAP_INSUFFICIENT_ACCESS, LDAP_INVALID_DN_SYNTAX: .noBase
             default: .other
             }
-        return LDAPFailure(cause, words(result))
+        return LDAPFailure(cause, errorMessage(result))
     }
 
-    /// What went wrong in the words of libldap, and of whoever is on the other side.
-    private func words(_ result: Int32) -> String {
-        guard !socket.isCut else { return "timed out" }
+    /// Describes an error with libldap's message and the server's diagnostic message.
+    private func errorMessage(_ result: Int32) -> String {
+        guard !socket.isAborted else { return "timed out" }
         var diagnosis: UnsafeMutablePointer<CChar>?
         ldap_get_option(handle, LDAP_OPT_DIAGNOSTIC_MESSAGE, &diagnosis)
         defer { ldap_memfree(diagnosis) }
         let general = String(cString: ldap_err2string(result))
-        // Of a certificate that it does not believe, libldap has no better word than "(unknown error code)".
+        // For an untrusted certificate, libldap's diagnostic is only "(unknown error code)".
         guard let diagnosis, diagnosis.pointee != 0,
             UInt8(bitPattern: diagnosis.pointee) != UInt8(ascii: "(")
         else {

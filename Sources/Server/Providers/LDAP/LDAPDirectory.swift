@@ -2,21 +2,22 @@ package import Primitives
 import Synchronization
 import Platform
 
-/// The people whom an organisation keeps in a directory (LDAP): who somebody is, and whether their password is right.
-/// libldap blocks, so all of it runs on a few threads of its own.
+/// A client that looks up users on an LDAP server and verifies their passwords. libldap blocks, so
+/// all operations run on a dedicated thread pool.
 package final class LDAPDirectory: Sendable {
-    /// Somebody in the directory who passes the filter, and did not prove yet that it is them.
+    /// An LDAP user who matches the configured filter but has not yet authenticated.
     package struct Candidate: Sendable, Equatable {
-        package let person: ForeignPerson
-        let place: String
-        package init(person: ForeignPerson, place: String) {
-            self.person = person
-            self.place = place
+        package let user: ExternalUser
+        let dn: String
+        package init(user: ExternalUser, dn: String) {
+            self.user = user
+            self.dn = dn
         }
     }
 
-    /// What a connection is used for: one that people prove themselves with speaks for whoever was the last.
-    private enum Use { case search, proof }
+    /// The purpose of a pooled connection. Authentication connections are kept separate because
+    /// they stay bound as the last user.
+    private enum Use { case search, authentication }
 
     private struct Outage {
         var failure: LDAPFailure
@@ -25,19 +26,19 @@ package final class LDAPDirectory: Sendable {
 
     private let settings: LDAPSettings
     private let pool: WorkerPool
-    private let alarms = Alarms()
+    private let timers = TimerQueue()
     private let idle = Mutex<[Use: [LDAPConnection]]>([:])
     private let outage = Mutex<Outage?>(nil)
-    /// Which of the addresses.
-    private let answering = Atomic(0)
+    /// The index of the address that last accepted a connection.
+    private let currentAddress = Atomic(0)
 
     private static let nameBytesMax = 255
     private static let threads = 4
     private static let waitingMax = 256
-    /// So many are asked for with one question.
-    private static let questionMax = 100
-    /// For such a question, which may have the directory look at everybody.
-    private static let longMilliseconds: UInt64 = 30_000
+    /// The maximum number of users to look up in one search.
+    private static let batchSizeMax = 100
+    /// The timeout for searches that may make the LDAP server scan all users.
+    private static let longSearchMilliseconds: UInt64 = 30_000
 
     package init(_ settings: LDAPSettings) {
         self.settings = settings
@@ -47,18 +48,18 @@ package final class LDAPDirectory: Sendable {
     package func stop() {
         pool.stop()
         idle.withLock { $0 = [:] }
-        alarms.stop()
+        timers.stop()
     }
 
     // MARK: Logging in
 
-    /// Who goes by that name there; nil for nobody.
+    /// Returns the user with the given login name, or nil if there is none.
     package func find(_ name: String) async throws(LDAPFailure) -> Candidate? {
         guard !name.isEmpty, name.utf8.count <= Self.nameBytesMax else { return nil }
         return try await candidate(LDAPFilter.equals(settings.nameAttribute, name.utf8))
     }
 
-    /// The same for somebody who is known already, whatever they are called by now.
+    /// Returns the user with the given subject, even if the user has been renamed.
     package func find(knownBy subject: String) async throws(LDAPFailure) -> Candidate? {
         guard let id = LDAPIdentifier.value(of: subject, in: settings.idAttribute) else {
             return nil
@@ -66,82 +67,87 @@ package final class LDAPDirectory: Sendable {
         return try await candidate(LDAPFilter.equals(settings.idAttribute, id))
     }
 
-    /// The first role whose filter one of these passes.
+    /// Returns the first configured role whose filter matches any of the subjects.
     package func role(of subjects: [String]) async throws(LDAPFailure) -> String? {
         let ids = subjects.compactMap { LDAPIdentifier.value(of: $0, in: settings.idAttribute) }
         for one in settings.roles {
             for id in ids {
-                let who = LDAPFilter.all([LDAPFilter.equals(settings.idAttribute, id), one.group])
-                if try await candidate(who) != nil { return one.role }
+                let userFilter = LDAPFilter.all([
+                    LDAPFilter.equals(settings.idAttribute, id), one.group,
+                ])
+                if try await candidate(userFilter) != nil { return one.role }
             }
         }
         return nil
     }
 
-    private func candidate(_ who: String) async throws(LDAPFailure) -> Candidate? {
-        let question = LDAPFilter.all([settings.filter, who])
+    private func candidate(_ userFilter: String) async throws(LDAPFailure) -> Candidate? {
+        let query = LDAPFilter.all([settings.filter, userFilter])
         return try await run { [self] () throws(LDAPFailure) in
             let found: [LDAPEntry]
             do throws(LDAPFailure) {
                 found = try use(.search) { connection throws(LDAPFailure) in
-                    try connection.search(question, max: 2)
+                    try connection.search(query, max: 2)
                 }
             } catch {
-                throw error.cause == .tooMany ? LDAPFailure(.ambiguous) : error
+                throw error.cause == .sizeLimitExceeded ? LDAPFailure(.ambiguous) : error
             }
             guard let first = found.first else { return nil }
             guard found.count == 1 else { throw LDAPFailure(.ambiguous) }
-            guard let person = person(first) else { throw LDAPFailure(.noIdentifier) }
-            return Candidate(person: person, place: first.place)
+            guard let user = user(first) else { throw LDAPFailure(.noIdentifier) }
+            return Candidate(user: user, dn: first.dn)
         }
     }
 
-    /// Whether that is their password. The empty one is nobody's: directories let it pass, for anybody.
-    package func isRight(
+    /// Returns whether the password is correct. An empty password is always rejected, because LDAP
+    /// servers accept it for any user.
+    package func verifyPassword(
         _ password: String,
         of candidate: Candidate
     ) async throws(LDAPFailure) -> Bool {
-        // A directory written in C may read no further than the first zero.
+        // An LDAP server written in C may truncate the password at the first NUL byte.
         guard !password.isEmpty, !password.utf8.contains(0) else { return false }
         return try await run { [self] () throws(LDAPFailure) in
-            try use(.proof) { connection throws(LDAPFailure) in
-                try connection.bind(candidate.place, password) == .right
+            try use(.authentication) { connection throws(LDAPFailure) in
+                try connection.bind(candidate.dn, password) == .accepted
             }
         }
     }
 
-    // MARK: Looking after accounts
+    // MARK: Account synchronisation
 
-    /// Who of these people does not pass the filter any more: all of them are asked for, or it fails.
+    /// Returns the subjects that no longer match the filter. Throws unless every subject could be
+    /// checked.
     package func missing(among subjects: [String]) async throws(LDAPFailure) -> Set<ByteString> {
         try await run { [self] () throws(LDAPFailure) in
-            try checkSight()
+            try checkVisibility()
             var missing = Set(subjects.map { ByteString($0) })
-            for start in stride(from: 0, to: subjects.count, by: Self.questionMax) {
-                let some = subjects[start..<min(start + Self.questionMax, subjects.count)]
+            for start in stride(from: 0, to: subjects.count, by: Self.batchSizeMax) {
+                let some = subjects[start..<min(start + Self.batchSizeMax, subjects.count)]
                 missing.subtract(try present(among: some))
             }
             return missing
         }
     }
 
-    /// Whether people can be seen at all.
+    /// Throws unless a search can find at least one user.
     package func check() async throws(LDAPFailure) {
-        try await run { [self] () throws(LDAPFailure) in try checkSight() }
+        try await run { [self] () throws(LDAPFailure) in try checkVisibility() }
     }
 
-    /// Somebody who may see nobody is told that there is nobody. Accounts must not depend on that.
-    private func checkSight() throws(LDAPFailure) {
+    /// Throws unless at least one user is visible. A service account without read permission
+    /// receives an empty result, which must not cause accounts to be locked.
+    private func checkVisibility() throws(LDAPFailure) {
         let seen = try use(.search) { connection throws(LDAPFailure) in
             try connection.search(
                 settings.filter,
                 max: 1,
                 isSample: true,
-                withinMilliseconds: Self.longMilliseconds
+                withinMilliseconds: Self.longSearchMilliseconds
             )
         }
-        guard let first = seen.first else { throw LDAPFailure(.nobody) }
-        guard person(first) != nil else { throw LDAPFailure(.noIdentifier) }
+        guard let first = seen.first else { throw LDAPFailure(.noEntries) }
+        guard user(first) != nil else { throw LDAPFailure(.noIdentifier) }
     }
 
     private func present(among subjects: ArraySlice<String>) throws(LDAPFailure) -> Set<ByteString>
@@ -149,18 +155,18 @@ package final class LDAPDirectory: Sendable {
         let wanted = subjects.compactMap { LDAPIdentifier.value(of: $0, in: settings.idAttribute) }
             .map { LDAPFilter.equals(settings.idAttribute, $0) }
         guard !wanted.isEmpty else { return [] }
-        let question = LDAPFilter.all([settings.filter, LDAPFilter.any(wanted)])
+        let query = LDAPFilter.all([settings.filter, LDAPFilter.any(wanted)])
         let found = try use(.search) { connection throws(LDAPFailure) in
             try connection.search(
-                question,
+                query,
                 max: wanted.count + 1,
-                withinMilliseconds: Self.longMilliseconds
+                withinMilliseconds: Self.longSearchMilliseconds
             )
         }
-        return Set(found.compactMap { person($0).map { ByteString($0.subject) } })
+        return Set(found.compactMap { user($0).map { ByteString($0.subject) } })
     }
 
-    private func person(_ entry: LDAPEntry) -> ForeignPerson? {
+    private func user(_ entry: LDAPEntry) -> ExternalUser? {
         func text(_ attribute: String) -> String? {
             entry.values[ByteString(attribute)]?.first.flatMap {
                 String(validating: $0, as: UTF8.self)
@@ -169,7 +175,7 @@ package final class LDAPDirectory: Sendable {
         guard let id = entry.values[ByteString(settings.idAttribute)]?.first,
             let subject = LDAPIdentifier.text(of: id, in: settings.idAttribute)
         else { return nil }
-        return ForeignPerson(
+        return ExternalUser(
             subject: subject,
             name: text(settings.nameAttribute),
             displayName: text(settings.displayNameAttribute)
@@ -191,7 +197,8 @@ package final class LDAPDirectory: Sendable {
         return try result.get()
     }
 
-    /// Why nobody is asked at the moment. Those who wait for a thread are spared the wait for the directory.
+    /// The failure that currently suspends all requests, if any. Queued requests fail immediately
+    /// instead of waiting for the LDAP server.
     private var currentOutage: LDAPFailure? {
         outage.withLock { outage in
             outage.flatMap { MonotonicTime.now < $0.until ? $0.failure : nil }
@@ -206,15 +213,16 @@ package final class LDAPDirectory: Sendable {
         do throws(LDAPFailure) {
             if let known = take(use) {
                 do throws(LDAPFailure) {
-                    return try ask(known, use, body)
+                    return try perform(known, use, body)
                 } catch {
-                    // Directories end connections that rest. Whatever else it is, a new one will tell.
-                    guard error.cause == .away, !known.isLate else { throw error }
+                    // LDAP servers close idle connections. Retry on a new connection, which will
+                    // also reveal any other cause.
+                    guard error.cause == .unreachable, !known.hasTimedOut else { throw error }
                 }
             }
             let new = try connect()
-            if use == .search { try introduce(new) }
-            return try ask(new, use, body)
+            if use == .search { try bindServiceAccount(new) }
+            return try perform(new, use, body)
         } catch {
             if error.isOutage {
                 let until = MonotonicTime.now.adding(milliseconds: settings.outageMilliseconds)
@@ -224,8 +232,9 @@ package final class LDAPDirectory: Sendable {
         }
     }
 
-    /// Whatever fails ends the connection.
-    private func ask<Value>(
+    /// Runs `body` and returns the connection to the pool. If `body` throws, the connection is
+    /// discarded.
+    private func perform<Value>(
         _ connection: LDAPConnection,
         _ use: Use,
         _ body: (LDAPConnection) throws(LDAPFailure) -> Value
@@ -235,15 +244,15 @@ package final class LDAPDirectory: Sendable {
         return value
     }
 
-    /// To the machine that answered last, or the first of the others that does.
+    /// Connects to the address that last worked, or else to the first other address that responds.
     private func connect() throws(LDAPFailure) -> LDAPConnection {
-        var failure = LDAPFailure(.away)
-        let first = answering.load(ordering: .relaxed)
-        for turn in settings.addresses.indices {
-            let next = (first + turn) % settings.addresses.count
+        var failure = LDAPFailure(.unreachable)
+        let first = currentAddress.load(ordering: .relaxed)
+        for attempt in settings.addresses.indices {
+            let next = (first + attempt) % settings.addresses.count
             do throws(LDAPFailure) {
-                let new = try LDAPConnection(to: settings.addresses[next], settings, alarms)
-                answering.store(next, ordering: .relaxed)
+                let new = try LDAPConnection(to: settings.addresses[next], settings, timers)
+                currentAddress.store(next, ordering: .relaxed)
                 return new
             } catch {
                 failure = error
@@ -252,17 +261,18 @@ package final class LDAPDirectory: Sendable {
         throw failure
     }
 
-    private func introduce(_ connection: LDAPConnection) throws(LDAPFailure) {
-        guard let searcher = settings.searcher else { return }
-        guard try connection.bind(searcher.name, searcher.password) == .right else {
-            throw LDAPFailure(.searcherRefused)
+    private func bindServiceAccount(_ connection: LDAPConnection) throws(LDAPFailure) {
+        guard let account = settings.serviceAccount else { return }
+        guard try connection.bind(account.name, account.password) == .accepted else {
+            throw LDAPFailure(.serviceAccountRejected)
         }
     }
 
     private func take(_ use: Use) -> LDAPConnection? {
         let now = MonotonicTime.now
-        // The last one rested least. Those that rested too long end outside the lock.
-        let rested = idle.withLock { idle -> [LDAPConnection]? in
+        // The last connection has been idle for the shortest time. Expired connections are closed
+        // outside the lock.
+        let expired = idle.withLock { idle -> [LDAPConnection]? in
             guard let last = idle[use]?.last,
                 last.usedAt.adding(milliseconds: settings.idleMilliseconds) < now
             else {
@@ -270,6 +280,6 @@ package final class LDAPDirectory: Sendable {
             }
             return idle.removeValue(forKey: use)
         }
-        return rested == nil ? idle.withLock { $0[use]?.popLast() } : nil
+        return expired == nil ? idle.withLock { $0[use]?.popLast() } : nil
     }
 }

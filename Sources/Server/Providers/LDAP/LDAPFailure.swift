@@ -1,33 +1,34 @@
-/// Why a directory gave no answer, with what an operator can do about it. Never holds a name or a password.
+/// An LDAP error with advice for the administrator. It never contains a user name or password.
 package struct LDAPFailure: Error, Sendable, Equatable, CustomStringConvertible {
+    /// The category of an LDAP failure.
     package enum Cause: Sendable, Equatable {
-        /// Nobody answers there, or not in time.
-        case away
-        /// No TLS, or no certificate that is believed.
+        /// The server is unreachable or timed out.
+        case unreachable
+        /// TLS could not be established, or the certificate is not trusted.
         case insecure
-        /// The file of CAs cannot be read.
-        case noAuthorities
-        /// Who searches is not let in.
-        case searcherRefused
-        /// The filter is none.
+        /// The CA file cannot be read.
+        case invalidCAFile
+        /// The server rejected the service account.
+        case serviceAccountRejected
+        /// A search filter is invalid.
         case badFilter
-        /// There is no such base, or it may not be searched.
+        /// The search base does not exist, or the service account may not search it.
         case noBase
-        /// Nobody at all passes the filter.
-        case nobody
-        /// People lack what they are known by.
+        /// No entry matches the filter.
+        case noEntries
+        /// An entry lacks the identifier attribute.
         case noIdentifier
-        /// Several people answer to one name.
+        /// Several entries match one user.
         case ambiguous
-        /// The directory tells fewer people at once than were asked for.
-        case tooMany
-        /// Too many ask at once.
+        /// The search exceeded the server's size limit.
+        case sizeLimitExceeded
+        /// Too many requests are queued.
         case busy
         case other
     }
 
     package let cause: Cause
-    /// The directory's own words, or the system's.
+    /// The message from the LDAP server or the operating system.
     package let detail: String
 
     init(_ cause: Cause, _ detail: String = "") {
@@ -35,10 +36,10 @@ package struct LDAPFailure: Error, Sendable, Equatable, CustomStringConvertible 
         self.detail = detail
     }
 
-    /// It may be over in a moment, and there is no use in asking meanwhile.
+    /// Whether the failure may be temporary and all requests would fail until it ends.
     var isOutage: Bool {
         switch cause {
-        case .away, .insecure, .noAuthorities, .searcherRefused: true
+        case .unreachable, .insecure, .invalidCAFile, .serviceAccountRejected: true
         default: false
         }
     }
@@ -47,19 +48,19 @@ package struct LDAPFailure: Error, Sendable, Equatable, CustomStringConvertible 
 
     private var advice: String {
         switch cause {
-        case .away:
+        case .unreachable:
             "the LDAP server is unreachable; check that it is running and that `ldap.uris` is correct"
         case .insecure:
             "cannot establish TLS with the LDAP server; its certificate must match the host in "
                 + "`ldap.uris` and be signed by a CA in `ldap.ca_file`"
-        case .noAuthorities: "`ldap.ca_file` cannot be read or contains no certificate"
-        case .searcherRefused:
+        case .invalidCAFile: "`ldap.ca_file` cannot be read or contains no certificate"
+        case .serviceAccountRejected:
             "the LDAP server rejected the service account; check `ldap.bind_dn` and its password"
         case .badFilter: "an LDAP search filter is invalid; check `ldap.filter` and `ldap.roles`"
         case .noBase:
             "`ldap.base` does not exist on the LDAP server, or `ldap.bind_dn` has no permission "
                 + "to search it"
-        case .nobody:
+        case .noEntries:
             "no LDAP entry matches `ldap.filter`, or `ldap.bind_dn` has no permission to read "
                 + "the matching entries"
         case .noIdentifier:
@@ -67,7 +68,7 @@ package struct LDAPFailure: Error, Sendable, Equatable, CustomStringConvertible 
                 + "permission to read that attribute"
         case .ambiguous:
             "several LDAP entries match the same user; make `ldap.filter` more restrictive"
-        case .tooMany:
+        case .sizeLimitExceeded:
             "an LDAP search exceeded the server's size limit; raise the limit for `ldap.bind_dn`"
         case .busy: "too many LDAP requests are queued; try again later"
         case .other: "the LDAP server returned an error"

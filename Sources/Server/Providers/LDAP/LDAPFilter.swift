@@ -1,8 +1,8 @@
 import Primitives
 
-/// Questions to a directory, in the words of RFC 4515.
+/// A builder for LDAP search filters (RFC 4515).
 package enum LDAPFilter {
-    /// `(attribute=value)`, whatever the value holds: it is compared, and never read as a part of the question.
+    /// Returns `(attribute=value)`. The value is escaped to prevent filter injection.
     package static func equals(_ attribute: String, _ value: some Sequence<UInt8>) -> String {
         "(\(attribute)=\(escaped(value)))"
     }
@@ -10,7 +10,8 @@ package enum LDAPFilter {
     package static func all(_ parts: [String]) -> String { "(&\(parts.joined()))" }
     package static func any(_ parts: [String]) -> String { "(|\(parts.joined()))" }
 
-    /// Only letters, digits and a few marks that mean nothing in a filter stay as they are.
+    /// Escapes every byte except letters, digits and a few characters that have no meaning in a
+    /// filter.
     private static func escaped(_ value: some Sequence<UInt8>) -> String {
         var text = ""
         for byte in value {

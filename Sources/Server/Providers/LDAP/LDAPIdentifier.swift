@@ -1,18 +1,20 @@
 import Primitives
 
-/// What a directory knows people by for ever, as text and as the bytes that it compares.
+/// A converter between the text form of a user's permanent LDAP identifier and its raw attribute
+/// value.
 package enum LDAPIdentifier {
     private static let guidCount = 16
-    /// How Windows writes the bytes of a GUID: the first three groups from their ends.
+    /// The byte order in which Windows displays a GUID: the first three groups are little-endian.
     private static let order = [3, 2, 1, 0, 5, 4, 7, 6, 8, 9, 10, 11, 12, 13, 14, 15]
     private static let groups = [4, 2, 2, 2, 6]
 
-    /// Active Directory has 16 bytes where others have text.
+    /// Returns whether the attribute is Active Directory's 16-byte `objectGUID`. Other identifiers
+    /// are text.
     private static func isBinary(_ attribute: String) -> Bool {
         attribute.lowercased() == "objectguid"
     }
 
-    /// Nil for what is none.
+    /// Returns the text form of an attribute value, or nil if the value is invalid.
     package static func text(of value: [UInt8], in attribute: String) -> String? {
         guard isBinary(attribute) else { return String(validating: value, as: UTF8.self) }
         guard value.count == guidCount else { return nil }
@@ -23,7 +25,7 @@ package enum LDAPIdentifier {
         }.joined(separator: "-")
     }
 
-    /// Nil for a text that the directory cannot know anybody by.
+    /// Returns the raw attribute value, or nil if `text` is not a valid identifier.
     package static func value(of text: String, in attribute: String) -> [UInt8]? {
         guard isBinary(attribute) else { return Array(text.utf8) }
         let digits = text.utf8.filter { $0 != UInt8(ascii: "-") }

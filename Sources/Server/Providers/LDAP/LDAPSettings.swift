@@ -1,34 +1,37 @@
-/// Where people are looked up, and how they are told apart.
+/// The settings for connecting to an LDAP server and for finding and identifying its users.
 package struct LDAPSettings: Sendable, Equatable {
-    /// What people call it.
+    /// The name that is displayed to users.
     package var title = "LDAP"
-    /// Asked in turn until one answers.
+    /// The servers to try in order until one responds.
     package var addresses: [LDAPAddress]
-    /// PEM: who signs the directory's certificates.
-    package var authorityFile = "/etc/ssl/certs/ca-certificates.crt"
-    /// Passwords travel in the clear: tests do so on one machine.
-    package var isPlain = false
-    /// Who searches; nil for anonymous.
-    package var searcher: Searcher?
-    /// People are looked for here and below.
+    /// The path of a PEM file with the CAs that sign the server's certificates.
+    package var caFile = "/etc/ssl/certs/ca-certificates.crt"
+    /// Whether TLS is disabled, so that passwords are sent unencrypted. Tests use this on a single
+    /// machine.
+    package var isPlaintext = false
+    /// The account used for searches, or nil to search anonymously.
+    package var serviceAccount: ServiceAccount?
+    /// The base DN of the subtree that is searched for users.
     package var base: String
-    /// Who may log in, whatever they are called.
+    /// The filter that selects the users who may log in.
     package var filter = "(objectClass=person)"
-    /// What people type to log in.
+    /// The attribute that contains the login name.
     package var nameAttribute = "uid"
     package var displayNameAttribute = "cn"
-    /// What never changes and is never given to others.
+    /// The attribute that contains an identifier which never changes and is never reassigned.
     package var idAttribute = "entryUUID"
-    package var roles: [RoleOfGroup] = []
+    package var roles: [GroupRoleMapping] = []
 
-    /// For the answer to one question, and to connect.
-    package var answerMilliseconds: UInt64 = 4_000
-    /// Of a connection that nobody used for so long: there may be somebody in between who has forgotten it.
+    /// The timeout for connecting and for each request.
+    package var timeoutMilliseconds: UInt64 = 4_000
+    /// The idle time after which a connection is discarded, because an intermediary may have
+    /// dropped it.
     package var idleMilliseconds: UInt64 = 30_000
-    /// After a failure nobody tries for so long, and all are told at once.
+    /// The time after a failure during which all requests fail immediately.
     package var outageMilliseconds: UInt64 = 2_000
 
-    package struct Searcher: Sendable, Equatable {
+    /// The DN and password of the account that performs searches.
+    package struct ServiceAccount: Sendable, Equatable {
         package var name: String
         package var password: String
         package init(name: String, password: String) {
@@ -45,11 +48,11 @@ package struct LDAPSettings: Sendable, Equatable {
     var attributes: [String] { [idAttribute, nameAttribute, displayNameAttribute] }
 }
 
-/// One machine that has the directory.
+/// The address of one LDAP server.
 package struct LDAPAddress: Sendable, Equatable, CustomStringConvertible {
     package let host: String
     package let port: UInt16
-    /// From the first byte on; else by StartTLS.
+    /// Whether the connection starts with TLS (`ldaps`). Otherwise StartTLS is used.
     package let isTLS: Bool
 
     package init(host: String, port: UInt16, isTLS: Bool) {

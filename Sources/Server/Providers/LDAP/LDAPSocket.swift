@@ -3,13 +3,19 @@ import Primitives
 import Synchronization
 import Platform
 
-/// The way to a directory: a socket that libldap speaks through, and a second hold on it, by which every wait can be
-/// ended from outside. libldap itself waits for ever where the other side falls silent in the midst of TLS.
+/// A duplicate of the socket that libldap uses, through which another thread can abort any blocking
+/// call.
+///
+/// libldap itself waits indefinitely if the server stops responding in the middle of a TLS
+/// exchange.
 final class LDAPSocket: Sendable {
-    private let hold: Int32
-    private let wasCut = Atomic(false)
+    private let duplicate: Int32
+    private let wasAborted = Atomic(false)
 
-    /// Connects, blocking. `speak` is the socket for libldap, which closes it.
+    /// Connects, blocking until `deadline` at the latest.
+    ///
+    /// - Returns: The descriptor to pass to libldap, which closes it, and the socket that can abort
+    ///   it.
     static func connect(
         to address: LDAPAddress,
         until deadline: MonotonicTime
@@ -20,51 +26,53 @@ final class LDAPSocket: Sendable {
         var found: UnsafeMutablePointer<addrinfo>?
         let result = getaddrinfo(address.host, String(address.port), &hints, &found)
         guard result == 0, let first = found else {
-            throw LDAPFailure(.away, "\(address): \(String(cString: gai_strerror(result)))")
+            throw LDAPFailure(.unreachable, "\(address): \(String(cString: gai_strerror(result)))")
         }
         defer { freeaddrinfo(first) }
-        let places = Array(sequence(first: first) { $0.pointee.ai_next })
+        let candidates = Array(sequence(first: first) { $0.pointee.ai_next })
         var problem = ""
-        for (tried, place) in places.enumerated() {
-            // One where nobody answers leaves time for the others.
+        for (tried, candidate) in candidates.enumerated() {
+            // Divide the remaining time, so that an unresponsive address leaves time for the
+            // others.
             let now = MonotonicTime.now
-            let share = deadline.milliseconds(since: now) / UInt64(places.count - tried)
-            if let speak = open(place.pointee, until: now.adding(milliseconds: share), &problem) {
-                let hold = fcntl(speak, F_DUPFD_CLOEXEC, 0)
-                guard hold >= 0 else {
+            let share = deadline.milliseconds(since: now) / UInt64(candidates.count - tried)
+            if let speak = open(candidate.pointee, until: now.adding(milliseconds: share), &problem)
+            {
+                let duplicate = fcntl(speak, F_DUPFD_CLOEXEC, 0)
+                guard duplicate >= 0 else {
                     close(speak)
                     break
                 }
-                return (speak, LDAPSocket(hold))
+                return (speak, LDAPSocket(duplicate))
             }
         }
-        throw LDAPFailure(.away, "\(address): \(problem)")
+        throw LDAPFailure(.unreachable, "\(address): \(problem)")
     }
 
-    private init(_ hold: Int32) { self.hold = hold }
+    private init(_ duplicate: Int32) { self.duplicate = duplicate }
 
-    deinit { close(hold) }
+    deinit { close(duplicate) }
 
-    /// Whoever waits for the directory is told that it is gone.
-    func cut() {
-        wasCut.store(true, ordering: .relaxed)
-        shutdown(hold, Int32(SHUT_RDWR))
+    /// Shuts the socket down, so that any call that is blocked on it fails.
+    func abort() {
+        wasAborted.store(true, ordering: .relaxed)
+        shutdown(duplicate, Int32(SHUT_RDWR))
     }
 
-    var isCut: Bool { wasCut.load(ordering: .relaxed) }
+    var isAborted: Bool { wasAborted.load(ordering: .relaxed) }
 
     private static func open(
-        _ place: addrinfo,
+        _ candidate: addrinfo,
         until deadline: MonotonicTime,
         _ problem: inout String
     ) -> Int32? {
-        let kind = place.ai_socktype | Int32(SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue)
-        let descriptor = socket(place.ai_family, kind, place.ai_protocol)
+        let kind = candidate.ai_socktype | Int32(SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue)
+        let descriptor = socket(candidate.ai_family, kind, candidate.ai_protocol)
         guard descriptor >= 0 else {
             problem = String(cString: strerror(errno))
             return nil
         }
-        var error = code(of: Glibc.connect(descriptor, place.ai_addr, place.ai_addrlen))
+        var error = code(of: Glibc.connect(descriptor, candidate.ai_addr, candidate.ai_addrlen))
         if error == EINPROGRESS {
             var waiting = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
             let count = poll(&waiting, 1, Int32(deadline.milliseconds(since: .now)))
@@ -72,7 +80,7 @@ final class LDAPSocket: Sendable {
             error = count > 0 ? 0 : ETIMEDOUT
             if count > 0 { getsockopt(descriptor, SOL_SOCKET, SO_ERROR, &error, &size) }
         }
-        // libldap wants one that blocks.
+        // libldap requires a blocking socket.
         if error == 0 {
             error = code(of: fcntl(descriptor, F_SETFL, fcntl(descriptor, F_GETFL) & ~O_NONBLOCK))
         }

@@ -4,26 +4,28 @@ import MatrixModel
 package import Primitives
 import Platform
 
-/// Talks with one provider (OpenID Connect Core 1.0, authorization code flow). It keeps what the provider publishes,
-/// and nothing of anybody's login.
+/// A client for one OIDC provider (OpenID Connect Core 1.0, authorisation code flow). It caches the
+/// provider's metadata and keys, and stores no login state.
 package final class OpenIDClient: Sendable {
+    /// The clocks that the client reads, which tests can replace.
     package struct Clocks: Sendable {
         package var wall: @Sendable () -> WallTime = { .now }
         package var monotonic: @Sendable () -> MonotonicTime = { .now }
         package init() {}
     }
 
-    /// Keys are fetched anew for a token that names another one, and no more often than this.
+    /// The minimum interval between key fetches that are triggered by a token with an unknown key.
     private static let keysMilliseconds: UInt64 = 60_000
-    /// Browsers are sent to a provider only if it answered so lately: else they would end up nowhere.
+    /// A browser is redirected only if the provider responded within this time, so that users are
+    /// not sent to a provider that is down.
     private static let aliveMilliseconds: UInt64 = 1_000
     private static let limits = JSONLimits(bytes: 1 << 20, depth: 32, values: 50_000)
 
     package let provider: OpenIDProvider
     private let egress: EgressClient
     private let clocks: Clocks
-    private let metadata: Fetched<ProviderMetadata>
-    private let keys: Fetched<[PublishedKey]>
+    private let metadata: AsyncCache<ProviderMetadata>
+    private let keys: AsyncCache<[JWK]>
 
     package init(
         _ provider: OpenIDProvider,
@@ -33,18 +35,18 @@ package final class OpenIDClient: Sendable {
         self.provider = provider
         self.egress = egress
         self.clocks = clocks
-        let metadata = Fetched(now: clocks.monotonic) { () async throws(OpenIDFailure) in
+        let metadata = AsyncCache(now: clocks.monotonic) { () async throws(OpenIDFailure) in
             guard let url = provider.metadataURL else {
                 throw .unavailable("`issuer` is not a valid URL")
             }
-            let answer = try await Self.json(provider.request(.get, url), by: egress)
-            return try ProviderMetadata(answer, of: provider)
+            let response = try await Self.json(provider.request(.get, url), by: egress)
+            return try ProviderMetadata(response, of: provider)
         }
         self.metadata = metadata
-        keys = Fetched(now: clocks.monotonic) { () async throws(OpenIDFailure) in
+        keys = AsyncCache(now: clocks.monotonic) { () async throws(OpenIDFailure) in
             let url = try await metadata.value().keys
-            let answer = try await Self.json(provider.request(.get, url), by: egress)
-            return (answer["keys"]?.elements ?? []).compactMap { PublishedKey($0) }
+            let response = try await Self.json(provider.request(.get, url), by: egress)
+            return (response["keys"]?.elements ?? []).compactMap { JWK($0) }
         }
     }
 
@@ -52,58 +54,61 @@ package final class OpenIDClient: Sendable {
 
     // MARK: Logging in
 
-    /// Where the browser goes to log in.
-    /// - Parameters:
-    ///   - state: comes back with the answer; holds the login, sealed.
-    ///   - callback: where the answer goes, an address for this provider alone.
-    package func address(
+    /// Returns the URL at which the browser logs in to the provider.
+    ///
+    /// - Parameter state: The encrypted login, which the provider returns in its response.
+    /// - Parameter callback: The redirect URI, which is unique to this provider.
+    package func authorizationURL(
         for login: OpenIDLogin,
         state: String,
         callback: String
     ) async throws(OpenIDFailure) -> String {
         let known = try await metadata.value(notOlderThan: Self.aliveMilliseconds)
-        let asksGroups = known.hasGroupsScope && !provider.roles.isEmpty
+        let requestsGroups = known.hasGroupsScope && !provider.roles.isEmpty
         var fields: [(name: String, value: String)] = [
             ("response_type", "code"), ("client_id", provider.clientID),
             ("redirect_uri", callback),
-            ("scope", asksGroups ? "openid profile groups" : "openid profile"), ("state", state),
+            ("scope", requestsGroups ? "openid profile groups" : "openid profile"),
+            ("state", state),
             ("nonce", login.nonce), ("code_challenge", login.challenge),
             ("code_challenge_method", "S256"),
         ]
-        if login.isAnew { fields += [("prompt", "login"), ("max_age", "0")] }
+        if login.requiresReauthentication { fields += [("prompt", "login"), ("max_age", "0")] }
         return PercentEncoding.add(fields, to: known.login)
     }
 
-    /// Who came back from there.
-    /// - Parameter answer: what the browser brought, a field by its name.
-    package func person(
-        in answer: (String) -> String?,
+    /// Completes a login and returns the authenticated user.
+    ///
+    /// - Parameter response: Looks up a parameter of the authorisation response by name.
+    package func user(
+        in response: (String) -> String?,
         to login: OpenIDLogin,
         callback: String
-    ) async throws(OpenIDFailure) -> ForeignPerson {
+    ) async throws(OpenIDFailure) -> ExternalUser {
         guard login.provider == provider.id else { throw .refused(.provider) }
         let metadata = try await metadata.value()
-        switch answer("iss") {
+        switch response("iss") {
         case let issuer? where !issuer.sameBytes(as: provider.issuer): throw .refused(.issuer)
-        case nil where metadata.namesIssuer: throw .refused(.issuer)
+        case nil where metadata.sendsIssuerParameter: throw .refused(.issuer)
         default: break
         }
-        guard answer("error") == nil, let code = answer("code") else { throw .declined }
-        let tokens = try await spend(code, of: login, callback, metadata)
+        guard response("error") == nil, let code = response("code") else { throw .declined }
+        let tokens = try await redeem(code, of: login, callback, metadata)
         guard let text = tokens["id_token"]?.string else { throw .refused(.malformed) }
         let claims = try await claims(of: text)
-        try judged { () throws(TokenFlaw) in
+        try validating { () throws(JWTError) in
             try claims.checkLogin(login, at: provider, now: seconds)
         }
         let isNamed = claims.values[TokenClaims.name]?.string != nil
         let lacksGroups = !provider.roles.isEmpty && claims.values[TokenClaims.groups] == nil
-        let wishes = isNamed && !lacksGroups ? nil : await wishes(of: claims, by: tokens, metadata)
-        return try judged { () throws(TokenFlaw) in
-            try claims.person(at: provider, wishing: wishes)
+        let userInfo =
+            isNamed && !lacksGroups ? nil : await userInfo(of: claims, by: tokens, metadata)
+        return try validating { () throws(JWTError) in
+            try claims.user(at: provider, supplementedBy: userInfo)
         }
     }
 
-    private func spend(
+    private func redeem(
         _ code: String,
         of login: OpenIDLogin,
         _ callback: String,
@@ -115,7 +120,7 @@ package final class OpenIDClient: Sendable {
         ]
         let (id, secret) = (provider.clientID, provider.clientSecret)
         var headers: [(name: String, value: String)] = []
-        if metadata.wantsSecretInForm {
+        if metadata.usesClientSecretPost {
             fields += [("client_id", id), ("client_secret", secret)]
         } else {
             let pair = Base64.padded(
@@ -129,65 +134,68 @@ package final class OpenIDClient: Sendable {
         )
         var request = provider.request(form, metadata.token)
         request.headers += headers
-        let answer = try await Self.call(request, by: egress)
-        if answer.status == 200 { return try Self.parsed(answer) }
-        switch (try? Self.parsed(answer))?["error"]?.string {
+        let response = try await Self.call(request, by: egress)
+        if response.status == 200 { return try Self.parsed(response) }
+        switch (try? Self.parsed(response))?["error"]?.string {
         case "invalid_grant": throw .refused(.code)
         case "invalid_client", "unauthorized_client":
             throw .unavailable(
                 "the provider rejected the client credentials; check `client_id` and `client_secret`"
             )
-        default: throw .unavailable("the provider's token endpoint returned HTTP \(answer.status)")
+        default:
+            throw .unavailable("the provider's token endpoint returned HTTP \(response.status)")
         }
     }
 
-    /// What somebody would like to be called, where the token does not say. Without it they are known all the same.
-    private func wishes(
+    /// Fetches the claims from the UserInfo endpoint, for use when the ID token lacks the name or
+    /// groups. Returns nil on failure, because the ID token alone identifies the user.
+    private func userInfo(
         of claims: TokenClaims,
         by tokens: JSONValue,
         _ metadata: ProviderMetadata
     ) async -> JSONValue? {
-        guard let url = metadata.person, let token = tokens["access_token"]?.string,
+        guard let url = metadata.userInfo, let token = tokens["access_token"]?.string,
             token.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F })
         else { return nil }
         var request = provider.request(.get, url)
         request.headers.append(("Authorization", "Bearer " + token))
-        guard let answer = try? await Self.json(request, by: egress),
+        guard let response = try? await Self.json(request, by: egress),
             let subject = claims.values["sub"]?.string,
-            answer["sub"]?.string?.sameBytes(as: subject) == true
+            response["sub"]?.string?.sameBytes(as: subject) == true
         else { return nil }
-        return answer
+        return response
     }
 
     // MARK: Logging out
 
-    /// Whose logout the provider tells of.
+    /// Verifies a back-channel logout token and returns the logout that it reports.
     package func logout(_ token: String) async throws(OpenIDFailure) -> OpenIDLogout {
         let claims = try await claims(of: token)
-        return try judged { () throws(TokenFlaw) in try claims.logout(at: provider, now: seconds) }
+        return try validating { () throws(JWTError) in try claims.logout(at: provider, now: seconds)
+        }
     }
 
     // MARK: Tokens and calls
 
     private func claims(of text: String) async throws(OpenIDFailure) -> TokenClaims {
-        let token = try judged { () throws(TokenFlaw) in try SignedToken(text) }
+        let token = try validating { () throws(JWTError) in try JWS(text) }
         var keys = try await keys.value()
         if token.keys(among: keys).isEmpty {
             keys = try await self.keys.value(notOlderThan: Self.keysMilliseconds)
         }
-        return try judged { () throws(TokenFlaw) in try token.claims(signedBy: keys) }
+        return try validating { () throws(JWTError) in try token.claims(signedBy: keys) }
     }
 
-    private func judged<Value>(
-        _ body: () throws(TokenFlaw) -> Value
+    private func validating<Value>(
+        _ body: () throws(JWTError) -> Value
     ) throws(OpenIDFailure) -> Value {
-        do throws(TokenFlaw) { return try body() } catch { throw .refused(error) }
+        do throws(JWTError) { return try body() } catch { throw .refused(error) }
     }
 
     private static func call(
         _ request: EgressRequest,
         by egress: EgressClient
-    ) async throws(OpenIDFailure) -> EgressAnswer {
+    ) async throws(OpenIDFailure) -> EgressResponse {
         do throws(EgressFailure) { return try await egress.call(request) } catch {
             throw .unavailable(reason(for: error))
         }
@@ -197,15 +205,16 @@ package final class OpenIDClient: Sendable {
         _ request: EgressRequest,
         by egress: EgressClient
     ) async throws(OpenIDFailure) -> JSONValue {
-        let answer = try await call(request, by: egress)
-        guard answer.status == 200 else {
-            throw .unavailable("the provider returned HTTP \(answer.status)")
+        let response = try await call(request, by: egress)
+        guard response.status == 200 else {
+            throw .unavailable("the provider returned HTTP \(response.status)")
         }
-        return try parsed(answer)
+        return try parsed(response)
     }
 
-    private static func parsed(_ answer: EgressAnswer) throws(OpenIDFailure) -> JSONValue {
-        do throws(JSONError) { return try JSONValue(parsing: answer.body, limits: limits) } catch {
+    private static func parsed(_ response: EgressResponse) throws(OpenIDFailure) -> JSONValue {
+        do throws(JSONError) { return try JSONValue(parsing: response.body, limits: limits) } catch
+        {
             throw .unavailable("the provider's response is not valid JSON")
         }
     }

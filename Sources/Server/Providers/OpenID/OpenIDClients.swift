@@ -1,23 +1,23 @@
 import Egress
 package import Primitives
 
-/// All providers that the configuration names.
+/// The clients for all configured OIDC providers.
 package final class OpenIDClients: Sendable {
     package let providers: [OpenIDProvider]
     private let clients: [OpenIDClient]
-    /// Nil where nobody is called.
+    /// The shared HTTP client, or nil if no provider is configured.
     private let egress: EgressClient?
 
-    /// People wait for the answer, and have other ways in.
+    /// The timeout is short because users are waiting and have other ways to log in.
     private static let timeoutMilliseconds = 5_000
-    /// Some publish many keys.
-    private static let answerBytesMax = 1 << 20
+    /// Some providers publish many keys.
+    private static let responseBytesMax = 1 << 20
 
     package init(_ providers: [OpenIDProvider], time: @escaping @Sendable () -> WallTime) {
         self.providers = providers
         var settings = EgressClient.Settings()
         settings.timeoutMilliseconds = Self.timeoutMilliseconds
-        settings.answerBytesMax = Self.answerBytesMax
+        settings.responseBytesMax = Self.responseBytesMax
         let egress = providers.isEmpty ? nil : EgressClient(settings)
         self.egress = egress
         clients =

@@ -1,23 +1,25 @@
-/// Why a provider lets nobody in. The reasons are for the log: people are told what they can do.
+/// An error from a login or logout at an OIDC provider. The reason is for the diagnostic log; users
+/// see only advice on what to do.
 package enum OpenIDFailure: Error, Hashable, Sendable {
-    /// It is down, slow, or says what makes no sense. Other ways in still work.
+    /// The provider is down, too slow or returned an invalid response. Other login methods still
+    /// work.
     case unavailable(String)
-    /// What came proves nothing.
-    case refused(TokenFlaw)
-    /// The person, or the provider, said no there.
+    /// The token or response failed validation.
+    case refused(JWTError)
+    /// The user cancelled the login, or the provider denied it.
     case declined
 
     package var reason: String {
         switch self {
         case .unavailable(let reason): reason
-        case .refused(let flaw): flaw.rawValue
+        case .refused(let error): error.rawValue
         case .declined: "the login was cancelled or denied at the provider"
         }
     }
 }
 
-/// What is wrong with a token or an answer of a provider.
-package enum TokenFlaw: String, Error, Hashable, Sendable, CaseIterable {
+/// A validation error in a token or response from an OIDC provider.
+package enum JWTError: String, Error, Hashable, Sendable, CaseIterable {
     case malformed = "the token is not a valid signed JWT"
     case algorithm = "the token's signature algorithm is unsupported or does not match the key"
     case unknownKey = "the token's signing key is not in the provider's JWKS"

@@ -1,25 +1,28 @@
 import Egress
 
-/// Where people have an account that opens one here, as the configuration names it. A description of it shows no
-/// secret.
+/// The configuration of an OIDC provider through which users can log in. Its description and mirror
+/// omit the client secret.
 package struct OpenIDProvider: Sendable, CustomStringConvertible, CustomReflectable {
-    /// Stands in addresses and in what is kept of accounts, so it never changes.
+    /// The provider's ID. It must never change, because it appears in URLs and in stored account
+    /// data.
     package let id: String
-    /// On the login page's button.
+    /// The label of the button on the login page.
     package let title: String
-    /// As it stands in each of the provider's tokens, byte for byte.
+    /// The issuer, which must match the `iss` claim of each token byte for byte.
     package let issuer: String
     package let clientID: String
     let clientSecret: String
-    /// What it says in `acr` or `amr` of somebody who showed a second factor; `*` if it wants one of everybody.
+    /// The `acr` or `amr` values that indicate a second factor, or `*` if the provider requires one
+    /// from every user.
     package var secondFactors: [String] = []
-    /// Whether the issuer's own host may be inside. Whatever it names elsewhere may not.
-    package var isInside = false
-    /// Whether who has no account here gets one.
-    package var makesAccounts = true
-    /// Whether who logs out there is logged out of all clients here.
-    package var endsChats = false
-    package var roles: [RoleOfGroup] = []
+    /// Whether the issuer's host may have a private address. Other hosts that the provider refers
+    /// to never may.
+    package var allowsPrivateAddress = false
+    /// Whether an account is created for a user who has none.
+    package var createsAccounts = true
+    /// Whether a logout at the provider also ends all of the user's Matrix sessions.
+    package var logoutEndsSessions = false
+    package var roles: [GroupRoleMapping] = []
 
     package init(
         id: String,
@@ -38,7 +41,7 @@ package struct OpenIDProvider: Sendable, CustomStringConvertible, CustomReflecta
     package var description: String { "OpenIDProvider(\(id))" }
     package var customMirror: Mirror { Mirror(self, children: ["id": id]) }
 
-    /// Where the provider says what it can do.
+    /// The URL of the provider's discovery document.
     var metadataURL: EgressURL? {
         EgressURL(
             (issuer.hasSuffix("/") ? String(issuer.dropLast()) : issuer)
@@ -46,8 +49,8 @@ package struct OpenIDProvider: Sendable, CustomStringConvertible, CustomReflecta
         )
     }
 
-    /// Whether a call there goes to the host, and the port, that the administrator named.
-    func isOwn(_ url: EgressURL) -> Bool {
+    /// Returns whether `url` has the same scheme, host and port as the configured issuer.
+    func isIssuerOrigin(_ url: EgressURL) -> Bool {
         guard let own = metadataURL else { return false }
         return own.isSecure == url.isSecure && own.port == url.port
             && own.host.lowercased() == url.host.lowercased()
@@ -55,7 +58,7 @@ package struct OpenIDProvider: Sendable, CustomStringConvertible, CustomReflecta
 
     func request(_ method: EgressRequest.Method, _ url: EgressURL) -> EgressRequest {
         var request = EgressRequest(method, url)
-        request.mayBeInside = isInside && isOwn(url)
+        request.allowsPrivateAddress = allowsPrivateAddress && isIssuerOrigin(url)
         request.headers = [("Accept", "application/json")]
         return request
     }

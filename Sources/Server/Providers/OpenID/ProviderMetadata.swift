@@ -2,18 +2,19 @@ import Egress
 import MatrixModel
 import Primitives
 
-/// What a provider says of itself (OpenID Connect Discovery 1.0).
+/// The discovery document of an OIDC provider (OpenID Connect Discovery 1.0).
 struct ProviderMetadata: Sendable {
-    /// Where browsers go.
+    /// The authorisation endpoint, to which browsers are redirected.
     let login: String
     let token: EgressURL
     let keys: EgressURL
-    let person: EgressURL?
-    /// The secret goes into the form, not into a header.
-    let wantsSecretInForm: Bool
-    /// The answer that the browser brings names the issuer (RFC 9207).
-    let namesIssuer: Bool
-    /// Others refuse who asks for it.
+    let userInfo: EgressURL?
+    /// Whether the client secret is sent in the form body instead of the `Authorization` header.
+    let usesClientSecretPost: Bool
+    /// Whether the authorisation response includes the issuer (RFC 9207).
+    let sendsIssuerParameter: Bool
+    /// Whether the provider supports the `groups` scope. Providers that do not support it reject
+    /// requests for it.
     let hasGroupsScope: Bool
 
     init(_ value: JSONValue, of provider: OpenIDProvider) throws(OpenIDFailure) {
@@ -24,7 +25,7 @@ struct ProviderMetadata: Sendable {
         }
         func url(_ name: String) -> EgressURL? { value[name]?.string.flatMap { EgressURL($0) } }
         guard let login = value["authorization_endpoint"]?.string, let page = EgressURL(login),
-            page.isSecure || provider.isOwn(page),
+            page.isSecure || provider.isIssuerOrigin(page),
             let token = url("token_endpoint"), let keys = url("jwks_uri")
         else {
             throw .unavailable(
@@ -34,14 +35,14 @@ struct ProviderMetadata: Sendable {
         self.login = login
         self.token = token
         self.keys = keys
-        person = url("userinfo_endpoint")
+        userInfo = url("userinfo_endpoint")
         let methods = value["token_endpoint_auth_methods_supported"]?.elements?.map(\.string)
-        wantsSecretInForm =
+        usesClientSecretPost =
             methods.map { !$0.contains("client_secret_basic") && $0.contains("client_secret_post") }
             ?? false
         hasGroupsScope =
             value["scopes_supported"]?.elements?.contains { $0.string == TokenClaims.groups }
             ?? false
-        namesIssuer = value["authorization_response_iss_parameter_supported"]?.bool == true
+        sendsIssuerParameter = value["authorization_response_iss_parameter_supported"]?.bool == true
     }
 }

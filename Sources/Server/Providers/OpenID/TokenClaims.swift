@@ -1,11 +1,12 @@
 package import MatrixModel
 import Primitives
 
-/// What a provider's signed token claims, and whether that counts for this server.
+/// The claims of a token whose signature has been verified, with the checks that make them valid
+/// for this server.
 package struct TokenClaims: Sendable {
-    /// Clocks differ.
+    /// The tolerated clock skew between this node and the provider.
     package static let skewSeconds: Double = 60
-    /// A word of a logout is sent at once.
+    /// The maximum age of a logout token. Providers send these tokens immediately.
     package static let logoutSeconds: Double = 600
     private static let logoutEvent = "http://schemas.openid.net/event/backchannel-logout"
 
@@ -20,8 +21,9 @@ package struct TokenClaims: Sendable {
         }
     }
 
-    /// What each token must say: who made it, for whom, and that it holds.
-    private func checkOrigin(_ provider: OpenIDProvider, now: Double) throws(TokenFlaw) {
+    /// Checks the claims that every token needs: the issuer, the audience and the start of
+    /// validity.
+    private func checkOrigin(_ provider: OpenIDProvider, now: Double) throws(JWTError) {
         guard values["iss"]?.string?.sameBytes(as: provider.issuer) == true else { throw .issuer }
         let audience: [JSONValue] =
             switch values["aud"] {
@@ -32,7 +34,7 @@ package struct TokenClaims: Sendable {
         func isThis(_ client: JSONValue) -> Bool {
             client.string?.sameBytes(as: provider.clientID) == true
         }
-        // Where it is for several, it says which of them asked for it.
+        // A token with several audiences must name the authorised party in `azp`.
         guard audience.contains(where: isThis), values["azp"].map(isThis) ?? (audience.count == 1)
         else { throw .audience }
         guard let issued = seconds("iat") else { throw .malformed }
@@ -41,75 +43,78 @@ package struct TokenClaims: Sendable {
         else { throw .future }
     }
 
-    /// - Parameter now: seconds since 1970.
+    /// Validates the claims of an ID token for `login`.
+    ///
+    /// - Parameter now: The current time in seconds since 1970.
     package func checkLogin(
         _ login: OpenIDLogin,
         at provider: OpenIDProvider,
         now: Double
-    ) throws(TokenFlaw) {
+    ) throws(JWTError) {
         try checkOrigin(provider, now: now)
         guard let end = seconds("exp") else { throw .malformed }
         guard end > now - Self.skewSeconds else { throw .expired }
         guard values["nonce"]?.string?.sameBytes(as: login.nonce) == true else { throw .nonce }
-        if login.isAnew {
+        if login.requiresReauthentication {
             guard let time = seconds("auth_time"),
                 time >= Double(login.beganAt.milliseconds) / 1_000 - Self.skewSeconds
             else { throw .stale }
         }
     }
 
-    /// Whose logout it tells of (OpenID Connect Back-Channel Logout 1.0 §2.6).
-    package func logout(at provider: OpenIDProvider, now: Double) throws(TokenFlaw) -> OpenIDLogout
-    {
+    /// Validates a logout token and returns the logout that it reports (OpenID Connect Back-Channel
+    /// Logout 1.0 §2.6).
+    package func logout(at provider: OpenIDProvider, now: Double) throws(JWTError) -> OpenIDLogout {
         try checkOrigin(provider, now: now)
         guard let issued = seconds("iat"), issued > now - Self.logoutSeconds,
             seconds("exp") ?? .infinity > now - Self.skewSeconds
         else { throw .expired }
-        // An ID token has a nonce: nobody logs people out with one of those.
+        // Rejecting a nonce prevents an ID token from being used as a logout token.
         guard values["events"]?[Self.logoutEvent]?.members != nil, values["nonce"] == nil,
             let id = values["jti"]?.string, !id.isEmpty
         else { throw .event }
         guard let subject = values["sub"]?.string,
-            let person = ForeignPerson(subject: subject)
+            let user = ExternalUser(subject: subject)
         else { throw .subject }
-        return OpenIDLogout(subject: person.subject, id: id)
+        return OpenIDLogout(subject: user.subject, id: id)
     }
 
-    package func person(
+    package func user(
         at provider: OpenIDProvider,
-        wishing wishes: JSONValue?
-    ) throws(TokenFlaw) -> ForeignPerson {
-        func wish(_ name: String) -> String? {
-            values[name]?.string ?? wishes?[name]?.string
+        supplementedBy userInfo: JSONValue?
+    ) throws(JWTError) -> ExternalUser {
+        func claim(_ name: String) -> String? {
+            values[name]?.string ?? userInfo?[name]?.string
         }
-        let said = [values["acr"]].compactMap(\.self) + (values["amr"]?.elements ?? [])
-        let person = ForeignPerson(
+        let methods = [values["acr"]].compactMap(\.self) + (values["amr"]?.elements ?? [])
+        let user = ExternalUser(
             subject: values["sub"]?.string ?? "",
-            name: wish(Self.name),
-            displayName: wish("name"),
+            name: claim(Self.name),
+            displayName: claim("name"),
             hasSecondFactor: provider.secondFactors.contains("*")
-                || said.contains { $0.string.map(provider.secondFactors.contains) == true }
+                || methods.contains { $0.string.map(provider.secondFactors.contains) == true }
         )
-        guard var person else { throw .subject }
-        // Some write a single one without a list.
-        let groups = (values[Self.groups] ?? wishes?[Self.groups]).map { $0.elements ?? [$0] } ?? []
-        person.role =
+        guard var user else { throw .subject }
+        // Some providers send a single group as a string instead of an array.
+        let groups =
+            (values[Self.groups] ?? userInfo?[Self.groups]).map { $0.elements ?? [$0] } ?? []
+        user.role =
             provider.roles.first { one in
                 groups.contains { $0.string?.sameBytes(as: one.group) == true }
             }?.role
-        return person
+        return user
     }
 
-    /// The claim that says what somebody wants to be called.
+    /// The claim that contains the preferred user name.
     package static let name = "preferred_username"
-    /// The claim, and the scope that asks for it.
+    /// The name of the groups claim and of the scope that requests it.
     static let groups = "groups"
 }
 
-/// Somebody logged out at their provider.
+/// A notification that a user logged out at an OIDC provider.
 package struct OpenIDLogout: Sendable, Hashable {
     package let subject: String
-    /// The same for each try to tell it.
+    /// The token's `jti` claim, which is the same for each delivery attempt.
     package let id: String
     package init(subject: String, id: String) {
         self.subject = subject

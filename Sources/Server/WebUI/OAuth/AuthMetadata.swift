@@ -12,25 +12,25 @@ extension Endpoint {
         "/auth_metadata",
         prefixes: APIPrefixes.first + ["/_matrix/client/unstable/org.matrix.msc2965"],
         by: .anyone,
-        work: .renewal { call, accounts in try AccountCall(call, accounts).authMetadata() }
+        work: .tokenRefresh { call, accounts in try AccountCall(call, accounts).authMetadata() }
     )
 
-    /// The same where clients look for it that know the issuer only.
+    /// The same metadata at the OIDC discovery path, for clients that know only the issuer.
     static let openIDConfiguration = Endpoint(
         .get,
         "/warbler/.well-known/openid-configuration",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
-        work: .renewal { call, accounts in try AccountCall(call, accounts).authMetadata() }
+        work: .tokenRefresh { call, accounts in try AccountCall(call, accounts).authMetadata() }
     )
 
-    /// What ID tokens are signed with.
+    /// The JSON Web Key Set that verifies ID tokens.
     static let openIDKeys = Endpoint(
         .get,
         "/warbler/keys",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
-        work: .answer { _, accounts in Reply(accounts.oauth.identities.keySet) }
+        work: .json { _, accounts in Reply(accounts.oauth.identities.keySet) }
     )
 }
 

@@ -5,24 +5,26 @@ import Identity
 import MatrixModel
 
 extension EndpointWork where Services == AccountService {
-    /// An endpoint for clients that speak OAuth: it refuses in their words, and keeps its answers out of caches.
+    /// Creates the handler of an OAuth endpoint, which returns errors in the OAuth format and
+    /// responses that must not be cached.
     static func oauth(
-        _ answer: @escaping @Sendable (AccountCall) async throws -> HTTPResponse
+        _ body: @escaping @Sendable (AccountCall) async throws -> HTTPResponse
     ) -> Self {
-        .speak { call, accounts in
+        .raw { call, accounts in
             do {
-                return try await answer(AccountCall(call, accounts))
-            } catch let refusal as OAuthRefusal {
+                return try await body(AccountCall(call, accounts))
+            } catch let refusal as OAuthError {
                 return HTTPResponse(refusal)
             }
         } refuse: { call, error in
             switch error.code {
-            case .forbidden where error == .notFromHere: call.gateway.response(to: error)
-            // What ended for good, and nothing else: clients delete their keys on it.
+            case .forbidden where error == .addressNotAllowed: call.gateway.response(to: error)
+            // Return `invalid_grant` only for permanent failures, because clients delete their keys
+            // when they receive it.
             case .unknownToken, .userDeactivated, .forbidden:
-                HTTPResponse(OAuthRefusal(.invalidGrant, error.message))
+                HTTPResponse(OAuthError(.invalidGrant, error.message))
             case .badJSON, .notJSON, .tooLarge, .missingParam, .invalidParam, .unrecognized:
-                HTTPResponse(OAuthRefusal(.invalidRequest, error.message))
+                HTTPResponse(OAuthError(.invalidRequest, error.message))
             default: .later(error)
             }
         }
@@ -30,15 +32,16 @@ extension EndpointWork where Services == AccountService {
 }
 
 extension HTTPResponse {
-    /// What OAuth's endpoints answer: it may hold a token.
-    init(oauth answer: JSONValue, status: Int = 200) {
-        self.init(status: status, json: answer.serialized())
+    /// Creates an OAuth response. It may contain a token, so it is neither cached nor compressed.
+    init(oauth body: JSONValue, status: Int = 200) {
+        self.init(status: status, json: body.serialized())
         headers.append(HTTPHeader("Cache-Control", "no-store"))
-        mayBePacked = false
+        allowsCompression = false
     }
 
-    /// In the words of RFC 6749 §5.2, and those that every refusal of this server has.
-    init(_ refusal: OAuthRefusal) {
+    /// Creates an error response as in RFC 6749 §5.2, with the `errcode` field that all errors of
+    /// this server have.
+    init(_ refusal: OAuthError) {
         self.init(
             oauth: [
                 "errcode": "M_UNKNOWN", "error": .string(refusal.code.rawValue),

@@ -4,11 +4,11 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
-import Reading
+import Queries
 
-/// Gives out tokens for an authorization code, or the next ones for a refresh token
-/// (<https://spec.matrix.org/v1.19/client-server-api/#grant-types>). Works also where clients are no longer told of
-/// OAuth: who logged in by it stays in.
+/// Issues tokens for an authorization code or a refresh token
+/// (<https://spec.matrix.org/v1.19/client-server-api/#grant-types>). The endpoint works even if
+/// OAuth is no longer advertised, so that existing OAuth sessions stay logged in.
 extension Endpoint {
     static let oauthToken = Endpoint(
         .post,
@@ -18,16 +18,19 @@ extension Endpoint {
         body: .filter,
         work: .oauth { call in
             let fields = try OAuthFields(call.request.formItems)
-            switch try fields.need("grant_type") {
+            switch try fields.requiredValue("grant_type") {
             case "authorization_code": return try await call.tokens(forCodeIn: fields)
             case "urn:ietf:params:oauth:grant-type:device_code":
-                return try await call.deskToken(fields)
+                return try await call.cliLoginToken(fields)
             case "refresh_token":
-                // Whichever client it is: to refuse the wrong one would cost the right one its keys.
-                let tokens = try await call.accounts.renewed(try fields.need("refresh_token"))
+                // The client ID is not checked, because a rejection would make the legitimate
+                // client delete its keys.
+                let tokens = try await call.accounts.refreshedTokens(
+                    try fields.requiredValue("refresh_token")
+                )
                 return HTTPResponse(oauth: tokens.oauth)
             default:
-                throw OAuthRefusal(.unsupportedGrantType, "Unsupported grant_type")
+                throw OAuthError(.unsupportedGrantType, "Unsupported grant_type")
             }
         }
     )
@@ -35,15 +38,17 @@ extension Endpoint {
 
 extension AccountCall {
     fileprivate func tokens(forCodeIn fields: OAuthFields) async throws -> HTTPResponse {
-        let client = try fields.need("client_id")
-        let (text, redirect) = (try fields.need("code"), try fields.need("redirect_uri"))
-        let verifier = try fields.need("code_verifier")
+        let client = try fields.requiredValue("client_id")
+        let (text, redirect) = (
+            try fields.requiredValue("code"), try fields.requiredValue("redirect_uri")
+        )
+        let verifier = try fields.requiredValue("code_verifier")
         let now = time
         guard let code = AuthorizationCode.open(text, by: accounts.oauth.codes, now: now),
             code.isFor(client: client, redirect: redirect, verifier: verifier),
-            let account = try await gateway.account(code.person.userID)
+            let account = try await gateway.account(code.user.userID)
         else {
-            throw OAuthRefusal(
+            throw OAuthError(
                 .invalidGrant,
                 "The authorization code is invalid, has expired or was issued to another client"
             )
@@ -52,20 +57,20 @@ extension AccountCall {
         let device = NewDevice(
             id: scope.device,
             name: code.clientName.isEmpty ? nil : code.clientName,
-            renewsTokens: true
+            usesRefreshTokens: true
         )
-        let (tokens, login, isNews) = try login(device, to: account)
+        let (tokens, login, shouldNotify) = try login(device, to: account)
         let spend = SpendCode(
             code: ExpiringName(code.id, until: code.expiresAt),
-            passwordVersion: code.person.passwordVersion,
+            passwordVersion: code.user.passwordVersion,
             device: login
         )
         try await perform(.spendCode(spend), in: partition(of: account.userID))
-        if isNews { tell(account.userID, .newDevice, about: device.name) }
-        var answer = tokens.oauth
-        answer["scope"] = .string(scope.text)
-        if scope.hasIdentity, let issuer = settings.oauth?.issuer {
-            answer["id_token"] = .string(
+        if shouldNotify { notify(account.userID, .newDevice, about: device.name) }
+        var response = tokens.oauth
+        response["scope"] = .string(scope.text)
+        if scope.includesOpenID, let issuer = settings.oauth?.issuer {
+            response["id_token"] = .string(
                 try accounts.oauth.identities.mint(
                     from: issuer,
                     of: account.userID,
@@ -75,18 +80,18 @@ extension AccountCall {
                 )
             )
         }
-        return HTTPResponse(oauth: answer)
+        return HTTPResponse(oauth: response)
     }
 }
 
 extension DeviceTokens {
-    /// As RFC 6749 §5.1 names them.
+    /// The tokens with the field names of RFC 6749 §5.1.
     fileprivate var oauth: JSONValue {
-        var answer: JSONValue = ["access_token": .string(access), "token_type": "Bearer"]
-        if let renewal {
-            answer["refresh_token"] = .string(renewal.token)
-            answer["expires_in"] = .integer(Int64(renewal.milliseconds / 1_000))
+        var response: JSONValue = ["access_token": .string(access), "token_type": "Bearer"]
+        if let refresh {
+            response["refresh_token"] = .string(refresh.token)
+            response["expires_in"] = .integer(Int64(refresh.milliseconds / 1_000))
         }
-        return answer
+        return response
     }
 }

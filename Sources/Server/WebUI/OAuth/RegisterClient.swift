@@ -4,7 +4,7 @@ import HTTPService
 import Identity
 import MatrixModel
 
-/// Registers a client, and keeps nothing of it
+/// Registers an OAuth client without storing anything
 /// (<https://spec.matrix.org/v1.19/client-server-api/#dynamic-client-registration-flow>).
 extension Endpoint {
     static let registerClient = Endpoint(
@@ -14,19 +14,19 @@ extension Endpoint {
         by: .anyone,
         body: .filter,
         work: .oauth { call in
-            let wish = try call.body()
-            let client = try OAuthClient(registering: wish)
-            var answer: JSONValue = [
+            let metadata = try call.body()
+            let client = try OAuthClient(registering: metadata)
+            var response: JSONValue = [
                 "client_id": .string(call.accounts.oauth.clients.id(of: client)),
                 "redirect_uris": .array(client.redirects.map { .string($0.text) }),
                 "token_endpoint_auth_method": "none",
                 "response_types": ["code"],
                 "grant_types": ["authorization_code", "refresh_token"],
-                "application_type": .string(try wish.text("application_type") ?? "web"),
-                "client_uri": .string(try wish.needText("client_uri")),
+                "application_type": .string(try metadata.text("application_type") ?? "web"),
+                "client_uri": .string(try metadata.requiredText("client_uri")),
             ]
-            if !client.name.isEmpty { answer["client_name"] = .string(client.name) }
-            return HTTPResponse(oauth: answer, status: 201)
+            if !client.name.isEmpty { response["client_name"] = .string(client.name) }
+            return HTTPResponse(oauth: response, status: 201)
         }
     )
 }

@@ -4,10 +4,10 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
-import Reading
+import Queries
 
-/// Logs out the device that a token belongs to, whoever brings it: also one that was found lying about
-/// (<https://spec.matrix.org/v1.19/client-server-api/#token-revocation>).
+/// Logs out the device that a token belongs to. Anyone may call it, including someone who has found
+/// a leaked token (<https://spec.matrix.org/v1.19/client-server-api/#token-revocation>).
 extension Endpoint {
     static let revokeToken = Endpoint(
         .post,
@@ -16,13 +16,13 @@ extension Endpoint {
         by: .anyone,
         body: .filter,
         work: .oauth { call in
-            let text = try OAuthFields(call.request.formItems).need("token")
-            try await call.closeDeskLogin(text)
+            let text = try OAuthFields(call.request.formItems).requiredValue("token")
+            try await call.closeCLILogin(text)
             let gateway = call.gateway
             let known =
-                gateway.renewable(text, .refresh).map { ($0.mac, $0.partition) }
+                gateway.parseRefreshableToken(text, .refresh).map { ($0.mac, $0.partition) }
                 ?? (try? gateway.mac(of: text)).map { ($0.bytes, $0.partition) }
-            // One that is void already is as it should be.
+            // Revoking a token that is already invalid succeeds.
             if let (mac, partition) = known,
                 let owner = try await gateway.reading.latestSession(mac, in: partition)
             {

@@ -6,25 +6,27 @@ import Identity
 import MatrixModel
 import Primitives
 
-/// What the pages leave in a browser: a secret, so that their forms come from there and nowhere else, and who has
-/// logged in there.
+/// The state that the web pages keep in a browser's cookies: a secret that binds forms to this
+/// browser, and the logged-in user.
 struct BrowserSession: Sendable {
     static let secretCount = 32
-    /// Of who has logged in. It ends with the browser, too, and whenever they log out everywhere.
-    static let personLifetime: UInt64 = 12 * 3_600 * 1_000
-    /// For so long they may do what is dangerous.
+    /// The maximum lifetime of a login, in milliseconds. A login also ends when the browser closes
+    /// or the user logs out of all devices.
+    static let loginLifetime: UInt64 = 12 * 3_600 * 1_000
+    /// The time after a login, in milliseconds, during which sensitive actions are allowed.
     static let freshness: UInt64 = 15 * 60 * 1_000
 
-    /// Nil for one that has been here never before.
+    /// The browser's secret, or nil on its first visit.
     let secret: String?
-    let person: ProvenPerson?
+    let authenticatedUser: AuthenticatedUser?
 
-    /// Of the secret.
+    /// Returns the hash of a browser's secret.
     static func digest(_ secret: String) -> Digest { Digest(of: Array(secret.utf8)) }
 }
 
 extension AccountCall {
-    /// Browsers take one with this prefix from the very host only, and over TLS.
+    /// Returns the full name of a cookie. Browsers accept a `__Host-` cookie only from the exact
+    /// host and only over TLS.
     private func cookieName(_ name: String) -> String {
         (settings.oauth?.isSecure == true ? "__Host-warbler-" : "warbler-") + name
     }
@@ -36,10 +38,11 @@ extension AccountCall {
             .map { String($0.dropFirst(start.count)) }
     }
 
-    /// A link from elsewhere brings it along, a form from elsewhere does not.
-    private func setCookie(_ name: String, _ value: String, isOver: Bool = false) -> HTTPHeader {
+    /// Returns a `Set-Cookie` header. With `SameSite=Lax`, browsers send the cookie for a link from
+    /// another site but not for a form from another site.
+    private func setCookie(_ name: String, _ value: String, isExpired: Bool = false) -> HTTPHeader {
         let security = settings.oauth?.isSecure == true ? "; Secure" : ""
-        let end = isOver ? "; Max-Age=0" : ""
+        let end = isExpired ? "; Max-Age=0" : ""
         return HTTPHeader(
             "Set-Cookie",
             "\(cookieName(name))=\(value); Path=/; HttpOnly; SameSite=Lax\(security)\(end)"
@@ -51,18 +54,19 @@ extension AccountCall {
             Base64.decode($0, urlSafe: true)?.count == BrowserSession.secretCount ? $0 : nil
         }
         guard let secret, let sealed = cookie("person") else {
-            return BrowserSession(secret: secret, person: nil)
+            return BrowserSession(secret: secret, authenticatedUser: nil)
         }
-        let person = ProvenPerson.open(
+        let authenticatedUser = AuthenticatedUser.open(
             sealed,
             in: BrowserSession.digest(secret),
-            by: accounts.oauth.people,
+            by: accounts.oauth.browserSessions,
             now: time
         )
-        return BrowserSession(secret: secret, person: person)
+        return BrowserSession(secret: secret, authenticatedUser: authenticatedUser)
     }
 
-    /// The secret of this browser, and what tells it where it is a new one.
+    /// Returns the hash of the browser's secret, which is generated if necessary, and the header
+    /// that sets its cookie.
     func browserSecret() -> (digest: Digest, header: HTTPHeader) {
         let secret =
             browser.secret
@@ -70,25 +74,27 @@ extension AccountCall {
         return (BrowserSession.digest(secret), setCookie("login", secret))
     }
 
-    /// Keeps somebody logged in on these pages.
-    func remember(_ person: ProvenPerson, in browser: Digest) -> HTTPHeader {
-        // From when they proved it: pages that renew it do not make it longer.
-        let start = min(person.provenAt, time)
-        let sealed = person.sealed(
+    /// Returns the cookie that keeps a user logged in to the web pages.
+    func sessionCookie(_ authenticatedUser: AuthenticatedUser, in browser: Digest) -> HTTPHeader {
+        // The lifetime starts at authentication, so reissuing the cookie does not extend it.
+        let start = min(authenticatedUser.authenticatedAt, time)
+        let sealed = authenticatedUser.sealed(
             in: browser,
-            until: start.adding(milliseconds: BrowserSession.personLifetime),
-            by: accounts.oauth.people,
+            until: start.adding(milliseconds: BrowserSession.loginLifetime),
+            by: accounts.oauth.browserSessions,
             nonce: gateway.node.random(Cipher.nonceCount)
         )
         return setCookie("person", sealed)
     }
 
-    /// Nothing that was open in this browser works any more.
-    func forgetPerson() -> [HTTPHeader] {
-        ["person", "login"].map { setCookie($0, "", isOver: true) }
+    /// Returns the headers that delete both cookies, which invalidates all pages that are open in
+    /// this browser.
+    func clearSessionCookies() -> [HTTPHeader] {
+        ["person", "login"].map { setCookie($0, "", isExpired: true) }
     }
 
-    /// Browsers say where a form was shown. Cookies alone do not tell apart what is on other ports of this host.
+    /// Whether the `Origin` header is absent or names this server. Cookies alone do not distinguish
+    /// other ports of the same host.
     var isFromOwnPage: Bool {
         guard let origin = request.header("origin") else { return true }
         let host = origin.drop { $0 != ":" }.dropFirst(3)

@@ -2,27 +2,28 @@ import CQRCode
 import Identity
 import MatrixModel
 
-/// What an authenticator app is told: as a picture, and as letters for who cannot take one.
-struct AuthenticatorPicture: Sendable {
+/// The setup instructions for an authenticator app: a QR code, and the secret as text for users who
+/// cannot scan it.
+struct AuthenticatorQRCode: Sendable {
     let html: HTML
 
-    init(_ secret: [UInt8], _ server: String, _ userID: UserID, _ words: FactorWords) {
-        let address = AuthenticatorCode.address(secret, server: server, userID: userID)
+    init(_ secret: [UInt8], _ server: String, _ userID: UserID, _ strings: FactorStrings) {
+        let address = TOTP.provisioningURI(secret, server: server, userID: userID)
         html = """
-            <p>\(words.scan)</p>
-            \(Self.picture(of: address, described: words.picture))
-            <p class="small">\(words.orType)<br><code>\(Base32.grouped(Base32.encode(secret)))</code></p>
+            <p>\(strings.scan)</p>
+            \(Self.svg(of: address, described: strings.qrCodeLabel))
+            <p class="small">\(strings.orType)<br><code>\(Base32.grouped(Base32.encode(secret)))</code></p>
             """
     }
 
-    private static func picture(of text: String, described description: String) -> HTML {
-        // The largest code has 177 dots a side.
-        var dots = [UInt8](repeating: 0, count: 177 * 177)
-        let side = Int(WQR_draw(text, &dots, dots.count))
+    private static func svg(of text: String, described description: String) -> HTML {
+        // The largest QR code has 177 modules on each side.
+        var modules = [UInt8](repeating: 0, count: 177 * 177)
+        let side = Int(WQR_draw(text, &modules, modules.count))
         guard side > 0 else { return "" }
         var path = ""
         for row in 0..<side {
-            let line = dots[row * side..<(row + 1) * side]
+            let line = modules[row * side..<(row + 1) * side]
             var rest = line[...]
             while let start = rest.firstIndex(of: 1) {
                 let end = rest[start...].firstIndex(of: 0) ?? rest.endIndex
@@ -31,7 +32,7 @@ struct AuthenticatorPicture: Sendable {
                 rest = rest[end...]
             }
         }
-        // Four dots of white around it, as readers want them.
+        // Scanners need a quiet zone of four modules around the code.
         let whole = side + 8
         return """
             <svg role="img" aria-label="\(description)" viewBox="0 0 \(String(whole)) \(String(whole))" \
@@ -41,15 +42,15 @@ struct AuthenticatorPicture: Sendable {
     }
 }
 
-/// Shown once, to be written down.
+/// The list of new recovery codes, which is shown once for the user to save.
 struct RecoveryCodeList: Sendable {
     let html: HTML
 
-    init(_ codes: [String], _ words: FactorWords) {
+    init(_ codes: [String], _ strings: FactorStrings) {
         let lines = codes.map { "<li><code>\($0)</code></li>" as HTML }
         html = """
-            <h1>\(words.recoveryCodes)</h1>
-            <p>\(words.writeDown)</p>
+            <h1>\(strings.recoveryCodes)</h1>
+            <p>\(strings.saveCodes)</p>
             <ul>\(HTML(joining: lines))</ul>
             """
     }

@@ -1,5 +1,5 @@
-/// Text of a page. What is put into it is escaped, unless it is such a text itself: nothing that anybody said
-/// becomes a tag.
+/// A fragment of HTML that prevents injection. Interpolated strings are escaped, and interpolated
+/// `HTML` values are inserted unchanged.
 struct HTML: Sendable, ExpressibleByStringInterpolation {
     let text: String
 

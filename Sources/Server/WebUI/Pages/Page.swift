@@ -6,19 +6,20 @@ import Identity
 import MatrixModel
 import Primitives
 
-/// A page for people. It holds nothing from anywhere else, and works without a script.
+/// An HTML page with a strict Content Security Policy. It loads no external resources and works
+/// without JavaScript.
 struct Page: Sendable {
     let title: String
     var status = 200
     let language: PageLanguage
-    /// Where its forms may lead beside this server, as a policy names it.
-    var formsLeadTo = ""
-    /// Ours, word for word: the policy lets no other run.
+    /// The additional `form-action` source of the Content Security Policy.
+    var formActionSource = ""
+    /// The page's inline script. The policy allows only this script, by its hash.
     var script: String?
     let content: HTML
 
-    /// Nothing of a login is kept in between, and where it goes learns nothing of where it came from. Our own pages
-    /// do: forms are known by it.
+    /// The headers that prevent caching and hide the referrer from other sites. Same-origin
+    /// requests keep their origin, which `isFromOwnPage` needs to validate forms.
     static let headers = [
         HTTPHeader("Cache-Control", "no-store"),
         HTTPHeader("Referrer-Policy", "same-origin"),
@@ -42,7 +43,7 @@ struct Page: Sendable {
             """
         let scripts = script.map { "; script-src '\(Self.hash(of: $0))'" } ?? ""
         let policy =
-            "default-src 'none'; style-src '\(Self.styleHash)'\(scripts); form-action 'self' \(formsLeadTo); "
+            "default-src 'none'; style-src '\(Self.styleHash)'\(scripts); form-action 'self' \(formActionSource); "
             + "base-uri 'none'; frame-ancestors 'none'"
         var response = HTTPResponse(
             status: status,
@@ -54,32 +55,33 @@ struct Page: Sendable {
             ],
             body: Array(page.text.utf8)
         )
-        // What was filled in stands beside what is secret.
-        response.mayBePacked = false
+        // The page contains both user input and secrets, so compression could leak the secrets.
+        response.allowsCompression = false
         return response
     }
 
-    /// Sends the browser on; a form that was posted is not posted again.
+    /// Returns a 303 redirect, so that the browser does not resubmit a posted form.
     static func redirect(to address: String) -> HTTPResponse {
         HTTPResponse(status: 303, headers: [HTTPHeader("Location", address)] + headers)
     }
 
-    /// Sends the browser back to a client. To a website it goes by a page: browsers hold a form to its page's policy
-    /// through all redirects that follow, and some sites send people on to another host.
-    static func leave(
+    /// Sends the browser back to a client. A website is reached through an intermediate page,
+    /// because browsers apply `form-action` to every redirect after a form submission and some
+    /// sites redirect to another host.
+    static func returnToClient(
         to address: String,
         of client: RedirectAddress,
         after login: PageLogin
     ) -> HTTPResponse {
         guard case .site = client.target else { return redirect(to: address) }
         let language = PageLanguage(rawValue: login.language) ?? .english
-        let words = LoginWords.of(language)
+        let strings = LoginStrings.of(language)
         var response = Page(
-            title: words.wayBack,
+            title: strings.returningToApp,
             language: language,
             content: """
-                <h1>\(words.wayBack)</h1>
-                <a class="button" href="\(address)">\(FactorWords.of(language).goOn)</a>
+                <h1>\(strings.returningToApp)</h1>
+                <a class="button" href="\(address)">\(FactorStrings.of(language).continueButton)</a>
                 """
         ).response
         response.headers.append(HTTPHeader("Refresh", "0;url=" + address))
@@ -92,7 +94,8 @@ struct Page: Sendable {
 
     private static let styleHash = hash(of: style)
 
-    /// Colours have names, and others where the browser is dark. Where a page is narrow, it has no edge.
+    /// The style sheet. Its colours are variables with dark-mode values, and narrow screens omit
+    /// the border.
     private static let style = """
         :root{color-scheme:light dark;font:1.0625rem/1.5 system-ui,sans-serif;--page:#f2f4f7;--card:#fff;\
         --ink:#1b1e23;--soft:#545b67;--line:#767d89;--rule:#d9dde4;--main:#0b5cad;--link:#0b5cad;\
@@ -136,12 +139,12 @@ struct Page: Sendable {
         """
 }
 
-extension LoginWords {
+extension LoginStrings {
     /// Returns the error box of a form. An error that has no translation shows its own message.
     func alert(for problem: MatrixError) -> HTML {
         let text =
             switch problem.status {
-            case 429: tooOften.filled(with: String(problem.retryAfterSeconds ?? 1))
+            case 429: tooManyAttempts.filled(with: String(problem.retryAfterSeconds ?? 1))
             case 500...: busy
             default: problem.code == .weakPassword ? weakPassword : problem.message
             }
@@ -150,8 +153,8 @@ extension LoginWords {
 }
 
 extension HTTPResponse {
-    /// Browsers and proxies are told as clients are.
-    func saying(whenToRetry problem: MatrixError?) -> HTTPResponse {
+    /// Adds the `Retry-After` header that an API response would have for `problem`.
+    func withRetryAfter(from problem: MatrixError?) -> HTTPResponse {
         guard let wait = problem?.retryAfterSeconds else { return self }
         var response = self
         response.headers.append(HTTPHeader("Retry-After", String(wait)))
@@ -159,69 +162,69 @@ extension HTTPResponse {
     }
 }
 
-/// What went wrong, where no form can be shown again.
-enum PageProblem: Error, Sendable {
-    /// The form is of another browser, or older than a login may take.
+/// An error that is shown on its own page, because no form can be shown again.
+enum PageError: Error, Sendable {
+    /// The form belongs to another browser or has expired.
     case stale
     case busy
     case locked
-    /// A list keeps them out.
-    case notFromHere
-    /// They would give commands, and may only chat.
+    /// An IP rule blocks the request.
+    case addressNotAllowed
+    /// The user attempted a remote CLI login without an administrative role.
     case noRole
-    /// A link that is over, or was used.
-    case linkIsOver
-    /// What a client did wrong, in English.
+    /// The link has expired or has already been used.
+    case linkExpired
+    /// The client sent an invalid request. The details are in English.
     case badRequest(String)
 
     func response(status: Int, in language: PageLanguage) -> HTTPResponse {
-        let words = LoginWords.of(language)
+        let strings = LoginStrings.of(language)
         let text: HTML =
             switch self {
-            case .stale: "<p>\(words.stale)</p>"
-            case .busy: "<p>\(words.busy)</p>"
-            case .locked: "<p>\(words.locked)</p>"
-            case .notFromHere: "<p>\(words.notFromHere)</p>"
-            case .noRole: "<p>\(DeskWords.of(language).noRole)</p>"
-            case .linkIsOver: "<p>\(words.linkIsOver)</p>"
-            case .badRequest(let what):
-                "<p>\(words.badRequest)</p><p lang=\"en\"><code>\(what)</code></p>"
+            case .stale: "<p>\(strings.stale)</p>"
+            case .busy: "<p>\(strings.busy)</p>"
+            case .locked: "<p>\(strings.locked)</p>"
+            case .addressNotAllowed: "<p>\(strings.addressNotAllowed)</p>"
+            case .noRole: "<p>\(CLILoginStrings.of(language).noRole)</p>"
+            case .linkExpired: "<p>\(strings.linkExpired)</p>"
+            case .badRequest(let details):
+                "<p>\(strings.badRequest)</p><p lang=\"en\"><code>\(details)</code></p>"
             }
         return Page(
-            title: words.doesNotWork,
+            title: strings.errorTitle,
             status: status,
             language: language,
-            content: "<h1>\(words.doesNotWork)</h1>\(text)"
+            content: "<h1>\(strings.errorTitle)</h1>\(text)"
         ).response
     }
 }
 
 extension EndpointWork where Services == AccountService {
-    /// An endpoint for people, who are told on a page what went wrong.
+    /// Creates the handler of a web page, which shows errors as HTML pages.
     static func page(
-        _ answer: @escaping @Sendable (AccountCall) async throws -> HTTPResponse
+        _ handler: @escaping @Sendable (AccountCall) async throws -> HTTPResponse
     ) -> Self {
-        .speak { call, accounts in
+        .raw { call, accounts in
             let language = PageLanguage(call)
             guard call.settings.oauth != nil else {
-                return PageProblem.badRequest(
+                return PageError.badRequest(
                     "Sign-in pages are disabled: server.public_base_url is not set, or OAuth is turned off"
                 )
                 .response(status: 404, in: language)
             }
             do {
-                return try await answer(AccountCall(call, accounts))
-            } catch let refusal as OAuthRefusal {
-                return PageProblem.badRequest(refusal.message).response(status: 400, in: language)
-            } catch let problem as PageProblem {
+                return try await handler(AccountCall(call, accounts))
+            } catch let refusal as OAuthError {
+                return PageError.badRequest(refusal.message).response(status: 400, in: language)
+            } catch let problem as PageError {
                 return problem.response(status: 400, in: language)
             }
         } refuse: { call, error in
-            (error == .notFromHere ? PageProblem.notFromHere : .busy).response(
+            (error == .addressNotAllowed ? PageError.addressNotAllowed : .busy).response(
                 status: error.status,
                 in: PageLanguage(call)
             )
-            .saying(whenToRetry: error)
+            .withRetryAfter(from: error)
         }
     }
 }

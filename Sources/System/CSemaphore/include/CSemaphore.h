@@ -4,9 +4,10 @@
 #include <semaphore.h>
 #include <stdint.h>
 
-/// Waits for a post until `nanoseconds` of CLOCK_BOOTTIME, or a little longer where the machine is suspended meanwhile;
-/// Swift does not see glibc's call for that.
-/// Returns 0 once that time has come, else 1, also where a signal interrupted it.
+/// Waits for a post until CLOCK_BOOTTIME reaches `nanoseconds`, or somewhat longer if the machine
+/// is suspended during the wait. Swift cannot import glibc's sem_clockwait.
+///
+/// Returns 0 on timeout and 1 otherwise, including when a signal interrupts the wait.
 int semaphore_wait_until(sem_t *semaphore, uint64_t nanoseconds);
 
 #endif

@@ -1,15 +1,18 @@
 import Primitives
 import Raft
 
-/// What the disks of a partition's voters allow to happen next. A promise may be broken long before it
-/// shows: these look at what could be.
+/// Checks of what the voters' disks would allow to happen next. They detect a broken invariant long
+/// before it has a visible effect.
 extension ReplicaHistory {
-    /// Whoever could win an election now has all that is committed (leader completeness, paper 5.4).
-    /// Otherwise what was acknowledged is one power cut away from being lost.
+    /// Checks that every replica that could win an election now has all committed entries (Leader
+    /// Completeness, Raft paper, section 5.4).
+    ///
+    /// Otherwise a single power failure could lose acknowledged writes.
     func checkElectable(_ disks: [DurableLog]) throws(Violation) {
         guard let last = committed.last else { return }
         for candidate in disks where !candidate.holds(last, at: lastCommitted) {
-            // With these it would start. Who is no further than the candidate would vote for it.
+            // The candidate would start with this configuration. Every replica whose log is no
+            // newer would vote for it.
             let members = candidate.members(at: candidate.committed)
             guard members.isVoter(candidate.replica) else { continue }
             let votes = disks.filter { !candidate.isOlder(than: $0) }.map(\.replica)
@@ -26,35 +29,37 @@ extension ReplicaHistory {
 }
 
 extension ReplicaHistory {
-    /// Whether a disk's replica votes.
+    /// Returns whether the replica stored on the disk is a voter.
     func isVoter(_ disk: DurableLog) -> Bool { members.isVoter(disk.replica) }
 
-    /// Whether a voter has all that is committed.
+    /// Returns whether the replica is a voter and has all committed entries.
     func isComplete(_ disk: DurableLog) -> Bool {
         isVoter(disk) && committed.last.map { disk.holds($0, at: lastCommitted) } ?? true
     }
 }
 
 extension DurableLog {
-    fileprivate func holds(_ seal: RecordSeal, at index: LogIndex) -> Bool {
-        // What is trimmed was committed.
+    fileprivate func holds(_ seal: EntryFingerprint, at index: LogIndex) -> Bool {
+        // Only committed entries are trimmed.
         index.raw <= base || self[index] == seal
     }
 
     var lastTerm: Term { self[last]?.term ?? .zero }
 
-    /// Raft's order of logs: the term of the last record, then how far it goes.
+    /// Compares logs as Raft does: by the term of the last entry, then by its index.
     fileprivate func isOlder(than other: DurableLog) -> Bool {
         lastTerm == other.lastTerm ? last < other.last : lastTerm < other.lastTerm
     }
 }
 
 extension Simulation {
-    /// A start may campaign with the members that its disk tells of. At most the last change may be
-    /// missing among them, or two majorities could be disjoint: so a disk that holds a change of members
-    /// knows that the one before is committed.
+    /// Checks that a disk that stores a membership change also marks the previous change as
+    /// committed.
+    ///
+    /// A restarted node may campaign with the configuration on its disk. If that configuration
+    /// lacked more than the last change, two majorities could be disjoint.
     func checkMembers(on disk: NodeDisk) throws(Violation) {
-        for (place, partition) in places.partitions.enumerated() {
+        for (place, partition) in slots.partitions.enumerated() {
             let log = disk.durable[place]
             guard let earlier = log.groups.dropLast().last?.since, log.committed < earlier else {
                 continue

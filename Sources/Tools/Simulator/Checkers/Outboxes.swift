@@ -3,10 +3,12 @@ import Keyspace
 import Primitives
 import Raft
 
-/// What records on disks tell of the messages between partitions. One that its sender forgets before its
-/// target has committed it may never come.
+/// A checker of the outbox messages between partitions, based on the log entries that reach the
+/// disks.
+///
+/// A message that its source discards before the target has committed it might never be delivered.
 struct OutboxHistory {
-    private struct Way: Hashable {
+    private struct Route: Hashable {
         var source: PartitionID
         var target: PartitionID
     }
@@ -14,43 +16,47 @@ struct OutboxHistory {
     private struct Receipt {
         var sequence: UInt64
         var index: LogIndex
-        var seal: RecordSeal
+        var seal: EntryFingerprint
     }
 
-    /// A source's log says that its target has folded all up to a number.
+    /// A statement in a source's log that the target has applied all messages up to a sequence
+    /// number.
     struct Settlement {
         var source: PartitionID
         var target: PartitionID
         var upTo: UInt64
     }
 
-    /// In the order in which they reached a first disk; many are never committed.
-    private var receipts: [Way: [Receipt]] = [:]
+    /// The receipts in the order in which they first reached a disk. Many are never committed.
+    private var receipts: [Route: [Receipt]] = [:]
     private var unchecked: [Settlement] = []
 
-    mutating func note(_ received: OutboxReceived, in record: RecordWitness.Place) {
+    mutating func note(_ received: OutboxReceived, in record: LogEntryObserver.EntryLocation) {
         guard let seal = record.seal else { return }
-        let way = Way(source: PartitionID(received.source), target: record.partition)
+        let route = Route(source: PartitionID(received.source), target: record.partition)
         let receipt = Receipt(sequence: received.sequence, index: record.index, seal: seal)
-        receipts[way, default: []].append(receipt)
+        receipts[route, default: []].append(receipt)
     }
 
-    mutating func note(_ acknowledged: OutboxAcknowledged, in record: RecordWitness.Place) {
+    mutating func note(
+        _ acknowledged: OutboxAcknowledged,
+        in record: LogEntryObserver.EntryLocation
+    ) {
         let target = PartitionID(acknowledged.target)
         unchecked.append(
             Settlement(source: record.partition, target: target, upTo: acknowledged.upTo)
         )
     }
 
-    /// What was settled since somebody last asked.
+    /// Returns the settlements recorded since the previous call.
     mutating func takeSettlements() -> [Settlement] {
         defer { unchecked = [] }
         return unchecked
     }
 
     func check(_ settled: Settlement, against target: ReplicaHistory) throws(Violation) {
-        let way = Way(source: settled.source, target: settled.target)
-        let isCommitted = receipts[way]?.reversed().contains { receipt in
+        let route = Route(source: settled.source, target: settled.target)
+        let isCommitted = receipts[route]?.reversed().contains { receipt in
             receipt.sequence >= settled.upTo && receipt.index <= target.lastCommitted
                 && target.committed[Int(receipt.index.raw) - 1] == receipt.seal
         }
@@ -64,10 +70,10 @@ struct OutboxHistory {
 }
 
 extension Simulation {
-    /// A disk holds more than before.
+    /// Checks the new settlements after a disk has been synced.
     func checkOutboxes() throws(Violation) {
-        for settled in witness.outboxes.takeSettlements() {
-            try witness.outboxes.check(settled, against: histories[places[settled.target]])
+        for settled in observer.outboxes.takeSettlements() {
+            try observer.outboxes.check(settled, against: histories[slots[settled.target]])
         }
     }
 }

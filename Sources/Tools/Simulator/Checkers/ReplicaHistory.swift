@@ -4,45 +4,50 @@ import Partitions
 import Primitives
 import Raft
 
-/// All that the replicas of one partition ever did, held against what Raft promises. It knows nothing
-/// of how they came to it.
+/// A checker that compares everything the replicas of one partition do with the safety properties
+/// of Raft. It observes only their messages, disks and state.
 struct ReplicaHistory {
     let partition: PartitionID
     private var leaders: [Term: ReplicaID] = [:]
-    /// In the order of their indexes: what the first replica to apply each of them had on its disk.
-    private(set) var committed: [RecordSeal] = []
-    /// Who the members are from each committed record on that names or changes them.
+    /// The committed entries in index order, as stored by the first replica that applied each of
+    /// them.
+    private(set) var committed: [EntryFingerprint] = []
+    /// The membership configurations, each with the index of the committed entry that introduced
+    /// it.
     private var groups: [(since: LogIndex, members: VoterConfiguration)] = []
-    /// What stands for all rows, by the index up to which they were folded.
+    /// The digest of all rows, keyed by the applied index.
     private var rows: [LogIndex: UInt64] = [:]
-    /// By replica, also of those whose disks are gone: none may come back under its ID.
+    /// The last hard state of each replica. Replicas with lost disks remain here, because their IDs
+    /// must never be reused.
     private var votes: [ReplicaID: LogHardState] = [:]
-    /// Who leads in the youngest term that anybody led in.
+    /// The leader of the highest term that has had one.
     private(set) var leader: (replica: ReplicaID, term: Term)?
     private(set) var leaderChanges = 0
-    /// The last index that any leader called committed.
+    /// The highest commit index that any leader has announced.
     private var announced = LogIndex.zero
-    private var closed = ClosedTimesWitness()
-    /// The last disk that lost something, as it was: what it had acknowledged may still be on its way to the
-    /// leader, who counts it.
+    private var closed = ClosedTimestampChecker()
+    /// The last disk that lost data, as it was before the loss. Its acknowledgements may still be
+    /// in flight, and the leader will count them.
     private var lost: DurableLog?
 
     init(_ partition: PartitionID) { self.partition = partition }
 
-    /// The last index that anybody applied.
+    /// The highest index that any replica has applied.
     var lastCommitted: LogIndex { LogIndex(UInt64(committed.count)) }
 
-    /// Of the last record that has one of its own.
+    /// The timestamp of the last committed entry that has its own timestamp.
     var lastClock: HybridTimestamp { committed.last { $0.clock != nil }?.clock ?? .zero }
 
-    /// As all that is committed says.
+    /// The latest committed configuration.
     var members: VoterConfiguration { groups.last?.members ?? VoterConfiguration() }
 
-    /// The record that made them so.
+    /// The index of the entry that introduced `members`.
     var membersSince: LogIndex { groups.last?.since ?? .zero }
 
-    /// By whose majority a record may have been committed. A change of members counts from where its
-    /// leader has applied it, which may be behind what was committed together with it.
+    /// Returns the configurations whose majority may have committed an entry.
+    ///
+    /// A membership change takes effect when the leader applies it, which may be after later
+    /// entries were committed together with it.
     private func deciding(on index: LogIndex) -> [VoterConfiguration] {
         let latest = groups.suffix(2).map(\.members)
         return latest.count == 2 && groups.last?.since == index ? [latest[0]] : latest
@@ -50,8 +55,8 @@ struct ReplicaHistory {
 
     // MARK: What nodes say
 
-    /// A message that only a leader sends.
-    mutating func hear(leader replica: ReplicaID, in term: Term) throws(Violation) {
+    /// Records a message that only a leader sends, and checks that the term has no other leader.
+    mutating func observe(leader replica: ReplicaID, in term: Term) throws(Violation) {
         if let known = leaders[term] {
             guard known == replica else {
                 throw Violation(
@@ -67,9 +72,11 @@ struct ReplicaHistory {
         leader = (replica, term)
     }
 
-    /// A leader says how far all is committed. It may count copies of its own term's records only: those of
-    /// earlier terms may still be replaced, however many have them (Raft paper 5.4.2).
-    mutating func hear(
+    /// Checks a commit index announced by a leader.
+    ///
+    /// A leader may count replicas only for entries of its own term. Entries of earlier terms can
+    /// be overwritten even if a majority stores them (Raft paper, section 5.4.2).
+    mutating func observe(
         committed index: LogIndex,
         in term: Term,
         _ disks: [DurableLog]
@@ -85,7 +92,7 @@ struct ReplicaHistory {
         }
     }
 
-    /// What leaves a node must rest on what its disk has.
+    /// Checks that an outgoing vote or acknowledgement is backed by durable state.
     func justify(_ message: Message, by durable: DurableLog) throws(Violation) {
         let stored = durable.hardState
         guard !message.rejects else { return }
@@ -122,19 +129,20 @@ struct ReplicaHistory {
         }
     }
 
-    /// A node says up to when it knows all that there will ever be.
-    mutating func hear(_ closed: ClosedTime, of node: NodeID) throws(Violation) {
+    /// Checks a closed timestamp reported by a node.
+    mutating func observe(_ closed: ClosedTimestamp, of node: NodeID) throws(Violation) {
         var witness = self.closed
-        try witness.hear(closed, of: node, self)
+        try witness.observe(closed, of: node, self)
         self.closed = witness
     }
 
     // MARK: What disks hold
 
-    /// A disk is about to lose some of what it holds.
+    /// Records the contents of a disk that is about to lose data.
     mutating func expectLoss(of disk: DurableLog) { lost = disk }
 
-    /// A node's hard state is on its disk. Nothing may be forgotten, not even over a crash.
+    /// Checks a hard state that has become durable. The term and the vote must never regress, even
+    /// across a crash.
     mutating func store(_ now: LogHardState) throws(Violation) {
         guard now.replica != .none else { return }
         if let before = votes[now.replica] {
@@ -157,7 +165,8 @@ struct ReplicaHistory {
 
     // MARK: What nodes apply
 
-    /// A node's rows hold the records up to `index`, and those up to `before` when it was last asked.
+    /// Checks the entries that a node has applied since the previous call: those after `before`, up
+    /// to and including `index`.
     mutating func apply(
         from before: LogIndex,
         to index: LogIndex,
@@ -176,7 +185,7 @@ struct ReplicaHistory {
         var next = before.next
         while next <= index {
             defer { next = next.next }
-            // What is trimmed was applied by others long ago.
+            // Other nodes applied the trimmed entries long ago.
             guard let seal = disks[own][next] else { continue }
             if next <= lastCommitted {
                 guard committed[Int(next.raw) - 1] == seal else {
@@ -194,7 +203,7 @@ struct ReplicaHistory {
                 )
             }
             if let group = disks[own].groups.first(where: { $0.since == next }) {
-                // An even number would tolerate no more failures than the odd one below it.
+                // An even number of voters tolerates no more failures than the odd number below it.
                 guard [1, 3, 5].contains(group.members.voters.count) else {
                     throw Violation(
                         "one, three or five vote",
@@ -225,7 +234,8 @@ struct ReplicaHistory {
 }
 
 extension VoterConfiguration {
-    /// Whether these are a majority, while joint of both halves.
+    /// Returns whether the selected replicas form a majority. A joint configuration requires a
+    /// majority of both halves.
     func isMajority(_ isAmong: (ReplicaID) -> Bool) -> Bool {
         JointQuorum(incoming: voters, outgoing: outgoingVoters).outcome(isAmong) == .won
     }

@@ -4,29 +4,31 @@ import MatrixModel
 import Primitives
 import Raft
 
-/// One person with one device. They do one thing after the other, and repeat it under the same command
-/// ID until they are told what became of it.
+/// A simulated user with one device. The client runs one operation at a time and retries it with
+/// the same command ID until it receives a result.
 struct Client {
     let number: Int
     let user: UserID
     let device: DeviceID
-    /// Whom it talks to. Another one after each failure; where it roams, after each request too.
+    /// The node that receives the requests. It changes after each failure, and after each request
+    /// if the client roams.
     var node: Int
-    /// Their own key, once they have an account.
+    /// The ID of the user key, once the account exists.
     var keyID: UInt64?
-    /// Whether their account was acknowledged.
+    /// Whether the creation of the account was acknowledged.
     var hasAccount = false
-    /// Since when they may have other keys than others know of; nil before they published any.
+    /// The start of the last acknowledged key upload, after which other users' copies may be stale.
+    /// Nil before the first upload.
     var keysSince: UInt64?
-    /// Rooms they are in, by number.
+    /// The numbers of the joined rooms.
     var rooms: [Int] = []
-    var errand: Errand?
-    /// What their device was told, once they have an account.
-    var follower: Follower?
-    /// What they do now is the last thing.
+    var operation: ClientOperation?
+    /// The `/sync` state of the device, once the account exists.
+    var syncClient: SimulatedSyncClient?
+    /// Whether the current operation is the client's last.
     var isDone = false
-    /// How many things they have set out to do.
-    private(set) var errands: UInt64 = 0
+    /// The number of operations started.
+    private(set) var operationCount: UInt64 = 0
     private var attempts: UInt64 = 0
 
     init(_ number: Int, node: Int) {
@@ -36,18 +38,19 @@ struct Client {
         device = DeviceID(trusted: "D\(number)")
     }
 
-    /// Something under way.
-    struct Errand {
+    /// An operation in flight.
+    struct ClientOperation {
         let goal: Goal
         let command: Command
         let partition: PartitionID
         let began: UInt64
-        /// When a node got it last, and in which term the partition was led then.
-        var asked: UInt64 = 0
-        var reign: Term?
-        /// Answers to earlier attempts may come late: they count for nothing.
+        /// The time at which a node last received the command. `leaderTerm` is the term of the
+        /// partition's leader at that time.
+        var submittedAt: UInt64 = 0
+        var leaderTerm: Term?
+        /// The number of the current attempt. Late responses to earlier attempts are ignored.
         fileprivate(set) var attempt: UInt64 = 0
-        /// Whether the last attempt is with a node right now.
+        /// Whether a node is processing the current attempt.
         var isAtNode = false
     }
 
@@ -59,50 +62,52 @@ struct Client {
         case message(room: Int, text: String)
         case profile
         case accountData
-        /// Publishes other keys than before, and some to be handed out.
+        /// Publishes new device keys and some one-time keys.
         case keys
-        /// Is handed a key of somebody's device.
+        /// Claims a one-time key of a client's device.
         case claim(of: Int)
-        /// Writes to somebody's device.
+        /// Sends a to-device message to a client's device.
         case letter(to: Int, number: UInt64)
     }
 
-    /// Numbers the next attempt. No other of this client has it, whatever the errand.
-    mutating func tryAgain() {
+    /// Assigns a number to the next attempt. The number is unique across all operations of this
+    /// client.
+    mutating func startAttempt() {
         attempts += 1
-        errand?.attempt = attempts
-        errand?.isAtNode = false
+        operation?.attempt = attempts
+        operation?.isAtNode = false
     }
 
-    /// A command with an ID that no other errand has.
+    /// Starts an operation with a unique command ID.
     mutating func begin(
         _ goal: Goal,
         _ action: Command.Action,
         in partition: PartitionID,
-        at moment: UInt64
+        at time: UInt64
     ) {
-        errands += 1
-        // The first bits decide when an answer is swept: they are spread as hashes are.
-        let spread = (UInt64(number) << 32 | errands) &* 0x9E37_79B9_7F4A_7C15
-        errand = Errand(
+        operationCount += 1
+        // The leading bits determine when the stored result is swept, so they are distributed like
+        // a hash.
+        let spread = (UInt64(number) << 32 | operationCount) &* 0x9E37_79B9_7F4A_7C15
+        operation = ClientOperation(
             goal: goal,
             command: Command(
-                id: CommandID(high: spread, low: UInt64(number) << 32 | errands),
-                answerLifetime: Command.clientLifetime,
+                id: CommandID(high: spread, low: UInt64(number) << 32 | operationCount),
+                resultLifetime: Command.clientLifetime,
                 action: action
             ),
             partition: partition,
-            began: moment
+            began: time
         )
     }
 }
 
-/// What was acknowledged, for the accounts at the end.
-struct Acknowledged {
+/// A command that was acknowledged to a client, kept for the final checks.
+struct AcknowledgedCommand {
     let command: CommandID
     let goal: Client.Goal
     let partition: PartitionID
-    let answer: CommandAnswer
+    let result: CommandResult
     let began: UInt64
     let ended: UInt64
 }

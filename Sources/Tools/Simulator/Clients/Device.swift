@@ -3,49 +3,51 @@ import Keyspace
 import MatrixModel
 import Primitives
 
-/// One more device of somebody, beside the one that talks. Each does what changes little and must hold
-/// wherever it is done: two devices edit the same tags at two nodes, read, type, log in and out.
+/// An additional device of a simulated user.
+///
+/// These devices make small changes that must be consistent across nodes. Two devices edit the same
+/// tags on different nodes, send receipts and typing notifications, and log in and out.
 struct Device {
-    /// What it asks of a node. It is repeated at others until one has done it.
+    /// A request to a node. It is retried on other nodes until one completes it.
     struct Request: Hashable, Sendable {
         enum Work: Hashable, Sendable {
             case login
             case logout
-            /// Adds a tag to those that a room has.
+            /// Adds a tag to a room's existing tags.
             case tag(ByteString, room: RoomID)
             case receipt(event: EventID, room: RoomID)
             case typing(room: RoomID, milliseconds: UInt64)
-            /// Only asks whether the token is good.
+            /// Only checks that the access token is valid.
             case look
         }
 
         var device: Int
-        /// Answers to earlier ones that were given up count for nothing.
+        /// The number of the attempt. Responses to abandoned attempts are ignored.
         var number: UInt64
         var user: UserID
         var name: DeviceID
         var home: PartitionID
-        /// Only the MAC of a token is ever stored.
+        /// The MAC of the access token, which is all that the server stores.
         var token: [UInt8]
         var work: Work
-        /// Names what it does, however often it is asked for.
+        /// The command ID, which stays the same across retries.
         var command: CommandID
-        /// When somebody was told that the token is void.
-        var voidSince: UInt64?
+        /// The time at which the logout of the token was acknowledged.
+        var revokedSince: UInt64?
     }
 
-    enum Standing {
+    enum DeviceLoginState {
         case loggedOut
         case loggedIn
     }
 
     let number: Int
-    /// The client whose account it is on.
+    /// The number of the client that owns the account.
     let owner: Int
     let name: DeviceID
-    var standing = Standing.loggedOut
+    var loginState = DeviceLoginState.loggedOut
     var request: Request?
-    /// How many times it has logged in: each gives it another token.
+    /// The number of logins. Each login has a different token.
     var logins: UInt64 = 0
     private(set) var requests: UInt64 = 0
 
@@ -55,7 +57,7 @@ struct Device {
         name = DeviceID(trusted: "E\(number)")
     }
 
-    /// Something new to do, or the same once more (`again`).
+    /// Starts a new request.
     mutating func begin(_ work: Request.Work, of client: Client, home: PartitionID) {
         requests += 1
         if work == .login { logins += 1 }
@@ -86,13 +88,13 @@ struct Device {
     }
 }
 
-/// What a device was told.
-struct DeviceAnswer: Sendable {
+/// A node's response to a device request.
+struct DeviceResponse: Sendable {
     enum Result: Sendable {
         case done
-        /// Its token is void.
+        /// The access token is not valid.
         case unknownToken
-        /// Nothing happened, or nobody knows.
+        /// The request had no effect, or its outcome is unknown.
         case unavailable
         case refused(MatrixError)
     }
@@ -101,49 +103,49 @@ struct DeviceAnswer: Sendable {
     var result: Result
 }
 
-/// All of these devices, and what they were promised.
+/// All additional devices, and the changes that were acknowledged to them.
 struct Devices {
     var all: [Device]
-    private var chance: Chance
-    /// Requests with tokens that were logged out.
-    var void: [Device.Request] = []
-    /// By user and room.
+    private var random: RandomStreams
+    /// Requests whose tokens have been logged out.
+    var revoked: [Device.Request] = []
+    /// The acknowledged tags, by user and room.
     var tags: [UserID: [RoomID: Set<ByteString>]] = [:]
-    /// The last event that each user has said to have read, by room.
+    /// The events for which each user sent an acknowledged read receipt, by room.
     var receipts: [UserID: [RoomID: [EventID]]] = [:]
-    /// Nobody types any more after that.
+    /// The time by which all typing notifications have expired.
     var typingEnds: UInt64 = 0
 
-    /// Two each, of a few people.
-    init(clients: Int, _ chance: Chance) {
-        self.chance = chance
+    /// Creates two devices each for a few of the users.
+    init(clients: Int, _ random: RandomStreams) {
+        self.random = random
         all = (0..<max(2, clients / 3) * 2).map { Device($0, owner: $0 / 2) }
     }
 
-    mutating func anyNode(of present: [Int]) -> Int { chance.one(of: present) }
+    mutating func anyNode(of present: [Int]) -> Int { random.one(of: present) }
 
-    mutating func pause() -> UInt64 { Span.milliseconds(chance.within(200...2_000)) }
+    mutating func pause() -> UInt64 { Span.milliseconds(random.within(200...2_000)) }
 
-    func isIdle(at moment: UInt64) -> Bool {
-        moment > typingEnds && all.allSatisfy { $0.request == nil }
+    func isIdle(at time: UInt64) -> Bool {
+        time > typingEnds && all.allSatisfy { $0.request == nil }
     }
 
-    /// Now and then somebody tries a token that is void.
-    mutating func anyVoidToken() -> Device.Request? {
-        guard !void.isEmpty, chance.happens(.perMille(300)) else { return nil }
-        return void[void.count - 1 - chance.below(min(3, void.count))]
+    /// Occasionally returns a request with a revoked token.
+    mutating func anyRevokedToken() -> Device.Request? {
+        guard !revoked.isEmpty, random.happens(.perMille(300)) else { return nil }
+        return revoked[revoked.count - 1 - random.below(min(3, revoked.count))]
     }
 
     mutating func nextWork(of device: Device, _ client: Client) -> Device.Request.Work {
-        guard device.standing == .loggedIn else { return .login }
-        let rooms = client.follower?.rooms.filter { !$0.value.events.isEmpty } ?? [:]
-        let room = rooms.isEmpty ? nil : chance.one(of: rooms.keys.sorted())
+        guard device.loginState == .loggedIn else { return .login }
+        let rooms = client.syncClient?.rooms.filter { !$0.value.events.isEmpty } ?? [:]
+        let room = rooms.isEmpty ? nil : random.one(of: rooms.keys.sorted())
         guard let room, let event = rooms[room]?.events.last else { return .look }
-        switch chance.below(100) as Int {
+        switch random.below(100) as Int {
         case 0..<8: return .logout
         case 8..<45: return .tag("u.\(device.number).\(device.requests)", room: room)
         case 45..<65: return .receipt(event: event, room: room)
-        case 65..<85: return .typing(room: room, milliseconds: chance.within(500...3_000))
+        case 65..<85: return .typing(room: room, milliseconds: random.within(500...3_000))
         default: return .look
         }
     }

@@ -1,70 +1,78 @@
 import MatrixModel
 import Primitives
 
-/// What somebody did and was told so: the next that their device is told has it, whichever node it asks.
+/// A read-your-writes tracker. An acknowledged write must appear in the user's next `/sync`
+/// response from any node.
 struct OwnWrites {
     enum Write: Hashable, Sendable {
         case event(EventID, room: RoomID)
         case room(RoomID)
-        /// Account data, by its number: the last takes the place of all before it.
+        /// An account data item, identified by its number. Each item replaces all earlier ones.
         case item(UInt64)
     }
 
-    /// Acknowledged, and not heard of since.
-    private var open: Set<Write> = []
-    /// Those that were when the poll began.
+    /// The writes that were acknowledged but have not yet appeared in a response.
+    private var unseen: Set<Write> = []
+    /// The writes that were unseen when the current poll began.
     private var expected: Set<Write> = []
-    private(set) var asked: UInt64 = 0
-    /// When events of a room were last left out: earlier ones may have been among them.
-    private var cuts: [RoomID: UInt64] = [:]
+    private(set) var pollStart: UInt64 = 0
+    /// The time of each room's last limited timeline, which may have omitted earlier events.
+    private var gapTimes: [RoomID: UInt64] = [:]
     private var lastItem: UInt64 = 0
 
-    /// - Parameter began: when it was first asked for: it may have happened at any time since.
-    mutating func add(_ write: Write, began: UInt64, _ sights: [RoomID: Follower.Sight]) {
+    /// Records an acknowledged write.
+    ///
+    /// - Parameter began: The time of the first attempt. The write may have taken effect at any
+    ///   time since.
+    mutating func add(
+        _ write: Write,
+        began: UInt64,
+        _ timelines: [RoomID: SimulatedSyncClient.ReceivedTimeline]
+    ) {
         let isKnown =
             switch write {
             case .event(let event, let room):
-                sights[room]?.knows(event) == true || cuts[room] ?? 0 >= began
-            case .room(let room): sights[room] != nil
+                timelines[room]?.knows(event) == true || gapTimes[room] ?? 0 >= began
+            case .room(let room): timelines[room] != nil
             case .item(let number): lastItem >= number
             }
-        if !isKnown { open.insert(write) }
+        if !isKnown { unseen.insert(write) }
     }
 
-    mutating func ask(at moment: UInt64) {
-        expected = open
-        asked = moment
+    mutating func beginPoll(at time: UInt64) {
+        expected = unseen
+        pollStart = time
     }
 
-    mutating func hear(_ answer: JSONView, at moment: UInt64) {
-        if let joined = answer["rooms"]?["join"] {
+    mutating func receive(_ response: JSONView, at time: UInt64) {
+        if let joined = response["rooms"]?["join"] {
             for member in joined.members {
                 let room = RoomID(trusted: member.key)
-                open.remove(.room(room))
+                unseen.remove(.room(room))
                 guard let timeline = member.value["timeline"] else { continue }
                 if timeline["limited"]?.bool == true {
-                    cuts[room] = moment
-                    open = open.filter { $0.room != room }
+                    gapTimes[room] = time
+                    unseen = unseen.filter { $0.room != room }
                 }
                 guard let events = timeline["events"] else { continue }
                 for event in events.elements {
                     guard let id = event["event_id"]?.string else { continue }
-                    open.remove(.event(EventID(trusted: id), room: room))
+                    unseen.remove(.event(EventID(trusted: id), room: room))
                 }
             }
         }
-        guard let items = answer["account_data"]?["events"] else { return }
+        guard let items = response["account_data"]?["events"] else { return }
         for item in items.elements where item["type"]?.string == "sim.item" {
             guard let number = item["content"]?["value"]?.integer else { continue }
             lastItem = max(lastItem, UInt64(number))
         }
-        open = open.filter { [lastItem] in
+        unseen = unseen.filter { [lastItem] in
             if case .item(let number) = $0 { number > lastItem } else { true }
         }
     }
 
-    /// What an answer should have had and did not.
-    var missing: Set<Write> { expected.intersection(open) }
+    /// The writes that the last response should have contained but did not.
+    var missing: Set<Write> { expected.intersection(unseen) }
 }
 
 extension OwnWrites.Write {

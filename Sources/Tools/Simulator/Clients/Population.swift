@@ -3,20 +3,20 @@ import Keyspace
 import MatrixModel
 import Primitives
 
-/// Everybody who uses the simulated cluster, and the rooms they know of.
+/// The workload generator: all users of the simulated cluster and the rooms that they know.
 struct Population {
     struct Settings: Sendable {
         var clients = 12
-        /// Between an answer and the next errand, in milliseconds.
+        /// The pause between a response and the next operation, in milliseconds.
         var pauseMilliseconds: ClosedRange<UInt64> = 50...900
-        /// Whether they talk to another node at each request.
+        /// Whether clients switch to another node for each request.
         var roams = false
     }
 
     struct Room {
         let id: RoomID
         let partition: PartitionID
-        /// Whether its creation was acknowledged.
+        /// Whether the creation of the room was acknowledged.
         var isOpen = false
     }
 
@@ -24,84 +24,86 @@ struct Population {
     let map: PartitionMap
     var clients: [Client]
     private(set) var rooms: [Room] = []
-    private(set) var acknowledged: [Acknowledged] = []
-    /// One-time keys that somebody was handed.
+    private(set) var acknowledged: [AcknowledgedCommand] = []
+    /// The one-time keys that have been claimed.
     var keysHandedOut: Set<ByteString> = []
-    /// Letters that were taken, by whom they are for, and who wrote them.
-    var letters: [Int: [UserID: [UInt64]]] = [:]
-    /// Nobody begins anything new any more.
+    /// The numbers of the acknowledged to-device messages, by recipient and sender.
+    var toDeviceMessages: [Int: [UserID: [UInt64]]] = [:]
+    /// Whether the run is ending, so that clients start only their final operations.
     var isClosing = false
-    /// How often everybody has done something for the last time.
+    /// The number of completed rounds of final operations.
     private var closings = 0
-    private var chance: Chance
+    private var random: RandomStreams
 
-    init(_ settings: Settings, _ map: PartitionMap, nodes: Int, _ chance: Chance) {
+    init(_ settings: Settings, _ map: PartitionMap, nodes: Int, _ random: RandomStreams) {
         self.settings = settings
         self.map = map
-        self.chance = chance
+        self.random = random
         clients = (0..<settings.clients).map { Client($0, node: $0 % nodes) }
     }
 
-    /// What everybody did last was not the last yet.
+    /// Starts another round of final operations.
     mutating func closeAgain() {
         closings += 1
         for number in clients.indices { clients[number].isDone = false }
     }
 
-    /// Everybody has done their last errand.
-    var isIdle: Bool { clients.allSatisfy { $0.isDone && $0.errand == nil } }
+    /// Whether all clients have completed their final operation.
+    var isIdle: Bool { clients.allSatisfy { $0.isDone && $0.operation == nil } }
 
     mutating func pause() -> UInt64 {
-        Span.milliseconds(chance.within(settings.pauseMilliseconds))
+        Span.milliseconds(random.within(settings.pauseMilliseconds))
     }
 
-    mutating func anyNode(of present: [Int]) -> Int { chance.one(of: present) }
+    mutating func anyNode(of present: [Int]) -> Int { random.one(of: present) }
 
-    /// Before the same command is sent once more.
-    mutating func rest() -> UInt64 { Span.milliseconds(chance.within(20...250)) }
+    /// Returns the delay before a command is retried, in nanoseconds.
+    mutating func retryDelay() -> UInt64 { Span.milliseconds(random.within(20...250)) }
 
-    /// The next errand of a client.
-    mutating func begin(_ number: Int, at moment: UInt64) {
+    /// Starts the next operation of a client.
+    mutating func begin(_ number: Int, at time: UInt64) {
         let goal = nextGoal(of: clients[number])
         let (action, partition) = request(for: goal, of: clients[number])
-        clients[number].begin(goal, action, in: partition, at: moment)
+        clients[number].begin(goal, action, in: partition, at: time)
     }
 
-    /// What everybody does last: first something that partitions have to tell each other, then something that
-    /// any of them can do, in each in turn.
-    mutating func beginLast(_ number: Int, at moment: UInt64) {
+    /// Starts a client's final operation.
+    ///
+    /// In the first round it causes messages between partitions. In later rounds it reserves an
+    /// alias, and the clients are spread over all data partitions.
+    mutating func beginLast(_ number: Int, at time: UInt64) {
         if closings == 0, clients[number].keyID != nil {
             let (action, partition) = request(for: .profile, of: clients[number])
-            clients[number].begin(.profile, action, in: partition, at: moment)
+            clients[number].begin(.profile, action, in: partition, at: time)
             clients[number].isDone = true
             return
         }
         let wanted = map.all[number % map.count]
-        let errand = clients[number].errands
+        let operation = clients[number].operationCount
         let name = (0...).lazy.map {
-            RoomAlias(trusted: "#last\($0)-\(number)-\(errand):sim.example")
+            RoomAlias(trusted: "#last\($0)-\(number)-\(operation):sim.example")
         }
         .first { [map] in map.partition(of: $0) == wanted }!
         let (action, partition) = request(for: .alias(name), of: clients[number])
-        clients[number].begin(.alias(name), action, in: partition, at: moment)
+        clients[number].begin(.alias(name), action, in: partition, at: time)
         clients[number].isDone = true
     }
 
     private mutating func nextGoal(of client: Client) -> Client.Goal {
         let name = RoomAlias(
-            trusted: "\(Acts.prefix)\(client.number)-\(client.errands):sim.example"
+            trusted: "\(AuditedActions.prefix)\(client.number)-\(client.operationCount):sim.example"
         )
         guard client.keyID != nil else { return .account }
         let open = rooms.indices.filter { rooms[$0].isOpen && !client.rooms.contains($0) }
-        if client.rooms.isEmpty || chance.happens(.perMille(30)) {
-            if let room = open.first, chance.happens(.perMille(700)) { return .join(room) }
+        if client.rooms.isEmpty || random.happens(.perMille(30)) {
+            if let room = open.first, random.happens(.perMille(700)) { return .join(room) }
             if rooms.count < settings.clients {
                 rooms.append(room(number: rooms.count))
                 return .room(rooms.count - 1)
             }
-            if !open.isEmpty { return .join(chance.one(of: open)) }
+            if !open.isEmpty { return .join(random.one(of: open)) }
         }
-        switch chance.below(100) as Int {
+        switch random.below(100) as Int {
         case 0..<6: return .alias(name)
         case 6..<9: return .profile
         case 9..<18: return .accountData
@@ -109,14 +111,14 @@ struct Population {
         case 22..<34:
             let others = clients.indices.filter { clients[$0].keysSince != nil }
             guard let first = others.first else { return .keys }
-            // Some hear from everybody.
-            let other = chance.happens(.perMille(500)) ? first : chance.one(of: others)
-            return chance.happens(.perMille(500))
-                ? .claim(of: other) : .letter(to: other, number: client.errands)
+            // Favour one client, so that it receives traffic from all the others.
+            let other = random.happens(.perMille(500)) ? first : random.one(of: others)
+            return random.happens(.perMille(500))
+                ? .claim(of: other) : .letter(to: other, number: client.operationCount)
         default:
             guard !client.rooms.isEmpty else { return .accountData }
-            let room = chance.one(of: client.rooms)
-            return .message(room: room, text: "\(client.number).\(client.errands)")
+            let room = random.one(of: client.rooms)
+            return .message(room: room, text: "\(client.number).\(client.operationCount)")
         }
     }
 
@@ -151,7 +153,7 @@ struct Population {
                 creator: client.user,
                 confirm: true
             )
-            return (Acts.action(alias), map.partition(of: name))
+            return (AuditedActions.action(alias), map.partition(of: name))
         case .room(let number):
             return (.createRoom(creation(of: rooms[number], by: client)), rooms[number].partition)
         case .join(let number):
@@ -170,7 +172,7 @@ struct Population {
         case .profile:
             let profile = SetProfile(
                 userID: client.user,
-                displayName: "U \(client.errands)",
+                displayName: "U \(client.operationCount)",
                 avatarURL: nil
             )
             return (.setProfile(profile), home)
@@ -179,16 +181,19 @@ struct Population {
                 userID: client.user,
                 roomID: nil,
                 type: "sim.item",
-                content: Array(#"{"value":\#(client.errands)}"#.utf8)
+                content: Array(#"{"value":\#(client.operationCount)}"#.utf8)
             )
             return (.setAccountData(item), home)
         case .keys: return (.uploadKeys(keys(of: client)), home)
         case .claim(let other):
-            let wish = ClaimKeys.Wish(deviceID: clients[other].device, algorithm: "sim")
-            let claim = ClaimKeys(userID: clients[other].user, wishes: [wish])
+            let keyRequest = ClaimKeys.DeviceKeyRequest(
+                deviceID: clients[other].device,
+                algorithm: "sim"
+            )
+            let claim = ClaimKeys(userID: clients[other].user, requests: [keyRequest])
             return (.claimKeys(claim), map.partition(of: claim.userID))
         case .letter(let other, let number):
-            let letter = SendToDevice(
+            let toDevice = SendToDevice(
                 sender: client.user,
                 target: clients[other].user,
                 type: "sim.letter",
@@ -199,19 +204,20 @@ struct Population {
                     )
                 ]
             )
-            return (.sendToDevice(letter), map.partition(of: letter.target))
+            return (.sendToDevice(toDevice), map.partition(of: toDevice.target))
         }
     }
 
-    /// The device stays the same, and its signature is another one: so others look at it again.
+    /// Returns an upload with a new signature for the same device, which makes other users query
+    /// its keys again.
     private func keys(of client: Client) -> UploadKeys {
         UploadKeys(
             userID: client.user,
             deviceID: client.device,
-            published: Array(#"{"keys":{},"signatures":\#(client.errands)}"#.utf8),
+            published: Array(#"{"keys":{},"signatures":\#(client.operationCount)}"#.utf8),
             oneTime: (0..<8).map {
                 NamedKey(
-                    name: "sim:\(client.number).\(client.errands).\($0)",
+                    name: "sim:\(client.number).\(client.operationCount).\($0)",
                     content: Array(#""key""#.utf8)
                 )
             }
@@ -230,9 +236,9 @@ struct Population {
                 sender: client.user,
                 senderKeyID: client.keyID ?? 0,
                 deviceID: client.device,
-                transactionID: "t\(client.errands)",
+                transactionID: "t\(client.operationCount)",
                 draft: draft,
-                answersRoom: answersRoom
+                returnsRoomID: answersRoom
             )
         )
     }
@@ -264,35 +270,37 @@ struct Population {
 
     // MARK: Answers
 
-    /// An errand is done.
+    /// Records the result of a completed operation.
     mutating func acknowledge(
         _ number: Int,
-        _ answer: CommandAnswer,
-        at moment: UInt64
+        _ result: CommandResult,
+        at time: UInt64
     ) {
-        guard let errand = clients[number].errand.take() else { return }
-        // That there was no key to hand out is recorded nowhere.
-        if answer != .text("{}") {
+        guard let operation = clients[number].operation.take() else { return }
+        // A claim that found no key is not written to the log.
+        if result != .text("{}") {
             acknowledged.append(
-                Acknowledged(
-                    command: errand.command.id,
-                    goal: errand.goal,
-                    partition: errand.partition,
-                    answer: answer,
-                    began: errand.began,
-                    ended: moment
+                AcknowledgedCommand(
+                    command: operation.command.id,
+                    goal: operation.goal,
+                    partition: operation.partition,
+                    result: result,
+                    began: operation.began,
+                    ended: time
                 )
             )
         }
-        switch errand.goal {
+        switch operation.goal {
         case .room(let room):
             rooms[room].isOpen = true
             clients[number].rooms.append(room)
         case .join(let room): clients[number].rooms.append(room)
         case .account: clients[number].hasAccount = true
-        case .keys: clients[number].keysSince = errand.began
-        case .letter(let other, let letter):
-            letters[other, default: [:]][clients[number].user, default: []].append(letter)
+        case .keys: clients[number].keysSince = operation.began
+        case .letter(let other, let toDevice):
+            toDeviceMessages[other, default: [:]][clients[number].user, default: []].append(
+                toDevice
+            )
         default: break
         }
     }

@@ -1,55 +1,57 @@
-/// Something that goes wrong for a while. All of a run's faults are drawn before it begins, each with a
-/// number, so that a run can be repeated without some of them.
+/// A temporary failure injected into a run. All faults are drawn and numbered before the run
+/// begins, so that it can be repeated without some of them.
 struct Fault: Sendable {
     enum Kind: UInt8, Sendable, CaseIterable {
-        /// The power fails; the node starts again at the end.
+        /// The power fails. The node restarts when the fault ends.
         case crash
-        /// A node hears and reaches nobody.
+        /// A node can neither send nor receive messages.
         case isolation
-        /// A node reaches nobody, and hears everybody.
+        /// A node receives messages, but everything that it sends is lost.
         case deafness
-        /// The nodes fall into two groups.
+        /// A network partition divides the nodes into two groups.
         case split
-        /// The process stands still, and goes on as if nothing had happened.
+        /// The process is suspended and later resumes.
         case pause
         case slowDisk
         case hungDisk
-        /// Somebody sets a node's date.
+        /// A node's wall clock is set to the wrong time.
         case wrongDate
         case slowLinks
-        /// Whoever begins to lead is cut off before anybody hears of it, or soon after; the last one comes
-        /// back.
+        /// Each new leader is isolated before, or soon after, its first messages arrive. The
+        /// previous leader is reconnected.
         case shortReigns
-        /// All that is on its way to a node comes at the end, in any order.
+        /// All messages to a node are delayed until the fault ends, and then arrive in any order.
         case lateMail
         /// A new machine joins the cluster.
         case joining
-        /// A node is to vote nowhere, for a while or for good.
+        /// A node is drained, temporarily or permanently.
         case drain
-        /// A node is taken out of the cluster, and goes for good when nobody needs it any more.
+        /// A node is removed from the cluster, and is shut down permanently once it is no longer
+        /// needed.
         case removal
-        /// The power fails for so long that another node takes its place, where there is one.
+        /// The power fails for so long that another node, if one is available, replaces the voter.
         case absence
-        /// Bits flip in records that are stored.
+        /// Bits flip in stored log entries.
         case damagedRecords
-        /// A node comes back with empty disks.
+        /// A node restarts with empty disks.
         case lostDisks
-        /// A node comes back with disks as they were a while ago.
+        /// A node restarts with an older copy of its disks.
         case rolledBackDisks
-        /// Nothing more finds room.
+        /// The disk runs out of space.
         case fullDisk
-        /// A disk hangs for so long that the process has to end.
+        /// A disk hangs for so long that the process must exit.
         case deadDisk
-        /// All machines take it to be minutes later than it is, record by that, and are set right.
+        /// All wall clocks run minutes ahead while entries are written, and are then corrected.
         case datesAhead
-        /// The thread that takes a node's turns waits for something, and all its others go on.
+        /// A node's Raft scheduler thread blocks while its other threads continue.
         case hungHost
 
-        /// Those that change no members, but for `rare` ones.
+        /// The kinds that do not change the membership, excluding the `rare` kinds.
         static let usual = allCases.filter {
             !([joining, drain, removal, absence] + rare).contains($0)
         }
-        /// In few worlds: they came after the others, and would change every seed's.
+        /// The kinds that few runs use. They were added later, and listing them in `usual` would
+        /// change the run of every seed.
         static let rare = [datesAhead, hungHost]
     }
 
@@ -57,11 +59,12 @@ struct Fault: Sendable {
     let kind: Kind
     let begins: UInt64
     let lasts: UInt64
-    /// Decides what is left open, whatever became of the cluster by then.
+    /// A random value that determines the details of the fault, independently of the state of the
+    /// cluster.
     let choice: UInt64
-    /// Whether it looks for a node that leads.
+    /// Whether the fault targets a leader.
     let seeksLeader: Bool
-    /// Which machine joins, if it is about that.
+    /// The machine that joins, for a `joining` fault.
     var machine: Int?
 }
 
@@ -69,30 +72,31 @@ extension Fault: CustomStringConvertible {
     var description: String { "fault \(number): \(kind) for \(Span.text(lasts))" }
 }
 
+/// A generator of the fault schedule of a run.
 struct FaultPlan: Sendable {
-    /// Which kinds there are in this run, and how far apart.
+    /// The kinds of fault in a run, and the interval between faults.
     struct Settings: Sendable {
         var kinds: [Fault.Kind] = Fault.Kind.usual
         var gap: ClosedRange<UInt64> = Span.seconds(2)...Span.seconds(9)
     }
 
-    static func draw(_ settings: Settings, until end: UInt64, _ chance: Chance) -> [Fault] {
-        var chance = chance
+    static func draw(_ settings: Settings, until end: UInt64, _ random: RandomStreams) -> [Fault] {
+        var random = random
         var faults: [Fault] = []
-        // The cluster elects its first leaders undisturbed.
+        // Let the cluster elect its first leaders without faults.
         var time = Span.seconds(5)
         while true {
-            time += chance.within(settings.gap)
+            time += random.within(settings.gap)
             guard time < end else { return faults }
-            let kind = chance.one(of: settings.kinds)
+            let kind = random.one(of: settings.kinds)
             faults.append(
                 Fault(
                     number: faults.count + 1,
                     kind: kind,
                     begins: time,
-                    lasts: chance.within(kind.duration),
-                    choice: chance.next(),
-                    seeksLeader: chance.happens(.perMille(600))
+                    lasts: random.within(kind.duration),
+                    choice: random.next(),
+                    seeksLeader: random.happens(.perMille(600))
                 )
             )
         }
@@ -108,11 +112,11 @@ extension Fault.Kind {
         case .slowDisk, .slowLinks: Span.seconds(1)...Span.seconds(10)
         case .hungDisk: Span.milliseconds(200)...Span.seconds(6)
         case .wrongDate: Span.seconds(1)...Span.seconds(8)
-        // Long enough for a few elections.
+        // This is long enough for a few elections.
         case .shortReigns: Span.seconds(3)...Span.seconds(10)
-        // Around the time in which another leader is elected.
+        // This is about the time that an election takes.
         case .lateMail: Span.milliseconds(300)...Span.seconds(3)
-        // Until a new machine is switched on.
+        // This is the delay until the new machine starts.
         case .joining: 0...Span.seconds(3)
         case .drain: Span.seconds(3)...Span.seconds(15)
         case .removal: 0...0

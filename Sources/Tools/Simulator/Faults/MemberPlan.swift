@@ -1,34 +1,37 @@
-/// Nodes that come and go while all else goes wrong, drawn like the other faults and numbered behind them.
+/// A generator of the membership changes that run concurrently with the other faults. The changes
+/// are numbered after those faults.
 struct MemberPlan: Sendable {
     struct Settings: Sendable {
-        /// Whether there are such changes at all.
+        /// Whether the membership changes at all.
         var isOn = false
-        /// Between two of them.
+        /// The interval between two changes, in nanoseconds.
         var gap: ClosedRange<UInt64> = Span.seconds(3)...Span.seconds(9)
-        /// How many nodes there are to be; whoever leaves is replaced.
+        /// The target number of nodes. A node that leaves is replaced.
         var nodes = 3
     }
 
-    /// More do not fit into a run.
+    /// The maximum number of machines in one run.
     private static var machinesMax: Int { 12 }
 
-    /// - Parameter founders: Those that are there from the beginning.
+    /// Draws the membership changes of a run.
+    ///
+    /// - Parameter initialNodes: The number of nodes that bootstrap the cluster.
     static func draw(
         _ settings: Settings,
-        founders: Int,
-        behind faults: [Fault],
+        initialNodes: Int,
+        after faults: [Fault],
         until end: UInt64,
-        _ chance: Chance
+        _ random: RandomStreams
     ) -> [Fault] {
         guard settings.isOn else { return [] }
-        var chance = chance
+        var random = random
         var plan: [Fault] = []
-        var (machines, present) = (founders, founders)
+        var (machines, present) = (initialNodes, initialNodes)
         var time = Span.seconds(4)
         while true {
-            time += chance.within(settings.gap)
+            time += random.within(settings.gap)
             guard time < end else { return plan }
-            var kind = chance.one(of: [Fault.Kind.drain, .removal, .absence])
+            var kind = random.one(of: [Fault.Kind.drain, .removal, .absence])
             if present < settings.nodes { kind = .joining }
             if kind == .joining {
                 guard machines < machinesMax else { return plan }
@@ -42,9 +45,9 @@ struct MemberPlan: Sendable {
                     number: faults.count + plan.count + 1,
                     kind: kind,
                     begins: time,
-                    lasts: chance.within(kind.duration),
-                    choice: chance.next(),
-                    seeksLeader: chance.happens(.perMille(500)),
+                    lasts: random.within(kind.duration),
+                    choice: random.next(),
+                    seeksLeader: random.happens(.perMille(500)),
                     machine: kind == .joining ? machines - 1 : nil
                 )
             )

@@ -5,46 +5,48 @@ import Partitions
 import Primitives
 import Raft
 
-/// What tells one record from another: its term, and the chain value, which stands for all before it.
-struct RecordSeal: Equatable {
+/// The identity of a log entry: its term and its hash chain value, which covers all earlier
+/// entries.
+struct EntryFingerprint: Equatable {
     let term: Term
     let chain: Digest
-    /// When its facts happened; nil for one that has none.
+    /// The timestamp of the entry's facts, or nil if it has none.
     let clock: HybridTimestamp?
 }
 
-/// What one node's disk holds of one partition's log, as somebody knows who saw all writes that were
-/// synced. Held against what the node says, it tells whether a promise left too early.
+/// A model of one partition's log on one node's disk, built from all synced writes. Checkers use it
+/// to detect messages that were sent before their state was durable.
 struct DurableLog {
-    /// The last record that was trimmed, or zero.
+    /// The index of the last trimmed entry, or zero.
     private(set) var base: UInt64 = 0
-    private var records: [RecordSeal] = []
+    private var records: [EntryFingerprint] = []
     private(set) var hardState = LogHardState()
-    /// Up to where the disk knows the log to be committed.
+    /// The commit index stored on the disk.
     private(set) var committed = LogIndex.zero
-    /// Who the members are from each record on that names or changes them.
+    /// The membership configurations, each with the index of the entry that introduced it.
     private(set) var groups: [(since: LogIndex, members: VoterConfiguration)] = []
-    /// Whether this replica has lost what it had promised: nobody may count on it any more.
+    /// Set if the replica has lost acknowledged state and must no longer count towards a quorum.
     private(set) var loss: Loss?
 
     enum Loss {
-        /// The disk is of the past: the replica does not know it until others say so.
+        /// The disk was rolled back. The replica does not know this until its peers report it.
         case past
-        /// The end cannot be read, and a start says so.
+        /// The end of the log is unreadable, which the node detects at startup.
         case end
     }
 
     var last: LogIndex { LogIndex(base + UInt64(records.count)) }
-    /// Whose log it is. A node that lost one comes back as another.
+    /// The replica that owns the log. A node that lost a log returns with a new replica ID.
     var replica: ReplicaID { loss == nil ? hardState.replica : .none }
 
-    /// Nil for what is trimmed, or not there.
-    subscript(_ index: LogIndex) -> RecordSeal? {
+    /// Returns nil for a trimmed or missing entry.
+    subscript(_ index: LogIndex) -> EntryFingerprint? {
         guard index.raw > base, index <= last else { return nil }
         return records[Int(index.raw - base) - 1]
     }
 
-    /// The members once everything up to `index` is applied; nobody where that is nothing.
+    /// Returns the configuration after all entries up to `index` are applied, or an empty one if
+    /// none of them defines it.
     func members(at index: LogIndex) -> VoterConfiguration {
         groups.last { $0.since <= index }?.members ?? VoterConfiguration()
     }
@@ -64,23 +66,23 @@ struct DurableLog {
             records.append(record.seal)
             note(record.notice, at: index)
         } else {
-            // Written anew where it lay: a body was pruned, or a record repaired.
+            // The entry was rewritten in place, because its body was pruned or it was repaired.
             records[Int(index.raw - base) - 1] = record.seal
         }
     }
 
-    private mutating func note(_ notice: FoldInput.Notice?, at index: LogIndex) {
+    private mutating func note(_ notice: ApplyInput.ControlChange?, at index: LogIndex) {
         switch notice {
-        case .incarnationBegun(let begun): groups.append((index, begun.group.members))
+        case .timelineBegun(let begun): groups.append((index, begun.group.members))
         case .membersChanged(let change):
-            // One that does not fit the members has no effect.
+            // A change that is invalid for the current configuration has no effect.
             guard let members = try? groups.last?.members.applying(change) else { return }
             groups.append((index, members))
         case .lossAccepted, nil: break
         }
     }
 
-    /// Trims the log from its beginning, or cuts off its end; a new replica cuts all of it.
+    /// Removes a prefix or a suffix of the log. A new replica removes the whole log.
     mutating func delete(_ range: Range<UInt64>) {
         let end = last.raw
         let first = max(range.lowerBound, base + 1)
@@ -96,13 +98,15 @@ struct DurableLog {
     }
 }
 
-/// A row of the records family: a header, the chain value behind it, and the body if it is kept here
-/// (`Specs/Reference/Formats/LogRecord.md`).
+/// A decoded row of the `records` column family: a header, the chain value and, if stored inline,
+/// the body.
+///
+/// See `Specs/Reference/Formats/LogRecord.md`.
 struct RecordRow {
-    let seal: RecordSeal
-    /// What it says about the partition's members.
-    let notice: FoldInput.Notice?
-    /// The facts in it, encoded; empty where they are elsewhere, or there are none.
+    let seal: EntryFingerprint
+    /// The entry's effect on the membership of the partition.
+    let notice: ApplyInput.ControlChange?
+    /// The encoded facts. Empty if there are none or they are stored separately.
     let facts: ArraySlice<UInt8>
 
     init(_ row: ArraySlice<UInt8>) throws(DecodeError) {
@@ -113,11 +117,15 @@ struct RecordRow {
         let body = isHere ? reader.rest() : []
         // An empty list of facts takes two bytes.
         let hasFacts = header.kind == .facts && header.bodyCount > 2
-        seal = RecordSeal(term: header.term, chain: chain, clock: hasFacts ? header.clock : nil)
+        seal = EntryFingerprint(
+            term: header.term,
+            chain: chain,
+            clock: hasFacts ? header.clock : nil
+        )
         facts = header.kind == .facts ? body : []
         switch header.kind {
         case .incarnationBegun:
-            notice = .incarnationBegun(try IncarnationBegun(decoding: Array(body)))
+            notice = .timelineBegun(try TimelineBegun(decoding: Array(body)))
         case .change, .changes:
             let kind = header.kind == .change ? EntryKind.change : .changeV2
             notice = .membersChanged(
@@ -128,7 +136,7 @@ struct RecordRow {
     }
 }
 
-/// A hard state's row of the meta family.
+/// A decoded hard state row of the `meta` column family.
 struct HardStateFields {
     let hardState: LogHardState
     let committed: LogIndex

@@ -3,21 +3,21 @@ import MessageLog
 import MultiRaft
 import Primitives
 
-/// What a disk does to its node beside losing what was not synced.
+/// Disk faults other than the loss of unsynced writes.
 extension NodeDisk {
-    /// All of it as it was at one moment.
+    /// An image of the whole disk at one point in time.
     struct Copy {
         fileprivate let log: SimulatedStore.Copy
         fileprivate let state: SimulatedStore.Copy
-        fileprivate let mark: Mark?
+        fileprivate let watermark: DurabilityWatermark?
         fileprivate let durable: [DurableLog]
-        fileprivate let damaged: [DamagedRow]
-        /// The node's clock floor: others take the age of a disk by it.
+        fileprivate let corruptRows: [CorruptRow]
+        /// The node's clock floor, by which peers recognise an outdated disk.
         let floor: HybridTimestamp
     }
 
     /// A row in which a bit has flipped.
-    struct DamagedRow: Equatable, CustomStringConvertible {
+    struct CorruptRow: Equatable, CustomStringConvertible {
         let key: [UInt8]
         let family: UInt32
         var description: String { "\(key) of family \(family)" }
@@ -25,93 +25,95 @@ extension NodeDisk {
 
     private static var copiesMax: Int { 4 }
 
-    /// Somebody copies the disk while it is in use, to have something to go back to.
+    /// Takes an image of the running disk for a later rollback.
     func copy() throws {
-        guard !isOfPast else { return }
+        guard !isRolledBack else { return }
         copies.append(
             Copy(
                 log: log.copy(),
                 state: state.copy(),
-                mark: mark,
+                watermark: watermark,
                 durable: durable,
-                damaged: damaged,
+                corruptRows: corruptRows,
                 floor: try ClockFloor.stored(in: log)
             )
         )
         if copies.count > Self.copiesMax { copies.removeFirst() }
     }
 
-    /// The power is off, and the disk is as it was when it was copied.
-    func goBack(to copy: Copy) {
-        log.goBack(to: copy.log)
-        state.goBack(to: copy.state)
-        mark = copy.mark
+    /// Restores the disk from an image. The node must be powered off.
+    func rollBack(to copy: Copy) {
+        log.rollBack(to: copy.log)
+        state.rollBack(to: copy.state)
+        watermark = copy.watermark
         durable = copy.durable
-        damaged = copy.damaged
-        // One that had nothing yet is as good as new.
-        isOfPast = durable.contains { $0.replica != .none }
-        for place in durable.indices { durable[place].lose(.past) }
+        corruptRows = copy.corruptRows
+        // An image without any replica is equivalent to a new disk.
+        isRolledBack = durable.contains { $0.replica != .none }
+        for slot in durable.indices { durable[slot].lose(.past) }
         copies = []
     }
 
-    /// What a process does that was told so, before it ends.
+    /// Updates the watermark as a process does before it exits, after peers have reported a
+    /// rollback.
     func disown(_ disks: RolledBackDisks, seconds: UInt32) {
-        mark?.disown(disks, seconds: seconds)
-        isOfPast = false
+        watermark?.invalidateReplicas(disks, seconds: seconds)
+        isRolledBack = false
     }
 
-    /// The power is off, and an empty disk is in the place of this one.
+    /// Replaces the disk with an empty one. The node must be powered off.
     func lose() {
         log.lose()
         state.lose()
-        mark = nil
+        watermark = nil
         durable = durable.map { _ in DurableLog() }
-        damaged = []
+        corruptRows = []
         copies = []
     }
 
-    /// Nothing finds room any more; what is there stays.
+    /// Makes all further writes fail for lack of space. Existing data is kept.
     func fill() {
         isFull = true
-        log.twin.fillDisk()
-        state.twin.fillDisk()
+        log.memory.fillDisk()
+        state.memory.fillDisk()
     }
 
     // MARK: Damage
 
-    /// Bits flip in what is stored of the log, as soon as nothing is on its way there.
-    func damage(_ choice: UInt64) throws {
-        guard unsyncedCount == 0 else { return flips.append(choice) }
-        var chance = SeededGenerator(seed: choice)
-        let place = Int(chance.next() % UInt64(durable.count))
-        let (first, last) = (durable[place].base + 1, durable[place].last.raw)
+    /// Flips bits in the stored log, as soon as no writes are waiting to be synced.
+    func corrupt(_ choice: UInt64) throws {
+        guard unsyncedCount == 0 else { return deferredCorruption.append(choice) }
+        var random = SeededGenerator(seed: choice)
+        let slot = Int(random.next() % UInt64(durable.count))
+        let (first, last) = (durable[slot].base + 1, durable[slot].last.raw)
         guard first <= last else { return }
-        let partition = places.partitions[place]
+        let partition = slots.partitions[slot]
         let (prefix, _) = LogFamilies.keys(of: partition)
-        let index = first + chance.next() % (last - first + 1)
+        let index = first + random.next() % (last - first + 1)
         func record(_ index: UInt64) -> [UInt8] {
             prefix + (0..<8).map { UInt8(truncatingIfNeeded: index >> (56 - 8 * $0)) }
         }
-        switch chance.next() % 8 {
-        // Where the last write was, damage looks most like what a power cut leaves.
-        case 0, 1, 2: try flip(record(last), LogFamilies.records, &chance)
+        switch random.next() % 8 {
+        // Corruption of the last write is the hardest to distinguish from the effect of a power
+        // failure.
+        case 0, 1, 2: try flip(record(last), LogFamilies.records, &random)
         case 3:
             let rows = try log.rows(
                 from: prefix,
                 to: KeyOrder.end(ofPrefix: prefix),
                 in: LogFamilies.meta
             )
-            if let row = rows.first { try flip(row.key, LogFamilies.meta, &chance) }
+            if let row = rows.first { try flip(row.key, LogFamilies.meta, &random) }
         case 4:
             let rows = try log.rows(
                 from: record(index),
                 to: KeyOrder.end(ofPrefix: prefix),
-                in: LogFamilies.passing
+                in: LogFamilies.compactable
             )
-            if let row = rows.first { try flip(row.key, LogFamilies.passing, &chance) }
+            if let row = rows.first { try flip(row.key, LogFamilies.compactable, &random) }
         default:
-            for next in index...min(index + chance.next() % 3, last) {
-                try flip(record(next), LogFamilies.records, &chance)
+            for next in index...min(index + random.next() % 3, last) {
+                try flip(record(next), LogFamilies.records, &random)
             }
         }
     }
@@ -119,49 +121,49 @@ extension NodeDisk {
     private func flip(
         _ key: [UInt8],
         _ family: ColumnFamily,
-        _ chance: inout SeededGenerator
+        _ random: inout SeededGenerator
     ) throws {
         guard let size = try log.get(key, in: family)?.count, size > 0 else { return }
-        let bit = Int(chance.next() % UInt64(size * 8))
-        guard try log.twin.flip(bit: bit, of: key, in: family) else { return }
-        damaged.append(DamagedRow(key: key, family: family.id))
+        let bit = Int(random.next() % UInt64(size * 8))
+        guard try log.memory.flip(bit: bit, of: key, in: family) else { return }
+        corruptRows.append(CorruptRow(key: key, family: family.id))
     }
 
-    /// Damage that had to wait until the disk was at rest.
-    func flipLate() throws {
-        guard !flips.isEmpty else { return }
-        let due = flips
-        flips = []
-        for choice in due { try damage(choice) }
+    /// Applies the corruption that was deferred until the disk was idle.
+    func applyDeferredCorruption() throws {
+        guard !deferredCorruption.isEmpty else { return }
+        let due = deferredCorruption
+        deferredCorruption = []
+        for choice in due { try corrupt(choice) }
     }
 
-    /// What is written anew is whole again.
-    func noteMended(by operation: WriteBatch.Operation) {
-        guard !damaged.isEmpty else { return }
+    /// Marks the rows that an operation overwrites or deletes as no longer corrupt.
+    func noteRepaired(by operation: WriteBatch.Operation) {
+        guard !corruptRows.isEmpty else { return }
         switch operation {
         case .put(let key, _, let family), .delete(let key, let family):
-            damaged.removeAll { $0.family == family && $0.key[...] == key }
+            corruptRows.removeAll { $0.family == family && $0.key[...] == key }
         case .deleteRange(let lower, let upper, let family):
             let (lower, upper) = (Array(lower), Array(upper))
-            damaged.removeAll {
+            corruptRows.removeAll {
                 $0.family == family && !KeyOrder.precedes($0.key, lower)
                     && KeyOrder.precedes($0.key, upper)
             }
         }
     }
 
-    /// A replica whose end cannot be read does not know what it has promised: from a start on, it must not
-    /// say anything any more.
-    func judgeEnds() {
-        for (place, partition) in places.partitions.enumerated() {
+    /// Marks the logs whose end or metadata is corrupt. Such a replica does not know what it has
+    /// acknowledged, so it must not vote or acknowledge after a restart.
+    func markCorruptLogEnds() {
+        for (slot, partition) in slots.partitions.enumerated() {
             let (prefix, _) = LogFamilies.keys(of: partition)
-            let last = durable[place].last.raw
-            let isLost = damaged.contains { row in
+            let last = durable[slot].last.raw
+            let isLost = corruptRows.contains { row in
                 row.key.starts(with: prefix)
                     && (row.family == LogFamilies.meta.id
                         || row.key.dropFirst(2).reduce(0) { $0 << 8 | UInt64($1) } == last)
             }
-            if isLost { durable[place].lose(.end) }
+            if isLost { durable[slot].lose(.end) }
         }
     }
 }
@@ -172,15 +174,15 @@ extension SimulatedStore {
         fileprivate let digests: RowDigests
     }
 
-    func copy() -> Copy { Copy(image: twin.diskImage(), digests: currentDigests) }
+    func copy() -> Copy { Copy(image: memory.diskImage(), digests: currentDigests) }
 
-    func goBack(to copy: Copy) {
-        twin.rollBack(to: copy.image)
+    func rollBack(to copy: Copy) {
+        memory.rollBack(to: copy.image)
         restart(with: copy.digests)
     }
 
     func lose() {
-        twin.loseDisk()
+        memory.loseDisk()
         restart(with: RowDigests())
     }
 }

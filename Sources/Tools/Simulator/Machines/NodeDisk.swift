@@ -6,88 +6,89 @@ import Partitions
 import Primitives
 import Projections
 
-/// The disk of one node: two databases, the mark beside them, and what is known to be durable.
+/// The simulated disk of one node: two databases, the durability watermark, and a model of what is
+/// durable.
 final class NodeDisk {
-    let log = SimulatedStore(families: LogFamilies.all + [.default], isOfRows: false)
-    let state = SimulatedStore(families: [.state], isOfRows: true)
-    var mark: Mark?
-    /// By place of the partition (`Places`).
+    let log = SimulatedStore(families: LogFamilies.all + [.default], isStateStore: false)
+    let state = SimulatedStore(families: [.state], isStateStore: true)
+    var watermark: DurabilityWatermark?
+    /// The durable logs, indexed by `PartitionSlots`.
     var durable: [DurableLog]
-    let places: Places
-    private let witness: RecordWitness
-    /// Written and not synced: a power cut may leave any number of them, from the first on.
+    let slots: PartitionSlots
+    private let observer: LogEntryObserver
+    /// The writes that are not yet synced. A power failure may preserve any prefix of them.
     private var unsynced: [WriteBatch] = []
-    /// What somebody could go back to, oldest first.
+    /// The images available for a rollback, oldest first.
     var copies: [Copy] = []
-    /// Somebody went back, and no other node has said so yet.
-    var isOfPast = false
+    /// Whether the disk was rolled back and no peer has reported it yet.
+    var isRolledBack = false
     var isFull = false
-    var damaged: [DamagedRow] = []
-    /// Damage that waits until nothing is on its way to the disk.
-    var flips: [UInt64] = []
-    /// The node's clock floor as its last start found it.
+    var corruptRows: [CorruptRow] = []
+    /// The corruption that is deferred until all writes are synced.
+    var deferredCorruption: [UInt64] = []
+    /// The clock floor that the node read at its last start.
     private(set) var foundFloor = HybridTimestamp.zero
 
-    init(_ places: Places, _ witness: RecordWitness) {
-        self.places = places
-        self.witness = witness
-        durable = Array(repeating: DurableLog(), count: places.count)
+    init(_ slots: PartitionSlots, _ observer: LogEntryObserver) {
+        self.slots = slots
+        self.observer = observer
+        durable = Array(repeating: DurableLog(), count: slots.count)
     }
 
     // MARK: The log
 
     func write(_ write: StorageWrite) throws {
         guard !write.rows.isEmpty else { return }
-        // What the disk refuses may be there all the same.
+        // A write that fails may still have reached the disk.
         unsynced.append(write.rows)
         try log.write(write.rows, sync: false)
     }
 
-    /// Whether it holds what was written, as far as anybody knows.
-    var isSound: Bool { !isDamaged && !isOfPast && !isFull }
+    /// Whether the disk is free of corruption, rollback and lack of space.
+    var isHealthy: Bool { !isCorrupt && !isRolledBack && !isFull }
 
-    var isDamaged: Bool { !damaged.isEmpty || !flips.isEmpty }
+    var isCorrupt: Bool { !corruptRows.isEmpty || !deferredCorruption.isEmpty }
 
     func sync() throws {
         try log.write(WriteBatch(), sync: true)
         for rows in unsynced { try note(rows) }
         unsynced = []
-        try flipLate()
+        try applyDeferredCorruption()
     }
 
     private func note(_ rows: WriteBatch) throws {
         try rows.forEach { operation in
-            noteMended(by: operation)
+            noteRepaired(by: operation)
             switch operation {
             case .put(let key, let value, LogFamilies.records.id):
-                guard let (place, index) = places.record(key) else { return }
+                guard let (slot, index) = slots.record(key) else { return }
                 let record = try RecordRow(value)
-                durable[place].put(record, at: LogIndex(index))
-                try witness.read(
+                durable[slot].put(record, at: LogIndex(index))
+                try observer.read(
                     record.facts,
-                    of: RecordWitness.Place(
-                        partition: places.partitions[place],
+                    of: LogEntryObserver.EntryLocation(
+                        partition: slots.partitions[slot],
                         index: LogIndex(index),
                         seal: record.seal
                     )
                 )
             case .put(let key, let value, LogFamilies.meta.id):
-                guard let place = places.hardState(key) else { return }
-                durable[place].set(try HardStateFields(value))
-            case .put(let key, let body, LogFamilies.passing.id):
-                guard let (place, index) = places.record(key) else { return }
-                try witness.read(
+                guard let slot = slots.hardState(key) else { return }
+                durable[slot].set(try HardStateFields(value))
+            case .put(let key, let body, LogFamilies.compactable.id):
+                guard let (slot, index) = slots.record(key) else { return }
+                try observer.read(
                     body,
-                    of: RecordWitness.Place(
-                        partition: places.partitions[place],
+                    of: LogEntryObserver.EntryLocation(
+                        partition: slots.partitions[slot],
                         index: LogIndex(index)
                     )
                 )
             case .deleteRange(let lower, let upper, LogFamilies.records.id):
-                guard let (place, first) = places.record(lower),
-                    let (_, end) = places.record(upper)
+                guard let (slot, first) = slots.record(lower),
+                    let (_, end) = slots.record(upper)
                 else { return }
-                durable[place].delete(first..<max(first, end))
+                durable[slot].delete(first..<max(first, end))
             default: break
             }
         }
@@ -95,49 +96,49 @@ final class NodeDisk {
 
     // MARK: The mark
 
-    /// A start raises the incarnation before it writes anything else.
-    func begin(_ found: [MarkEntry]) throws {
+    /// Increments the boot epoch in the watermark, as a starting node does before any other write.
+    func begin(_ found: [WatermarkEntry]) throws {
         foundFloor = try ClockFloor.stored(in: log)
-        let incarnation = Mark.incarnation(after: mark)
-        mark = mark ?? Mark(incarnation: 0)
-        mark?.incarnation = incarnation
-        keep(found)
+        let incarnation = DurabilityWatermark.bootEpoch(after: watermark)
+        watermark = watermark ?? DurabilityWatermark(bootEpoch: 0)
+        watermark?.bootEpoch = incarnation
+        storeWatermark(found)
     }
 
-    func keep(_ entries: [MarkEntry]) {
-        for entry in entries { mark?.set(entry) }
-        mark?.sequence += 1
+    func storeWatermark(_ entries: [WatermarkEntry]) {
+        for entry in entries { watermark?.set(entry) }
+        watermark?.sequence += 1
     }
 
     // MARK: Life
 
-    /// The power fails. Of what was not synced, the first `kept` writes happen to be there.
+    /// Simulates a power failure that preserves only the first `kept` unsynced writes.
     func crash(keeping kept: Int) throws {
         log.crash(.init(unsyncedKept: kept))
         state.crash()
         for rows in unsynced.prefix(kept) { try note(rows) }
         unsynced = []
-        try flipLate()
+        try applyDeferredCorruption()
     }
 
     var unsyncedCount: Int { unsynced.count }
 
-    /// Makes this the disk of a founder of a cluster.
+    /// Initialises the disk for a node that bootstraps a cluster.
     func found(_ cluster: ClusterID, as replica: ReplicaID, of voters: [ReplicaID]) throws {
         let clock = HybridTimestamp(MachineClock.firstDate)
-        var founding = Founding(cluster, clock: clock)
-        for partition in places.partitions.sorted() {
-            var log = try MessageLog.recover(partition, from: self.log, mark: nil).log
-            try founding.begin(&log, as: replica, voters: voters)
+        var bootstrap = Bootstrap(cluster, clock: clock)
+        for partition in slots.partitions.sorted() {
+            var log = try MessageLog.recover(partition, from: self.log, watermark: nil).log
+            try bootstrap.begin(&log, as: replica, voters: voters)
         }
-        try log.write(founding.rows, sync: true)
-        try note(founding.rows)
-        mark = Mark(incarnation: 0, entries: founding.marks)
+        try log.write(bootstrap.rows, sync: true)
+        try note(bootstrap.rows)
+        watermark = DurabilityWatermark(bootEpoch: 0, entries: bootstrap.watermarks)
     }
 }
 
-/// Partitions in the order that the simulation keeps what it knows of them in.
-struct Places: Sendable {
+/// A mapping from partitions to indexes in the simulator's per-partition arrays.
+struct PartitionSlots: Sendable {
     let map: PartitionMap
     let partitions: [PartitionID]
 
@@ -152,19 +153,20 @@ struct Places: Sendable {
         partition == .keys ? 0 : partition == .audit ? count - 1 : Int(partition.raw) + 1
     }
 
-    /// Whose hard state lies under a key of the meta family.
+    /// Returns the slot of the partition whose hard state is stored under a key of the `meta`
+    /// family.
     fileprivate func hardState(_ key: ArraySlice<UInt8>) -> Int? {
         guard key.count == 3, key.last == 1 else { return nil }
-        let place = self[PartitionID(key.prefix(2).reduce(0) { $0 << 8 | UInt16($1) })]
-        return place < count ? place : nil
+        let slot = self[PartitionID(key.prefix(2).reduce(0) { $0 << 8 | UInt16($1) })]
+        return slot < count ? slot : nil
     }
 
-    /// Where a key of the records family belongs, and the index in it.
+    /// Returns the partition slot and the log index for a key of the `records` family.
     fileprivate func record(_ key: ArraySlice<UInt8>) -> (place: Int, index: UInt64)? {
         guard key.count == 10 else { return nil }
         let raw = key.prefix(2).reduce(0) { $0 << 8 | UInt16($1) }
-        let place = self[PartitionID(raw)]
-        guard place < count else { return nil }
-        return (place, key.dropFirst(2).reduce(0) { $0 << 8 | UInt64($1) })
+        let slot = self[PartitionID(raw)]
+        guard slot < count else { return nil }
+        return (slot, key.dropFirst(2).reduce(0) { $0 << 8 | UInt64($1) })
     }
 }

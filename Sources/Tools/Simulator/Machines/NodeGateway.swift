@@ -6,40 +6,43 @@ import MatrixModel
 import MultiRaft
 import Partitions
 import Primitives
-import Reading
+import Queries
 
-/// What the gateway of a node does for a device: the same steps with the same parts, without HTTP.
+/// A model of a node's gateway for device requests. It performs the same steps with the same
+/// components, but without HTTP.
 final class NodeGateway: Sendable {
     private let node: Node<SimulatedStore>
-    private let reading: ReadService
+    private let readService: ReadService
     private let output: Shared<NodeOutput>
     private let sessions = SessionCache()
-    private let remembered: RememberedTokens
-    /// Attempts of one edit, as in the gateway.
+    private let remembered: CachedTokenValidator
+    /// The maximum number of attempts for one edit, as in the real gateway.
     private static let editsMax = 50
 
     init(
         _ node: Node<SimulatedStore>,
-        _ reading: ReadService,
-        _ contact: ContactLimits,
+        _ readService: ReadService,
+        _ contact: TokenFreshnessLimits,
         _ output: Shared<NodeOutput>,
-        schedule: @escaping RememberedTokens.Schedule
+        schedule: @escaping CachedTokenValidator.Schedule
     ) {
         self.node = node
-        self.reading = reading
+        self.readService = readService
         self.output = output
-        remembered = RememberedTokens(
+        remembered = CachedTokenValidator(
             contact,
             lag: { node.lagMilliseconds($0) },
-            ask: { reading.catchUp($0, $1) },
+            catchUp: { readService.catchUp($0, $1) },
             now: node.time.monotonic,
             schedule: schedule
         )
-        reading.whenTokensEnd { [sessions] in sessions.remove($0, devices: $1) }
+        readService.whenTokensEnd { [sessions] in sessions.remove($0, devices: $1) }
     }
 
-    private func tell(_ request: Device.Request, _ result: DeviceAnswer.Result) {
-        output.change { $0.told.append(DeviceAnswer(request: request, result: result)) }
+    private func respond(_ request: Device.Request, _ result: DeviceResponse.Result) {
+        output.change {
+            $0.deviceResponses.append(DeviceResponse(request: request, result: result))
+        }
     }
 
     func serve(_ request: Device.Request) {
@@ -57,13 +60,13 @@ final class NodeGateway: Sendable {
             return act(request)
         }
         remembered.confirm(request.home) { [self] holds in
-            guard holds else { return tell(request, .unavailable) }
+            guard holds else { return respond(request, .unavailable) }
             if sessions.session(of: digest) != nil { return act(request) }
             lookUp(request, digest)
         }
     }
 
-    /// The rows here first, as they are, and then as of now.
+    /// Looks up a token in the local state first, and then with a linearisable read.
     private func lookUp(_ request: Device.Request, _ digest: Digest) {
         let generation = sessions.generation
         let found: @Sendable (TokenOwner) -> Void = { [self] owner in
@@ -76,15 +79,15 @@ final class NodeGateway: Sendable {
             sessions.insert(session, for: digest, generation: generation)
             act(request)
         }
-        if let known = try? reading.ownWord(of: request.token, in: request.home) {
+        if let known = try? readService.localOwner(of: request.token, in: request.home) {
             return found(known)
         }
-        reading.latest([request.user]) { [self] result in
+        readService.latest([request.user]) { [self] result in
             do {
                 let owner = try result.get().owner(of: request.token, in: request.home)
-                if let owner { found(owner) } else { tell(request, .unknownToken) }
+                if let owner { found(owner) } else { respond(request, .unknownToken) }
             } catch {
-                tell(request, .unavailable)
+                respond(request, .unavailable)
             }
         }
     }
@@ -93,23 +96,24 @@ final class NodeGateway: Sendable {
 
     private func act(_ request: Device.Request) {
         switch request.work {
-        case .login, .look: tell(request, .done)
+        case .login, .look: respond(request, .done)
         case .logout:
-            let gone = RemoveDevices(userID: request.user, deviceIDs: [request.name])
-            perform(.removeDevices(gone), request)
+            let removal = RemoveDevices(userID: request.user, deviceIDs: [request.name])
+            perform(.removeDevices(removal), request)
         case .tag(let tag, let room): edit(request, tag, room, left: Self.editsMax)
         case .receipt(let event, let room): read(request, event, room)
         case .typing(let room, let milliseconds):
             do {
-                try reading.setTyping(
+                try readService.setTyping(
                     request.user,
                     in: room,
                     until: node.time.wall().adding(milliseconds: milliseconds)
                 )
-                tell(request, .done)
+                respond(request, .done)
             } catch {
-                // Nothing is promised: this node may not have heard that they are in the room.
-                tell(request, .done)
+                // Typing is best effort, and this node may not yet know that the user is in the
+                // room.
+                respond(request, .done)
             }
         }
     }
@@ -117,7 +121,7 @@ final class NodeGateway: Sendable {
     private func perform(_ action: Command.Action, _ request: Device.Request) {
         let command = Command(
             id: request.command,
-            answerLifetime: Command.clientLifetime,
+            resultLifetime: Command.clientLifetime,
             action: action
         )
         node.submit(command, to: request.home) { [self] in settle(request, $0) }
@@ -125,24 +129,25 @@ final class NodeGateway: Sendable {
 
     private func settle(_ request: Device.Request, _ outcome: CommandOutcome) {
         switch outcome {
-        case .answered: tell(request, .done)
-        case .rejected(let error): tell(request, .refused(error))
-        case .unavailable, .outcomeUnknown: tell(request, .unavailable)
+        case .answered: respond(request, .done)
+        case .rejected(let error): respond(request, .refused(error))
+        case .unavailable, .outcomeUnknown: respond(request, .unavailable)
         }
     }
 
-    /// Tags are one item of account data: it is read, changed, and put back in the place of what was read.
+    /// Adds a tag by read-modify-write with compare-and-swap, because all tags of a room are one
+    /// account data item.
     private func edit(_ request: Device.Request, _ tag: ByteString, _ room: RoomID, left: Int) {
-        reading.latest([request.user]) { [self] result in
+        readService.latest([request.user]) { [self] result in
             do {
                 guard let account = try result.get().account(request.user) else {
-                    return tell(request, .unavailable)
+                    return respond(request, .unavailable)
                 }
                 let stored = try account.storedAccountData("m.tag", in: room)
                 let content = stored.value.flatMap { try? JSONValue(parsing: $0) }
                 var tags = content?["tags"]?.members ?? []
                 guard !tags.contains(where: { ByteString($0.key) == tag }) else {
-                    return tell(request, .done)
+                    return respond(request, .done)
                 }
                 tags.append(JSONValue.Member(tag.raw, .object([])))
                 let item = SetAccountData(
@@ -154,7 +159,7 @@ final class NodeGateway: Sendable {
                 )
                 let command = Command(
                     id: node.mintCommandID(),
-                    answerLifetime: Command.mintedLifetime,
+                    resultLifetime: Command.generatedIDLifetime,
                     action: .setAccountData(item)
                 )
                 node.submit(command, to: request.home) { [self] outcome in
@@ -164,13 +169,13 @@ final class NodeGateway: Sendable {
                     settle(request, outcome)
                 }
             } catch {
-                tell(request, .unavailable)
+                respond(request, .unavailable)
             }
         }
     }
 
     private func read(_ request: Device.Request, _ event: EventID, _ room: RoomID) {
-        reading.latest([room]) { [self] result in
+        readService.latest([room]) { [self] result in
             do {
                 let position = try result.get().receiptTarget(
                     roomID: room,
@@ -191,9 +196,9 @@ final class NodeGateway: Sendable {
                     settle(request, $0)
                 }
             } catch let error as MatrixError where error.status != 503 {
-                tell(request, .refused(error))
+                respond(request, .refused(error))
             } catch {
-                tell(request, .unavailable)
+                respond(request, .unavailable)
             }
         }
     }

@@ -3,21 +3,21 @@ import Keyspace
 import Primitives
 import Projections
 
-/// One number for all rows of each partition, kept up to date with every write, so that two nodes can
-/// be held against each other at any position without reading a row.
+/// An incrementally updated digest of each partition's rows, with which two nodes can be compared
+/// at any index without reading rows.
 ///
-/// It is the sum of a hash of each row: in which order rows were written, and in how many batches,
-/// does not show.
+/// The digest is the sum of the row hashes, so it does not depend on the order or the batching of
+/// writes.
 struct RowDigests: Sendable {
     private struct Sums: Sendable {
         var digests: [RowSpace: UInt64] = [:]
-        /// The youngest of each partition: where a replica was made anew, its predecessor's rows lie
-        /// beside for a while.
+        /// The newest generation of each partition. After a replica is rebuilt, the rows of its
+        /// predecessor remain for a while.
         var generations: [PartitionID: Generation] = [:]
     }
 
     private var live = Sums()
-    /// As of the last flush.
+    /// The digests as of the last flush.
     private var durable = Sums()
 
     subscript(_ partition: PartitionID) -> UInt64 {
@@ -27,9 +27,9 @@ struct RowDigests: Sendable {
     mutating func flush() { durable = live }
     mutating func crash() { live = durable }
 
-    /// Takes note of a batch that is about to be written over `rows`.
+    /// Updates the digests for a batch that is about to be written to `rows`.
     mutating func write(_ batch: WriteBatch, over rows: MemoryKeyValueStore) throws(StoreError) {
-        /// What this batch made of a row so far; nil where it deleted it.
+        /// The hash of each row that this batch has changed so far, or nil if it deleted the row.
         var changed: [[UInt8]: UInt64?] = [:]
         try batch.forEach { operation throws(StoreError) in
             switch operation {
@@ -63,7 +63,7 @@ struct RowDigests: Sendable {
         _ changed: inout [[UInt8]: UInt64?],
         _ rows: MemoryKeyValueStore
     ) throws(StoreError) {
-        // What says which generations there are belongs to the node, not to the partition.
+        // The row that lists the generations is local to the node and is not replicated.
         guard let space = RowSpace(ofKey: key), space.generation != .none else { return }
         let before: UInt64?
         if let known = changed[key] {
@@ -75,7 +75,7 @@ struct RowDigests: Sendable {
         live.digests[space, default: 0] &+= (hash ?? 0) &- (before ?? 0)
     }
 
-    /// In which generation a row lies does not show: replicas that were made anew have other ones.
+    /// Hashes a row without its generation, because a rebuilt replica uses a different generation.
     private static func hash(_ key: ArraySlice<UInt8>, _ value: ArraySlice<UInt8>) -> UInt64 {
         let key = key.dropFirst(RowSpace.prefixBytes)
         var hash = UInt64(key.count) << 32 | UInt64(value.count)
@@ -84,17 +84,17 @@ struct RowDigests: Sendable {
         return hash
     }
 
-    /// Eight bytes at a time. Against mistakes, not against attackers.
+    /// Mixes bytes into a hash, eight at a time. The hash is not cryptographic.
     static func mix(_ bytes: UnsafeRawBufferPointer, into hash: inout UInt64) {
-        var place = 0
-        while place + 8 <= bytes.count {
-            mix(bytes.loadUnaligned(fromByteOffset: place, as: UInt64.self), into: &hash)
-            place += 8
+        var offset = 0
+        while offset + 8 <= bytes.count {
+            mix(bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self), into: &hash)
+            offset += 8
         }
         var rest: UInt64 = 0
-        while place < bytes.count {
-            rest = rest << 8 | UInt64(bytes[place])
-            place += 1
+        while offset < bytes.count {
+            rest = rest << 8 | UInt64(bytes[offset])
+            offset += 1
         }
         mix(rest, into: &hash)
     }

@@ -10,114 +10,116 @@ import Partitions
 import Primitives
 import Synchronization
 
-/// One machine: its clock and its disk, which outlast everything, and the process that runs on them.
+/// A simulated machine: a clock and a disk, which survive restarts, and the process that runs on
+/// them.
 final class SimulatedNode {
-    /// What whoever runs the cluster wants of it.
-    enum Standing {
-        /// Not bought yet.
+    /// The state that the operator intends for the machine.
+    enum MachineState {
+        /// The machine has not been added yet.
         case absent
         case member
         case draining
-        /// To be switched off as soon as nobody needs it.
+        /// The machine will be shut down as soon as it is no longer needed.
         case leaving
         case gone
 
-        var isThere: Bool { self != .absent && self != .gone }
+        var isPresent: Bool { self != .absent && self != .gone }
     }
 
     let id: NodeID
-    var standing = Standing.absent
+    var state = MachineState.absent
     let clock: MachineClock
     let disk: NodeDisk
-    private let places: Places
+    private let slots: PartitionSlots
     private let appendBytes: Int?
-    /// Counts processes and crashes: what was under way for an earlier one is void.
-    private(set) var life: UInt64 = 0
+    /// A counter that increases with each start and crash. Events for an earlier value are ignored.
+    private(set) var processEpoch: UInt64 = 0
     private(set) var process: NodeProcess?
-    /// By place: how far its rows were when the simulation last looked.
+    /// The applied index of each partition slot when the simulation last checked it.
     var applied: [LogIndex]
-    /// When its next turn is; events for another moment are void.
-    var nextTurn: UInt64?
-    /// When it next looks after the other nodes, likewise.
-    var nextWatch: UInt64?
-    /// Its last turn takes until then.
+    /// The time of the next scheduler iteration. Events for any other time are ignored.
+    var nextIteration: UInt64?
+    /// The time of the next liveness check. Events for any other time are ignored.
+    var nextLivenessCheck: UInt64?
+    /// The time at which the last scheduler iteration ends.
     var busyUntil: UInt64 = 0
-    /// Stopped by somebody, with all that is in it, until then.
+    /// The time until which the whole process is suspended.
     var pausedUntil: UInt64 = 0
-    /// Its disk does nothing until then.
+    /// The time until which the disk completes no operations.
     var diskHangsUntil: UInt64 = 0
     var diskHangsSince: UInt64 = 0
     var diskIsSlow = false
-    /// Its host does nothing until then, whatever its other threads do.
-    var hostHangsUntil: UInt64 = 0
-    var hostHangsSince: UInt64 = 0
-    /// What this process was told of the other nodes' clock floors.
-    var heardFloors: [NodeID: HybridTimestamp] = [:]
-    /// Nothing from other nodes arrives until then.
-    var mailHeldUntil: UInt64 = 0
-    /// Until then it may not hear all that others record.
-    var troubledUntil: UInt64 = 0
+    /// The time until which the Raft scheduler is blocked, independently of the other threads.
+    var schedulerHangsUntil: UInt64 = 0
+    var schedulerHangsSince: UInt64 = 0
+    /// The clock floors that this process has received from other nodes.
+    var receivedFloors: [NodeID: HybridTimestamp] = [:]
+    /// The time until which messages from other nodes are held back.
+    var messagesHeldUntil: UInt64 = 0
+    /// The time until which the node may miss entries that other nodes commit.
+    var impairedUntil: UInt64 = 0
 
     init(
         _ id: NodeID,
-        _ places: Places,
+        _ slots: PartitionSlots,
         _ clock: MachineClock,
-        _ witness: RecordWitness,
+        _ observer: LogEntryObserver,
         appendBytes: Int?
     ) {
         self.id = id
         self.appendBytes = appendBytes
-        self.places = places
+        self.slots = slots
         self.clock = clock
-        disk = NodeDisk(places, witness)
-        applied = Array(repeating: .zero, count: places.count)
+        disk = NodeDisk(slots, observer)
+        applied = Array(repeating: .zero, count: slots.count)
     }
 
     var isUp: Bool { process != nil }
 
-    /// Starts a process on what the disk holds.
+    /// Starts a process from the contents of the disk.
     func start(
         _ cluster: ClusterRing,
-        _ secrets: Chance,
+        _ secrets: RandomStreams,
         peers: [NodeID],
         awaySeconds: UInt64
     ) throws {
-        life += 1
-        heardFloors = [:]
-        var settings = NodeSettings(serverName: "sim.example", partitions: places.map.count)
+        processEpoch += 1
+        receivedFloors = [:]
+        var settings = NodeSettings(serverName: "sim.example", partitions: slots.map.count)
         settings.node = id
         settings.peers = peers
-        settings.host.awayTicks = awaySeconds * 10
-        // A minute has few messages between partitions: what is forgotten too early has to show in it.
-        settings.host.acknowledgedTogether = 4
+        settings.scheduler.downTicks = awaySeconds * 10
+        // A simulated minute has few messages between partitions. Small batches expose messages
+        // that are discarded too early.
+        settings.scheduler.acknowledgementBatchSize = 4
         settings.appendBytes = appendBytes ?? settings.appendBytes
         let process = try NodeProcess(on: self, cluster, settings, secrets)
-        for place in 0..<places.count {
-            applied[place] = process.node.applied(places.partitions[place])
+        for slot in 0..<slots.count {
+            applied[slot] = process.node.applied(slots.partitions[slot])
         }
         self.process = process
     }
 
-    /// The process is gone, and with it what it held.
+    /// Ends the process and discards its memory.
     func end() {
         process?.end()
         process = nil
     }
 
-    /// The power fails. Of what the disk was given and has not confirmed, some may be there.
+    /// Simulates a power failure that preserves only the first `kept` unsynced writes.
     func crash(keeping kept: Int) throws {
-        life += 1
+        processEpoch += 1
         end()
-        nextTurn = nil
-        nextWatch = nil
+        nextIteration = nil
+        nextLivenessCheck = nil
         busyUntil = 0
         pausedUntil = 0
-        hostHangsUntil = 0
+        schedulerHangsUntil = 0
         try disk.crash(keeping: kept)
     }
 }
 
-/// What the closures of a node leave for the simulation, which looks after each step.
+/// The output of a node's callbacks, which the simulation collects after each step.
 struct NodeOutput: Sendable {
     struct Outcome: Sendable {
         var client: Int
@@ -125,25 +127,25 @@ struct NodeOutput: Sendable {
         var outcome: CommandOutcome
     }
 
-    /// What a long poll was answered.
+    /// The response to a long poll.
     struct Sync: Sendable {
         var client: Int
         var poll: UInt64
         var result: Result<[UInt8], MatrixError>
     }
 
-    /// What became of a read that only wanted to be up to date.
+    /// The result of a read barrier.
     struct Read: Sendable {
         var partition: PartitionID
-        /// Committed when it began.
+        /// The commit index when the read began.
         var known: LogIndex
         var isConfirmed: Bool
     }
 
-    /// Something for a thread of the reading pool to do after a while.
+    /// A delayed job for the read thread pool.
     struct Timer: Sendable {
         var milliseconds: UInt64
-        var job: NodeReading.Job
+        var job: SimulatedReadPath.Job
     }
 
     var messages: [(to: NodeID, message: PeerMessage)] = []
@@ -151,22 +153,22 @@ struct NodeOutput: Sendable {
     var outcomes: [Outcome] = []
     var syncs: [Sync] = []
     var reads: [Read] = []
-    var told: [DeviceAnswer] = []
-    /// For the reading pool, as soon as it can.
-    var jobs: [NodeReading.Job] = []
+    var deviceResponses: [DeviceResponse] = []
+    /// The jobs for the read thread pool to run as soon as possible.
+    var jobs: [SimulatedReadPath.Job] = []
     var timers: [Timer] = []
-    /// Whether and how it came to serve all partitions.
+    /// The result of startup, set when the node begins to serve all partitions or fails to.
     var serving: Result<Void, any Error>?
-    /// What would have ended the process.
+    /// An error that would have terminated a real process.
     var failure: (any Error)?
 }
 
-/// A production node that takes its steps when the simulation says so.
+/// A production node that the simulation drives step by step.
 final class NodeProcess {
     let node: Node<SimulatedStore>
     let stepped: SteppedNode<SimulatedStore>
     /// Nil until the node serves.
-    private(set) var reading: NodeReading?
+    private(set) var readPath: SimulatedReadPath?
     private let feed: ChangeFeed
     private let output: Shared<NodeOutput>
     private var scrubbed = LogScrub()
@@ -175,7 +177,7 @@ final class NodeProcess {
         on machine: SimulatedNode,
         _ cluster: ClusterRing,
         _ settings: NodeSettings,
-        _ secrets: Chance
+        _ secrets: RandomStreams
     ) throws {
         let output = Shared(NodeOutput())
         self.output = output
@@ -194,7 +196,7 @@ final class NodeProcess {
                 }
             },
             time: machine.clock.time,
-            writeMark: { _ in preconditionFailure("a founded node writes its mark in steps") },
+            writeWatermark: { _ in preconditionFailure("a founded node writes its mark in steps") },
             send: { messages in output.change { $0.messages += messages } },
             publish: { changes in
                 for one in changes {
@@ -202,34 +204,34 @@ final class NodeProcess {
                     output.change { $0.applied.append((one.partition, one.applied)) }
                 }
             },
-            heard: { feed.hear($0, now: wall()) },
+            onTyping: { feed.receive($0, now: wall()) },
             failed: { error in output.change { $0.failure = error } }
         )
         self.node = node
         let disk = machine.disk
         stepped = try SteppedNode(
             node,
-            mark: disk.mark,
+            watermark: disk.watermark,
             willBegin: { try disk.begin($0) },
             serving: { result in output.change { $0.serving = result } }
         )
     }
 
-    /// The node serves all partitions: people may read here from now on.
-    func beginReading(_ contact: ContactLimits) {
-        reading = NodeReading(node, feed, contact, output)
+    /// Enables reads once the node serves all partitions.
+    func startReadPath(_ contact: TokenFreshnessLimits) {
+        readPath = SimulatedReadPath(node, feed, contact, output)
     }
 
-    /// What a node does all the time, and slowly.
+    /// Runs one step of the scrub, which a real node runs continuously in the background.
     func scrub() throws {
-        guard reading != nil else { return }
-        _ = try node.scrub(&scrubbed, records: 1_000)
+        guard readPath != nil else { return }
+        _ = try node.scrub(&scrubbed, entryCount: 1_000)
     }
 
     fileprivate func end() {
         stepped.abandon()
-        reading?.end()
-        // What is left to be done holds who would do it.
+        readPath?.end()
+        // Pending jobs retain the objects that would run them.
         _ = takeOutput()
     }
 
@@ -267,7 +269,8 @@ final class NodeProcess {
     }
 }
 
-/// What closures of a node and the simulation both touch. There is one thread: nobody ever waits.
+/// A mutable value shared between a node's callbacks and the simulation. The lock is never
+/// contended, because there is only one thread.
 final class Shared<Value: Sendable>: Sendable {
     private let value: Mutex<Value>
 

@@ -2,29 +2,30 @@ import KeyValue
 import Primitives
 import Synchronization
 
-/// A database of a simulated node: the twin in memory, watched as it is written.
+/// A database of a simulated node: an in-memory store that maintains row digests as it is written.
 final class SimulatedStore: KeyValueStore, Sendable {
-    let twin: MemoryKeyValueStore
-    /// Of the rows folded from logs; of nothing in the log's own database.
+    let memory: MemoryKeyValueStore
+    /// The digests of the state store. They stay empty for the log database.
     private let digests = Mutex(RowDigests())
-    private let isOfRows: Bool
+    private let isStateStore: Bool
 
-    init(families: [ColumnFamily], isOfRows: Bool) {
-        self.isOfRows = isOfRows
-        twin = MemoryKeyValueStore(
+    init(families: [ColumnFamily], isStateStore: Bool) {
+        self.isStateStore = isStateStore
+        memory = MemoryKeyValueStore(
             families: families,
-            durability: isOfRows ? .noWAL() : .synced
+            durability: isStateStore ? .noWAL() : .synced
         )
     }
 
-    /// Stands for all rows of a partition as they are.
+    /// Returns the digest of a partition's current rows.
     func digest(of partition: PartitionID) -> UInt64 {
         digests.withLock { $0[partition] }
     }
 
     var currentDigests: RowDigests { digests.withLock { $0 } }
 
-    /// The store begins anew with other rows: those of the last flush among these.
+    /// Resets the digests after a rollback or a disk loss, to the values that `found` had at its
+    /// last flush.
     func restart(with found: RowDigests) {
         digests.withLock { digests in
             digests = found
@@ -32,36 +33,36 @@ final class SimulatedStore: KeyValueStore, Sendable {
         }
     }
 
-    /// The power fails.
+    /// Simulates a power failure.
     func crash(_ crash: MemoryKeyValueStore.Crash = .init()) {
         digests.withLock { $0.crash() }
-        twin.crash(crash)
+        memory.crash(crash)
     }
 
     // MARK: KeyValueStore
 
-    func view() -> MemoryView { twin.view() }
+    func view() -> MemoryView { memory.view() }
 
     func write(_ batch: WriteBatch, sync: Bool) throws(StoreError) {
-        if isOfRows {
+        if isStateStore {
             try digests.withLock { digests throws(StoreError) in
-                try digests.write(batch, over: twin)
+                try digests.write(batch, over: memory)
             }
         }
-        try twin.write(batch, sync: sync)
+        try memory.write(batch, sync: sync)
     }
 
     func flush(wait: Bool) throws(StoreError) {
-        try twin.flush(wait: wait)
+        try memory.flush(wait: wait)
         digests.withLock { $0.flush() }
     }
 
     func get(_ key: [UInt8], in family: ColumnFamily) throws(StoreError) -> [UInt8]? {
-        try twin.get(key, in: family)
+        try memory.get(key, in: family)
     }
 
     func multiGet(_ keys: [[UInt8]], in family: ColumnFamily) throws(StoreError) -> [[UInt8]?] {
-        try twin.multiGet(keys, in: family)
+        try memory.multiGet(keys, in: family)
     }
 
     func scan(
@@ -71,7 +72,7 @@ final class SimulatedStore: KeyValueStore, Sendable {
         reverse: Bool,
         _ body: (UnsafeRawBufferPointer, UnsafeRawBufferPointer) -> Bool
     ) throws(StoreError) {
-        try twin.scan(from: lower, to: upper, in: family, reverse: reverse, body)
+        try memory.scan(from: lower, to: upper, in: family, reverse: reverse, body)
     }
 
     func compactRange(
@@ -80,23 +81,23 @@ final class SimulatedStore: KeyValueStore, Sendable {
         in family: ColumnFamily,
         bottommost: Bool
     ) throws(StoreError) {
-        try twin.compactRange(from: lower, to: upper, in: family, bottommost: bottommost)
+        try memory.compactRange(from: lower, to: upper, in: family, bottommost: bottommost)
     }
 
-    func checkpoint(to path: String) throws(StoreError) { try twin.checkpoint(to: path) }
+    func checkpoint(to path: String) throws(StoreError) { try memory.checkpoint(to: path) }
 
     func writeTable(
         at path: String,
         in family: ColumnFamily,
         next: () throws(StoreError) -> (key: [UInt8], value: [UInt8])?
     ) throws(StoreError) {
-        try twin.writeTable(at: path, in: family, next: next)
+        try memory.writeTable(at: path, in: family, next: next)
     }
 
     func ingest(_ files: [String], in family: ColumnFamily) throws(StoreError) {
-        try twin.ingest(files, in: family)
+        try memory.ingest(files, in: family)
     }
 
-    func verifyChecksums() throws(StoreError) { try twin.verifyChecksums() }
-    func close() throws(StoreError) { try twin.close() }
+    func verifyChecksums() throws(StoreError) { try memory.verifyChecksums() }
+    func close() throws(StoreError) { try memory.close() }
 }

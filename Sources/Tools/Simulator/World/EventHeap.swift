@@ -1,23 +1,23 @@
-/// What is still to happen, in the order of its time. Of two events at one time, the one that was
-/// added first comes first: nothing but the seed decides.
+/// A binary min-heap of future events, ordered by time. Ties are broken by insertion order, so that
+/// only the seed determines a run.
 struct EventHeap<Event> {
-    private struct Place {
+    private struct HeapKey {
         let time: UInt64
         let sequence: UInt64
         let slot: Int
 
-        func precedes(_ other: Place) -> Bool {
+        func precedes(_ other: HeapKey) -> Bool {
             (time, sequence) < (other.time, other.sequence)
         }
     }
 
-    /// Only places move; events stay where they were put.
-    private var places: [Place] = []
+    /// The heap itself. Only these keys move, and the events stay in their slots.
+    private var keys: [HeapKey] = []
     private var slots: [Event?] = []
     private var free: [Int] = []
     private var sequence: UInt64 = 0
 
-    var count: Int { places.count }
+    var count: Int { keys.count }
 
     mutating func add(_ event: Event, at time: UInt64) {
         let slot: Int
@@ -29,15 +29,15 @@ struct EventHeap<Event> {
             slots.append(event)
         }
         sequence += 1
-        places.append(Place(time: time, sequence: sequence, slot: slot))
-        rise(from: places.count - 1)
+        keys.append(HeapKey(time: time, sequence: sequence, slot: slot))
+        siftUp(from: keys.count - 1)
     }
 
     mutating func next() -> (time: UInt64, event: Event)? {
-        guard let first = places.first, let last = places.popLast() else { return nil }
-        if !places.isEmpty {
-            places[0] = last
-            sink()
+        guard let first = keys.first, let last = keys.popLast() else { return nil }
+        if !keys.isEmpty {
+            keys[0] = last
+            siftDown()
         }
         free.append(first.slot)
         guard let event = slots[first.slot].take() else {
@@ -46,29 +46,29 @@ struct EventHeap<Event> {
         return (first.time, event)
     }
 
-    private mutating func rise(from start: Int) {
+    private mutating func siftUp(from start: Int) {
         var child = start
-        let moved = places[start]
+        let moved = keys[start]
         while child > 0 {
             let parent = (child - 1) / 2
-            guard moved.precedes(places[parent]) else { break }
-            places[child] = places[parent]
+            guard moved.precedes(keys[parent]) else { break }
+            keys[child] = keys[parent]
             child = parent
         }
-        places[child] = moved
+        keys[child] = moved
     }
 
-    private mutating func sink() {
+    private mutating func siftDown() {
         var parent = 0
-        let moved = places[0]
+        let moved = keys[0]
         while true {
             var child = parent * 2 + 1
-            guard child < places.count else { break }
-            if child + 1 < places.count, places[child + 1].precedes(places[child]) { child += 1 }
-            guard places[child].precedes(moved) else { break }
-            places[parent] = places[child]
+            guard child < keys.count else { break }
+            if child + 1 < keys.count, keys[child + 1].precedes(keys[child]) { child += 1 }
+            guard keys[child].precedes(moved) else { break }
+            keys[parent] = keys[child]
             parent = child
         }
-        places[parent] = moved
+        keys[parent] = moved
     }
 }

@@ -1,13 +1,13 @@
-/// A promise that was broken: what a run is for.
+/// A violated invariant, which is what a simulation run searches for.
 package struct Violation: Error, CustomStringConvertible {
-    /// Which promise, in a few words: the same for each way to break it.
-    package let promise: String
-    package let story: String
+    /// A short name of the invariant. It is the same however the invariant is violated.
+    package let invariant: String
+    package let details: String
 
-    init(_ promise: String, _ story: String) {
-        self.promise = promise
-        self.story = story
+    init(_ invariant: String, _ details: String) {
+        self.invariant = invariant
+        self.details = details
     }
 
-    package var description: String { "\(promise): \(story)" }
+    package var description: String { "\(invariant): \(details)" }
 }

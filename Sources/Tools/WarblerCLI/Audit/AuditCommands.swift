@@ -4,6 +4,7 @@ import ArgumentParser
 import AuditLog
 import AuditTrail
 
+/// The `warbler audit` command group.
 struct AuditCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "audit",
@@ -20,8 +21,8 @@ struct AuditCommands: ParsableCommand {
     )
 }
 
-/// Where lines are read.
-struct RecordOptions: ParsableArguments {
+/// The options that select the source of audit entries: a server or an export.
+struct AuditSourceOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "Read from a directory created by `warbler audit export` instead of from a server.",
@@ -34,10 +35,10 @@ struct RecordOptions: ParsableArguments {
     func call<Request>(
         _ key: CommandKey<Request, AdminValue>,
         _ request: Request,
-        offline: (ExportFolder) throws -> AdminValue
+        offline: (AuditExportDirectory) throws -> AdminValue
     ) throws -> AdminValue {
         guard let export else { return try node.call(key, request) }
-        return try withRecordFiles { try offline(try ExportFolder(export)) }
+        return try withAuditFiles { try offline(try AuditExportDirectory(export)) }
     }
 }
 
@@ -88,7 +89,7 @@ struct AuditList: ParsableCommand {
         )
     ) var before: Int64?
     @Option(help: "The maximum number of entries to show, from 1 to 10000.") var count: Int64 = 50
-    @OptionGroup var record: RecordOptions
+    @OptionGroup var record: AuditSourceOptions
 
     func run() throws {
         let request = AuditListRequest(
@@ -99,21 +100,21 @@ struct AuditList: ParsableCommand {
             before: before,
             count: count
         )
-        let answer = try record.call(\.auditList, request) {
-            try LineSearch(request).run(in: $0.checkpoint.size, read: $0.lines)
+        let response = try record.call(\.auditList, request) {
+            try AuditQuery(request).run(in: $0.checkpoint.size, read: $0.auditEntries)
         }
-        guard !record.node.json else { return record.node.show(answer) }
-        record.node.show(.array((answer["entries"]?.array ?? []).map(Self.row)))
-        if let line = answer["next_before"]?.integer {
-            Terminal.note("To search older entries, add --before \(line)\n")
+        guard !record.node.json else { return record.node.show(response) }
+        record.node.show(.array((response["entries"]?.array ?? []).map(Self.row)))
+        if let entry = response["next_before"]?.integer {
+            Terminal.note("To search older entries, add --before \(entry)\n")
         }
     }
 
-    private static func row(_ line: AdminValue) -> AdminValue {
+    private static func row(_ entry: AdminValue) -> AdminValue {
         let columns = ["number", "time", "action", "outcome", "actor", "address", "subject"]
-        let rest = (line.object ?? []).filter { !columns.contains($0.name) && $0.name != "node" }
+        let rest = (entry.object ?? []).filter { !columns.contains($0.name) && $0.name != "node" }
         return .object(
-            columns.map { .init($0, line[$0] ?? .null) }
+            columns.map { .init($0, entry[$0] ?? .null) }
                 + [.init("details", .string(Report.oneLine(.object(rest))))]
         )
     }
@@ -126,13 +127,13 @@ struct AuditShow: ParsableCommand {
     )
 
     @Argument(help: "The entry number, as shown by `warbler audit list`.") var number: Int64
-    @OptionGroup var record: RecordOptions
+    @OptionGroup var record: AuditSourceOptions
 
     func run() throws {
-        let answer = try record.call(\.auditShow, .init(entry: number)) {
-            try LineSearch.line(number, in: $0.checkpoint.size, read: $0.lines)
+        let response = try record.call(\.auditShow, .init(entry: number)) {
+            try AuditQuery.entry(number, in: $0.checkpoint.size, read: $0.auditEntries)
         }
-        record.node.show(answer)
+        record.node.show(response)
     }
 }
 
@@ -149,21 +150,23 @@ struct AuditStatus: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call(\.auditStatus)
-        node.show(answer)
-        if answer["syslog"]?["error"]?.string != nil { throw Outcome.damaged }
+        let response = try node.call(\.auditStatus)
+        node.show(response)
+        if response["syslog"]?["error"]?.string != nil { throw Outcome.checkFailed }
     }
 }
 
-/// Says what went wrong with an export or a witness.
-func withRecordFiles<Value>(_ body: () throws -> Value) throws -> Value {
-    do { return try body() } catch let said as ExitCode { throw said } catch {
+/// Runs `body`, prints any error from an export or a witness, and converts the error to an exit
+/// status.
+func withAuditFiles<Value>(_ body: () throws -> Value) throws -> Value {
+    do { return try body() } catch let exitCode as ExitCode { throw exitCode } catch {
         guard let failure = error as? AdminFailure else {
             throw Outcome.fail("\(error)", Outcome.refused)
         }
         throw Outcome.fail(
             "\(failure.message) [\(failure.code)]",
-            failure == .bent(failure.message) ? Outcome.damaged : Outcome.refused
+            failure == .inconsistentAuditLog(failure.message)
+                ? Outcome.checkFailed : Outcome.refused
         )
     }
 }

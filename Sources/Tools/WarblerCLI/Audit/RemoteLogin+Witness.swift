@@ -3,30 +3,31 @@ import AdminProtocol
 import AuditTrail
 
 extension RemoteLogin {
-    var witness: Witness { Witness(in: folder + "/witness") }
+    var witness: Witness { Witness(in: directory + "/witness") }
 
-    /// Holds the server's record against what was seen of it here. Whatever comes of that, the command goes on: it may
-    /// be the one that finds out more.
-    func bearWitness() {
+    /// Compares the server's audit log with the local witness and prints any problem. The command
+    /// continues regardless, because it may be needed to investigate the problem.
+    func updateWitness() {
         do {
             try witness.follow { index, isFirst in
                 let arguments = AuditPageRequest(from: Int64(index), sign: isFirst)
                 let request = AdminRequest(\.auditWitness, arguments)
-                return try RecordPage(try server.call(request, token: token) { _ in })
+                return try AuditPage(try server.call(request, token: token) { _ in })
             }
         } catch let failure as AdminFailure {
-            Terminal.complain(
+            Terminal.printError(
                 """
-                WARNING: \(failure.message) The witness directory is \(witness.folder). For \
+                WARNING: \(failure.message) The witness directory is \(witness.directory). For \
                 details, run `warbler explain \(failure.code)`.
                 """
             )
         } catch let problem as RemoteServer.Problem {
-            // A server with something to hide would refuse just this.
-            Terminal.complain("Cannot check the server's audit log against the local witness:")
+            // Report the failure, because a server that hides tampering would refuse exactly this
+            // request.
+            Terminal.printError("Cannot check the server's audit log against the local witness:")
             _ = server.outcome(of: problem)
         } catch {
-            Terminal.complain(
+            Terminal.printError(
                 "Cannot check the server's audit log against the local witness: \(error)"
             )
         }

@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 
+/// The `warbler approval` command group.
 struct ApprovalCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "approval",
@@ -30,8 +31,8 @@ struct ApprovalList: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call(\.approvalList)
-        node.show(node.json ? answer : answer["approvals"] ?? answer)
+        let response = try node.call(\.approvalList)
+        node.show(node.json ? response : response["approvals"] ?? response)
     }
 }
 

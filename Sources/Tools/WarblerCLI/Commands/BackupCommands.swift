@@ -4,6 +4,7 @@ import ArgumentParser
 import Backups
 import Primitives
 
+/// The `warbler backup` command group.
 struct BackupCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "backup",
@@ -63,18 +64,21 @@ struct BackupStart: ParsableCommand {
             target: remote == nil ? fullPath(target) : target,
             access: section ?? ""
         )
-        // Where backups lie already, a new key would be the wrong one.
+        // Check the target first. If it already contains a backup, a new recovery key would not
+        // match.
         if try recovery.read() == nil { _ = try node.call(\.backupStart, request) }
         let recipient: RecoveryRecipient
-        do { recipient = try recovery.readOrMake(for: node).key.recipient } catch let code
+        do { recipient = try recovery.readOrCreate(for: node).key.recipient } catch let code
             as ExitCode
         {
             throw code
         } catch { throw Outcome.fail("\(error)", Outcome.refused) }
         request.recipient = hexadecimal(recipient.bytes)
-        let answer = try node.call(\.backupStart, request)
-        if let place = answer["target"]?.string { try recovery.note(place, section: section) }
-        node.show(answer)
+        let response = try node.call(\.backupStart, request)
+        if let location = response["target"]?.string {
+            try recovery.recordTarget(location, section: section)
+        }
+        node.show(response)
     }
 }
 
@@ -102,13 +106,13 @@ struct BackupStatus: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call(\.backupStatus)
-        node.show(answer)
-        guard answer["healthy"]?.bool != true else { return }
-        if answer["targets"]?.array?.isEmpty == true {
+        let response = try node.call(\.backupStatus)
+        node.show(response)
+        guard response["healthy"]?.bool != true else { return }
+        if response["targets"]?.array?.isEmpty == true {
             Terminal.note("No backup is configured. Run `warbler backup start TARGET`.\n")
         }
-        throw Outcome.damaged
+        throw Outcome.checkFailed
     }
 }
 
@@ -139,17 +143,17 @@ struct BackupVerify: ParsableCommand {
     @Flag(help: "Print the result as JSON.") var json = false
 
     func run() throws {
-        let key = try recovery.readKnown()
-        guard let place = target ?? key.targets.first else {
+        let key = try recovery.readExisting()
+        guard let location = target ?? key.targets.first else {
             throw Outcome.fail(
                 "The recovery file lists no backup target. Specify the target as an "
                     + "argument.",
                 Outcome.usage
             )
         }
-        try checkBackup(at: place, json: json) {
-            var reader = try BackupReader(key.open(place), with: key.opener)
-            return try readThrough(&reader)
+        try checkBackup(at: location, json: json) {
+            var reader = try BackupReader(key.open(location), with: key.credentials)
+            return try verifyContents(&reader)
         }
     }
 }
@@ -166,7 +170,7 @@ struct BackupStop: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let place = RecoveryFile.remote(of: target) == nil ? fullPath(target) : target
-        node.show(try node.call(\.backupStop, .init(target: place)))
+        let location = RecoveryFile.remote(of: target) == nil ? fullPath(target) : target
+        node.show(try node.call(\.backupStop, .init(target: location)))
     }
 }

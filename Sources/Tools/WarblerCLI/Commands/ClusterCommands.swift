@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 
+/// The `warbler cluster` command group.
 struct ClusterCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "cluster",
@@ -17,14 +18,14 @@ struct ClusterCommands: ParsableCommand {
             A stopped node remains a member of the cluster until you run `warbler cluster remove`.
             """,
         subcommands: [
-            ClusterStatus.self, ClusterAdd.self, ClusterDrain.self, ClusterUndrain.self,
+            ClusterStatusCommand.self, ClusterAdd.self, ClusterDrain.self, ClusterUndrain.self,
             ClusterTransfer.self, ClusterRemove.self, ClusterCanStop.self, ClusterAddress.self,
             ClusterRecover.self, ClusterTokens.self,
         ]
     )
 }
 
-struct ClusterStatus: ParsableCommand {
+struct ClusterStatusCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",
         abstract: "Show the quorum and the state of each node.",
@@ -74,14 +75,14 @@ struct ClusterAdd: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call(\.clusterAdd, .init(name: name, address: address))
-        guard !node.json else { return node.show(answer) }
-        let expiry = Report.time(milliseconds: answer.expiresAt)
+        let response = try node.call(\.clusterAdd, .init(name: name, address: address))
+        guard !node.json else { return node.show(response) }
+        let expiry = Report.time(milliseconds: response.expiresAt)
         Terminal.show(
             """
             Run this command on the new machine, in a checkout of the same Warbler version:
 
-                Deploy/run --join \(answer.token)
+                Deploy/run --join \(response.token)
 
             The join token can be used once and expires at \(expiry).
             Keep it secret: it gives access to all data in the cluster.
@@ -257,10 +258,10 @@ struct ClusterRecover: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call(\.clusterRecover, .init(confirm: yes))
-        guard yes else { return node.show(answer) }
+        let response = try node.call(\.clusterRecover, .init(confirm: yes))
+        guard yes else { return node.show(response) }
         try node.awaitStart()
-        node.show(answer)
+        node.show(response)
     }
 }
 
@@ -289,8 +290,8 @@ struct ClusterTokenList: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call(\.clusterTokenList)
-        node.show(node.json ? answer : answer["tokens"] ?? answer)
+        let response = try node.call(\.clusterTokenList)
+        node.show(node.json ? response : response["tokens"] ?? response)
     }
 }
 

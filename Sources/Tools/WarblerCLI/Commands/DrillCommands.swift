@@ -7,6 +7,7 @@ import KeyFiles
 import Primitives
 import Platform
 
+/// The `warbler backup drill` command.
 struct BackupDrillCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "drill",
@@ -55,24 +56,25 @@ struct BackupDrillCommand: ParsableCommand {
 
     @OptionGroup var node: NodeOptions
 
-    private var place: String? {
+    private var location: String? {
         target.map { RecoveryFile.remote(of: $0) == nil ? fullPath($0) : $0 }
     }
 
     func run() throws {
         guard let recoveryFile else {
-            return node.show(try node.call(\.backupDrill, .init(target: place)))
+            return node.show(try node.call(\.backupDrill, .init(target: location)))
         }
-        // What is wrong on this machine says nothing about the backup.
+        // Validate the local setup first, so that a problem on this machine is not recorded as a
+        // failure of the backup.
         var key = RecoveryOption()
         key.path = recoveryFile
-        _ = try key.readKnown()
+        _ = try key.readExisting()
         let server: DrillServer
         do { server = try DrillServer(in: parent) } catch {
             throw Outcome.fail(Self.message(error), Outcome.refused)
         }
         defer { server.remove() }
-        var result = DrillResultRequest(target: place, beganAt: Int64(WallTime.now.milliseconds))
+        var result = DrillResultRequest(target: location, beganAt: Int64(WallTime.now.milliseconds))
         do {
             node.show(try drill(on: server, with: recoveryFile, into: &result))
         } catch {
@@ -82,18 +84,20 @@ struct BackupDrillCommand: ParsableCommand {
                     Outcome.interrupted
                 )
             }
-            let trouble = Self.message(error)
-            // The alarm is for everybody.
-            result.error = trouble
+            let reason = Self.message(error)
+            // Record the failure in the cluster, so that all administrators see it in the backup
+            // status.
+            result.error = reason
             _ = try? node.call(\.backupNoteDrill, result)
-            throw Outcome.fail("The restore drill failed: \(trouble)", Outcome.damaged)
+            throw Outcome.fail("The restore drill failed: \(reason)", Outcome.checkFailed)
         }
-        // What was tried is worth knowing even where the server does not run.
+        // The result has already been printed, so it is available even if the server is not
+        // running.
         _ = try node.call(\.backupNoteDrill, result)
     }
 
     private static func message(_ error: any Error) -> String {
-        (error as? DrillServer.Trouble)?.message ?? "\(error)"
+        (error as? DrillServer.DrillError)?.message ?? "\(error)"
     }
 
     private func drill(
@@ -103,20 +107,20 @@ struct BackupDrillCommand: ParsableCommand {
     ) throws -> AdminValue {
         let began = WallTime.now
         Terminal.note("Restoring the backup into a temporary directory in \(parent)\n")
-        let restored = try server.restore(with: recoveryFile, from: place)
+        let restored = try server.restore(with: recoveryFile, from: location)
         Terminal.note("Starting a temporary server from the restored data\n")
-        let opened = try server.ask(\.messagesSample).messagesDecrypted
+        let decrypted = try server.startAndCall(\.messagesSample).messagesDecrypted
         let taken = WallTime.now.milliseconds(since: began)
         result.source = restored["source"]?.string
         result.durationMs = Int64(taken)
         result.timestamp = restored["timestamp"]?.integer
         result.entries = restored["entries"]?.integer
-        result.messagesDecrypted = opened
+        result.messagesDecrypted = decrypted
         return [
             "server_name": restored["server_name"] ?? .null, "target": restored["source"] ?? .null,
             "restored_until": restored["timestamp"] ?? .null,
             "duration_seconds": .integer(Int64((taken + 999) / 1_000)),
-            "entries": restored["entries"] ?? 0, "messages_decrypted": .integer(opened),
+            "entries": restored["entries"] ?? 0, "messages_decrypted": .integer(decrypted),
         ]
     }
 }
@@ -154,11 +158,11 @@ struct BackupReport: ParsableCommand {
 
     func run() throws {
         guard let check else {
-            let answer = try node.call(\.backupReport, .init(target: target))
-            guard !node.json else { return node.show(answer) }
-            return Terminal.show(String(answer.report.dropLast()))
+            let response = try node.call(\.backupReport, .init(target: target))
+            guard !node.json else { return node.show(response) }
+            return Terminal.show(String(response.report.dropLast()))
         }
-        guard let signer = try recovery.readKnown().signer else {
+        guard let signer = try recovery.readExisting().signer else {
             throw Outcome.fail(
                 "The recovery file \(recovery.path) has no `signer` line, so the signature "
                     + "cannot be verified. Use the complete recovery file.",
@@ -172,11 +176,11 @@ struct BackupReport: ParsableCommand {
         guard let bytes else {
             throw Outcome.fail("The report file \(check) does not exist.", Outcome.refused)
         }
-        guard SignedPage.isGenuine(String(decoding: bytes, as: UTF8.self), of: signer) else {
+        guard SignedReport.isGenuine(String(decoding: bytes, as: UTF8.self), of: signer) else {
             throw Outcome.fail(
                 "The signature of \(check) is invalid. The report was modified, or it "
                     + "was signed by another server.",
-                Outcome.damaged
+                Outcome.checkFailed
             )
         }
         Terminal.show(

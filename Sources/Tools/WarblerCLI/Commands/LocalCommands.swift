@@ -5,6 +5,7 @@ import Configuration
 import Glibc
 import Observability
 
+/// The `warbler explain` command.
 struct ExplainCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "explain",
@@ -101,27 +102,28 @@ struct ConfigCheck: ParsableCommand {
 
     func run() throws {
         let configuration = try load(file, node)
-        let note = configuration.oauthObstacle
-        let directory = configuration.ldap.addresses.isEmpty ? nil : try tryDirectory()
+        let note = configuration.oauthDisabledReason
+        let ldapResult = configuration.ldap.addresses.isEmpty ? nil : try testLDAP()
         if node.json {
-            let answers = directory.map { ",\"ldap\":\($0 == Self.directoryAnswers)" } ?? ""
-            Terminal.show("{\"ok\":true,\"oauth\":\(note == nil)\(answers)}")
+            let ldapField = ldapResult.map { ",\"ldap\":\($0 == Self.ldapTestPassed)" } ?? ""
+            Terminal.show("{\"ok\":true,\"oauth\":\(note == nil)\(ldapField)}")
         } else {
             let first = "The configuration is valid. Server name: \(configuration.server.name)"
-            let lines = [first, note, configuration.mfaWarning, directory]
+            let lines = [first, note, configuration.mfaWarning, ldapResult]
             Terminal.show(lines.compactMap { $0 }.joined(separator: "\n"))
         }
     }
 
-    private static let directoryAnswers = "The LDAP connection test passed."
+    private static let ldapTestPassed = "The LDAP connection test passed."
 
-    /// What is right may still not work: the daemon's program asks the directory as the node will.
-    private func tryDirectory() throws -> String {
+    /// Tests the LDAP connection, because a valid configuration may still not work. `warblerd` runs
+    /// the test, so that it connects exactly as the node will.
+    private func testLDAP() throws -> String {
         guard let file = file ?? node.configurationFile else { return "" }
         do throws(AdminClient.Problem) {
             let request = AdminRequest(\.ldapCheck, NoArguments())
             _ = try OfflineNode(configurationFile: file).call(request) { _ in }
-            return Self.directoryAnswers
+            return Self.ldapTestPassed
         } catch .refused(let failure) {
             return
                 "The LDAP connection test failed, so LDAP users cannot log in: \(failure.message)"
@@ -207,7 +209,8 @@ struct ConfigSet: ParsableCommand {
     }
 }
 
-/// The file, or the defaults, with `KEY=VALUE` changes applied and checked.
+/// Loads a configuration file, or the defaults if `file` is nil, applies `KEY=VALUE` changes and
+/// validates the result.
 private func changed(_ file: String?, _ changes: [String]) throws -> Configuration {
     var overrides: [(key: String, value: String)] = []
     for change in changes {
@@ -225,7 +228,8 @@ private func changed(_ file: String?, _ changes: [String]) throws -> Configurati
     }
 }
 
-/// Writes beside the file and renames, so that a crash leaves one whole file or the other.
+/// Replaces a file atomically by writing a temporary file and renaming it, so that a crash leaves
+/// either the old or the new file complete.
 private func replaceFile(_ path: String, with text: String) -> Bool {
     let draft = path + ".draft"
     let before = path + ".before"
@@ -253,8 +257,8 @@ private func load(_ named: String?, _ node: NodeOptions) throws -> Configuration
         if node.json {
             let rows = error.errors.map { item -> AdminValue in
                 [
-                    "location": .string(item.place), "message": .string(item.message),
-                    "suggestion": item.nearest.map { .string($0) } ?? .null,
+                    "location": .string(item.location), "message": .string(item.message),
+                    "suggestion": item.suggestion.map { .string($0) } ?? .null,
                 ]
             }
             Terminal.show(AdminValue.object([.init("errors", .array(rows))]).json(indented: true))

@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 
+/// The `warbler media` command group.
 struct MediaCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "media",
@@ -26,8 +27,8 @@ struct MediaList: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call(\.mediaList, .init(name: user))
-        node.show(node.json ? answer : answer["files"] ?? answer)
+        let response = try node.call(\.mediaList, .init(name: user))
+        node.show(node.json ? response : response["files"] ?? response)
     }
 }
 

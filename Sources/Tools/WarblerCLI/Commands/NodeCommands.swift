@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 
+/// The `warbler keys` command group.
 struct KeysCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "keys",
@@ -146,9 +147,9 @@ struct LogVerify: ParsableCommand {
 
     func run() throws {
         let request = LogVerifyRequest(partition: partition.map(AdminValue.string))
-        let answer = try node.callOrRunOffline(\.logVerify, request)
-        node.show(answer)
-        if let damaged = answer["corrupt"]?.array, !damaged.isEmpty { throw Outcome.damaged }
+        let response = try node.callOrRunOffline(\.logVerify, request)
+        node.show(response)
+        if let corrupt = response["corrupt"]?.array, !corrupt.isEmpty { throw Outcome.checkFailed }
     }
 }
 
@@ -181,11 +182,11 @@ struct LogInspect: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.callOrRunOffline(
+        let response = try node.callOrRunOffline(
             \.logInspect,
             .init(partition: .string(partition), from: from, count: count)
         )
-        node.show(node.json ? answer : answer["entries"] ?? answer)
+        node.show(node.json ? response : response["entries"] ?? response)
     }
 }
 
@@ -227,13 +228,13 @@ struct LogAcceptLoss: ParsableCommand {
             node.show(try node.callOrRunOffline(\.logAcceptLoss, .init(lossIDs: lossIDs)))
             return
         }
-        let answer = try node.callOrRunOffline(\.logVerify, .init())
-        node.show(answer)
-        let damaged = answer["corrupt"]?.array ?? []
-        guard !damaged.isEmpty else {
+        let response = try node.callOrRunOffline(\.logVerify, .init())
+        node.show(response)
+        let corrupt = response["corrupt"]?.array ?? []
+        guard !corrupt.isEmpty else {
             throw Outcome.fail("The log is intact. Nothing was changed.", Outcome.refused)
         }
-        let named = damaged.compactMap { $0["loss_id"]?.string }.joined(separator: " ")
+        let named = corrupt.compactMap { $0["loss_id"]?.string }.joined(separator: " ")
         throw Outcome.fail(
             "Nothing was changed. If you have a backup, restore it with `Deploy/run --restore`. "
                 + "To discard these entries permanently instead, run:\n"
@@ -265,18 +266,18 @@ struct RebuildCommand: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.callOrRunOffline(\.rebuild, .init())
-        node.show(answer)
-        guard answer["equal"]?.bool != true else { return }
-        let first = answer["first_difference"]
+        let response = try node.callOrRunOffline(\.rebuild, .init())
+        node.show(response)
+        guard response["equal"]?.bool != true else { return }
+        let first = response["first_difference"]
         func text(_ name: String) -> String { first?[name]?.string ?? "unknown" }
-        Terminal.complain(
+        Terminal.printError(
             """
             The state store does not match the log. The first difference is in table \
             \(text("table")), partition \(text("partition")), key \(text("key")): \
             \(text("problem")). For the repair procedure, run `warbler rebuild --help`.
             """
         )
-        throw Outcome.damaged
+        throw Outcome.checkFailed
     }
 }

@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 
+/// The `warbler report` command group.
 struct ReportCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "report",
@@ -23,8 +24,8 @@ struct ReportList: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call(\.reportList)
-        node.show(node.json ? answer : answer["reports"] ?? answer)
+        let response = try node.call(\.reportList)
+        node.show(node.json ? response : response["reports"] ?? response)
     }
 }
 

@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 
+/// The `warbler role` command group.
 struct RoleCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "role",
@@ -70,8 +71,8 @@ struct RoleList: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call(\.roleList)
-        node.show(node.json ? answer : answer["roles"] ?? answer)
+        let response = try node.call(\.roleList)
+        node.show(node.json ? response : response["roles"] ?? response)
     }
 }
 
@@ -80,7 +81,7 @@ struct AccessCommands: ParsableCommand {
         commandName: "access",
         abstract: "Check permissions and manage IP allowlists and denylists.",
         subcommands: [
-            AccessExplain.self, AccessLists.self, AccessAllow.self, AccessDeny.self,
+            AccessExplain.self, AccessListCommand.self, AccessAllow.self, AccessDeny.self,
             AccessRemove.self, AccessClear.self, AccessConfirm.self,
         ]
     )

@@ -6,6 +6,7 @@ import Encryption
 import Primitives
 import Platform
 
+/// The `warbler snapshot` command group.
 struct SnapshotCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "snapshot",
@@ -52,7 +53,7 @@ struct SnapshotExport: ParsableCommand {
 
     func run() throws {
         let recipient: RecoveryRecipient
-        do { recipient = try recovery.readOrMake(for: node).key.recipient } catch let code
+        do { recipient = try recovery.readOrCreate(for: node).key.recipient } catch let code
             as ExitCode
         {
             throw code
@@ -84,21 +85,22 @@ struct SnapshotCheck: ParsableCommand {
     @Flag(help: "Print the result as JSON.") var json = false
 
     func run() throws {
-        let key = try recovery.readKnown()
+        let key = try recovery.readExisting()
         try checkBackup(at: file, json: json) {
-            var reader = try SnapshotReader(file, with: key.opener)
-            return try readThrough(&reader)
+            var reader = try SnapshotReader(file, with: key.credentials)
+            return try verifyContents(&reader)
         }
     }
 }
 
-/// Reads all of it, and keeps nothing.
-func readThrough<Source: RestoreSource & ~Copyable>(_ source: inout Source) throws -> AdminValue {
+/// Reads and discards all items of a backup or snapshot to verify them, and returns a summary.
+func verifyContents<Source: RestoreSource & ~Copyable>(_ source: inout Source) throws -> AdminValue
+{
     var records = 0
     while let item = try source.next() {
         if case .records(_, let entries) = item { records += entries.count }
     }
-    if let trouble = source.recordTrouble { throw ArchiveError.damaged(trouble) }
+    if let auditError = source.auditError { throw ArchiveError.corrupt(auditError) }
     return [
         "server_name": .string(source.manifest.serverName),
         "timestamp": .integer(Int64(source.manifest.clock.milliseconds)),
@@ -107,11 +109,15 @@ func readThrough<Source: RestoreSource & ~Copyable>(_ source: inout Source) thro
     ]
 }
 
-func checkBackup(at place: String, json: Bool, _ body: () throws -> AdminValue) throws {
+/// Runs a verification and prints its result. A failure exits with status 2.
+func checkBackup(at location: String, json: Bool, _ body: () throws -> AdminValue) throws {
     let result: AdminValue
     do { result = try body() } catch {
         let code = ArchiveError.versionCode(of: error).map { "\($0): " } ?? ""
-        throw Outcome.fail("\(code)Verification of \(place) failed: \(error)", Outcome.damaged)
+        throw Outcome.fail(
+            "\(code)Verification of \(location) failed: \(error)",
+            Outcome.checkFailed
+        )
     }
     Terminal.show(json ? result.json(indented: true) : Report.text(result))
 }

@@ -3,6 +3,7 @@ import AdminProtocol
 import ArgumentParser
 import Platform
 
+/// The `warbler status` command.
 struct StatusCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",

@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 
+/// The `warbler user` command group.
 struct UserCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "user",
@@ -20,7 +21,7 @@ struct UserCommands: ParsableCommand {
     )
 }
 
-/// Where a new password comes from.
+/// The option that selects whether a new password is entered or generated.
 struct PasswordOptions: ParsableArguments {
     @Flag(help: "Generate a random password and print it once, instead of prompting for one.")
     var generatePassword = false
@@ -69,10 +70,10 @@ struct UserCreate: ParsableCommand {
             password: try password.read(for: name),
             generatePassword: password.generatePassword
         )
-        let answer = try node.call(\.userCreate, request)
-        node.show(answer)
-        guard !node.json, let link = answer.phoneLink else { return }
-        Terminal.endWithCode(of: link)
+        let response = try node.call(\.userCreate, request)
+        node.show(response)
+        guard !node.json, let link = response.phoneLink else { return }
+        Terminal.endWithQRCode(of: link)
     }
 }
 
@@ -87,8 +88,8 @@ struct UserList: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call(\.userList, .init(withoutMFA: withoutMfa))
-        node.show(node.json ? answer : answer["users"] ?? answer)
+        let response = try node.call(\.userList, .init(withoutMFA: withoutMfa))
+        node.show(node.json ? response : response["users"] ?? response)
     }
 }
 
@@ -192,9 +193,9 @@ struct UserInvite: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call(\.userInvite, .init(name: name, admin: admin))
-        node.show(answer)
-        if !node.json { Terminal.endWithCode(of: answer.link) }
+        let response = try node.call(\.userInvite, .init(name: name, admin: admin))
+        node.show(response)
+        if !node.json { Terminal.endWithQRCode(of: response.link) }
     }
 }
 
@@ -252,8 +253,8 @@ struct UserUnlock: ParsableCommand {
     func run() throws { node.show(try node.call(\.userUnlock, .init(name: name))) }
 }
 
-/// Who somebody is in another system.
-struct ForeignOptions: ParsableArguments {
+/// The arguments that identify an account and its identity at an OIDC or LDAP provider.
+struct ExternalIdentityOptions: ParsableArguments {
     @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
     @Argument(help: "The `idp_id` of an entry in `oidc_providers`, or `ldap`.") var provider: String
     @Argument(
@@ -274,10 +275,10 @@ struct UserLink: ParsableCommand {
             "Link an OIDC or LDAP identity to an account, so that the user can log in with it."
     )
 
-    @OptionGroup var person: ForeignOptions
+    @OptionGroup var identity: ExternalIdentityOptions
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call(\.userLink, person.request)) }
+    func run() throws { node.show(try node.call(\.userLink, identity.request)) }
 }
 
 struct UserUnlink: ParsableCommand {
@@ -286,8 +287,8 @@ struct UserUnlink: ParsableCommand {
         abstract: "Remove a linked single sign-on or LDAP identity."
     )
 
-    @OptionGroup var person: ForeignOptions
+    @OptionGroup var identity: ExternalIdentityOptions
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call(\.userUnlink, person.request)) }
+    func run() throws { node.show(try node.call(\.userUnlink, identity.request)) }
 }

@@ -3,6 +3,7 @@ import ArgumentParser
 import AuditTrail
 import KeyFiles
 
+/// The `warbler login` command, which uses the OAuth device authorization grant (RFC 8628).
 struct LoginCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "login",
@@ -59,19 +60,19 @@ struct LoginCommand: ParsableCommand {
                 Outcome.refused
             )
         }
-        let person = "\(text("user_id", in: granted)) (\(text("role", in: granted)))"
-        let login = try RemoteLogin.keep(token, of: person, at: server)
+        let user = "\(text("user_id", in: granted)) (\(text("role", in: granted)))"
+        let login = try RemoteLogin.save(token, of: user, at: server)
         _ = earlier?.revoke()
         Terminal.show(
             """
-            Logged in to \(server.address) as \(login.person). The login is valid for eight \
+            Logged in to \(server.address) as \(login.user). The login is valid for eight \
             hours.
             """
         )
-        login.bearWitness()
-        Terminal.show("Audit log witness directory: \(login.witness.folder)")
+        login.updateWitness()
+        Terminal.show("Audit log witness directory: \(login.witness.directory)")
         for name in NodeOptions.variables where environmentValue(name) != nil {
-            Terminal.complain(
+            Terminal.printError(
                 """
                 $\(name) is set, so commands still go to the local node. Unset it to use this \
                 login.
@@ -80,8 +81,8 @@ struct LoginCommand: ParsableCommand {
         }
     }
 
-    private func text(_ name: String, in answer: AdminValue) -> String {
-        Report.oneLine(answer[name] ?? .null)
+    private func text(_ name: String, in value: AdminValue) -> String {
+        Report.oneLine(value[name] ?? .null)
     }
 
     private func authorities() throws -> String? {
@@ -99,7 +100,8 @@ struct LoginCommand: ParsableCommand {
         return text
     }
 
-    /// Nil where the input ends first.
+    /// Runs the device authorization grant and returns the token response, or nil if standard input
+    /// ends first.
     private func grant(at server: RemoteServer) throws(RemoteServer.Problem) -> AdminValue? {
         let codes = try server.post([], to: "device")
         Terminal.show(
@@ -112,13 +114,13 @@ struct LoginCommand: ParsableCommand {
         )
         while true {
             Terminal.note("Confirmation code: ")
-            guard let answer = readLine() else { return nil }
+            guard let value = readLine() else { return nil }
             do throws(RemoteServer.Problem) {
                 return try server.post(
                     [
                         ("grant_type", "urn:ietf:params:oauth:grant-type:device_code"),
                         ("device_code", text("device_code", in: codes)),
-                        ("confirmation_code", answer),
+                        ("confirmation_code", value),
                     ],
                     to: "token"
                 )
@@ -126,7 +128,8 @@ struct LoginCommand: ParsableCommand {
                 if case .refused(let failure) = error, failure.code != "authorization_pending" {
                     throw error
                 }
-                // A slip of the finger, or of the network: nobody has to show a second factor again for it.
+                // After a typing mistake or a network error, prompt again, so that the user need
+                // not repeat two-factor authentication.
                 _ = server.outcome(of: error)
             }
         }
@@ -144,9 +147,9 @@ struct LogoutCommand: ParsableCommand {
         guard let login = try RemoteLogin.current() else {
             return Terminal.show("You are not logged in.")
         }
-        let wasHeard = login.revoke()
-        try login.forget()
-        guard wasHeard else { throw Outcome.unreachable }
+        let wasRevoked = login.revoke()
+        try login.delete()
+        guard wasRevoked else { throw Outcome.unreachable }
         Terminal.show("Logged out of \(login.server.address).")
     }
 }

@@ -4,19 +4,22 @@ import Egress
 import Glibc
 import KeyFiles
 
-/// Where this Unix user is logged in: at one server, until `warbler logout`. A login that has ended stays here too,
-/// so that no command meant for that server goes to the node on this machine instead.
+/// The saved login of this Unix user at one remote server, which lasts until `warbler logout`.
+///
+/// An expired login also stays saved, so that a command intended for that server never goes to the
+/// local node instead.
 struct RemoteLogin {
     let server: RemoteServer
     let token: String
-    /// `@anna:example.org (support)`
-    let person: String
+    /// The user ID and role for display, such as `@anna:example.org (support)`.
+    let user: String
     private let home: String
 
     private static let version: Int64 = 1
 
-    /// What is kept of this server beyond a logout. Only this user may look into it.
-    var folder: String { "\(home)/\(server.url.host.lowercased())_\(server.url.port)" }
+    /// The directory for data about this server that outlives a logout. Only this Unix user can
+    /// read it.
+    var directory: String { "\(home)/\(server.url.host.lowercased())_\(server.url.port)" }
 
     private static var home: String? {
         let state =
@@ -25,19 +28,20 @@ struct RemoteLogin {
         return state.map { $0 + "/warbler" }
     }
 
-    /// Nil where there is none. Another user's is none: `sudo` may have left `$HOME` as it was.
+    /// Returns the saved login, or nil if there is none. A file that another user owns is ignored,
+    /// because `sudo` may leave `$HOME` unchanged.
     static func current() throws -> RemoteLogin? {
         var status = stat()
         guard let home, stat(home + "/login", &status) == 0, status.st_uid == geteuid() else {
             return nil
         }
         guard let bytes = try? readSmallFile(home + "/login"),
-            let kept = try? AdminValue(parsing: bytes),
-            kept["version"]?.integer == version, let token = kept["token"]?.string,
-            let person = kept["person"]?.string,
+            let saved = try? AdminValue(parsing: bytes),
+            saved["version"]?.integer == version, let token = saved["token"]?.string,
+            let user = saved["person"]?.string,
             let server = RemoteServer(
-                kept["server"]?.string ?? "",
-                authorities: kept["authorities"]?.string
+                saved["server"]?.string ?? "",
+                authorities: saved["authorities"]?.string
             )
         else {
             throw Outcome.fail(
@@ -48,13 +52,13 @@ struct RemoteLogin {
                 Outcome.configuration
             )
         }
-        return RemoteLogin(server: server, token: token, person: person, home: home)
+        return RemoteLogin(server: server, token: token, user: user, home: home)
     }
 
-    /// In the place of any other.
-    static func keep(
+    /// Saves a login, replacing any previous one.
+    static func save(
         _ token: String,
-        of person: String,
+        of user: String,
         at server: RemoteServer
     ) throws -> RemoteLogin {
         guard let home, home.hasPrefix("/") else {
@@ -63,33 +67,33 @@ struct RemoteLogin {
                 Outcome.configuration
             )
         }
-        let login = RemoteLogin(server: server, token: token, person: person, home: home)
-        let kept: AdminValue = [
+        let login = RemoteLogin(server: server, token: token, user: user, home: home)
+        let saved: AdminValue = [
             "version": .integer(version), "server": .string(server.address),
             "authorities": server.authorities.map { .string($0) } ?? .null,
-            "person": .string(person), "token": .string(token),
+            "person": .string(user), "token": .string(token),
         ]
         do {
             var path = ""
-            for name in login.folder.split(separator: "/") {
+            for name in login.directory.split(separator: "/") {
                 path += "/" + name
-                if access(path, F_OK) != 0 { try makeFolder(path) }
+                if access(path, F_OK) != 0 { try ensureDirectory(path) }
             }
-            try replaceFile(Array(kept.json().utf8), at: home + "/login")
+            try replaceFile(Array(saved.json().utf8), at: home + "/login")
         } catch {
             throw Outcome.fail("Cannot save the login in \(home): \(error)", Outcome.refused)
         }
         return login
     }
 
-    /// Ends it at the server, and says so where that was not heard.
+    /// Revokes the token on the server. If that fails, prints a warning and returns false.
     func revoke() -> Bool {
         do throws(RemoteServer.Problem) {
             _ = try server.post([("token", token)], to: "revoke")
             return true
         } catch {
             _ = server.outcome(of: error)
-            Terminal.complain(
+            Terminal.printError(
                 """
                 The login was removed from this machine, but \(server.address) did not revoke it. \
                 It remains valid for up to eight hours. To revoke it now, choose \"Sign out of \
@@ -100,15 +104,15 @@ struct RemoteLogin {
         }
     }
 
-    func forget() throws { try removeFile(home + "/login") }
+    func delete() throws { try removeFile(home + "/login") }
 }
 
 extension RemoteServer {
     func outcome(of problem: Problem, json: Bool = false) -> ExitCode {
         switch problem {
-        case .unreachable(let why):
-            Outcome.fail("Cannot connect to \(address): \(why)", Outcome.unreachable)
-        case .interrupted(let why): Outcome.brokeOff(why)
+        case .unreachable(let reason):
+            Outcome.fail("Cannot connect to \(address): \(reason)", Outcome.unreachable)
+        case .interrupted(let reason): Outcome.incompleteResponse(reason)
         case .refused(let failure): Outcome.refusal(failure, json: json)
         }
     }

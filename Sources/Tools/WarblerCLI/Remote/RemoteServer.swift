@@ -4,19 +4,20 @@ import Primitives
 import Synchronization
 import Platform
 
-/// A server that is asked over HTTPS. Its certificate is always checked, and no redirect is followed.
+/// An HTTPS client for remote administration. It always verifies the server's certificate and never
+/// follows redirects.
 struct RemoteServer {
-    /// `https://chat.example.org`
+    /// The base URL, such as `https://chat.example.org`.
     let address: String
-    /// Certificates as PEM that are trusted in the place of the system's.
+    /// The PEM certificates to trust instead of the system's trust store.
     let authorities: String?
     let url: EgressURL
 
-    /// The server says something every 10 s while a command runs.
-    private static let silenceMilliseconds = 60_000
-    private static let answerBytesMax = 1 << 30
+    /// The idle timeout. The server sends a line at least every 10 seconds while a command runs.
+    private static let idleTimeoutMilliseconds = 60_000
+    private static let responseBytesMax = 1 << 30
 
-    /// Nil for what is no address, or would send a token over a network unencrypted.
+    /// Returns nil if the address is invalid or would send a token over a network unencrypted.
     init?(_ text: String, authorities: String?) {
         var address = text.contains("://") ? text : "https://" + text
         while address.hasSuffix("/") { address.removeLast() }
@@ -29,13 +30,13 @@ struct RemoteServer {
     }
 
     enum Problem: Error {
-        /// Nothing was asked.
+        /// The command was not sent.
         case unreachable(String)
         case interrupted(String)
         case refused(AdminFailure)
     }
 
-    /// Asks one of OAuth's endpoints.
+    /// Posts a form to an OAuth endpoint and returns the JSON response.
     func post(
         _ fields: [(name: String, value: String)],
         to endpoint: String
@@ -52,7 +53,8 @@ struct RemoteServer {
         return value
     }
 
-    /// The same lines as on the local socket, with empty ones between them.
+    /// Runs a command. The response has the same lines as on the local socket, with empty
+    /// keep-alive lines between them.
     func call(
         _ request: AdminRequest,
         token: String,
@@ -63,8 +65,8 @@ struct RemoteServer {
             .post(Array(request.line.utf8), type: "application/json"),
             "command",
             token: token
-        ) { piece in
-            var rest = piece[...]
+        ) { chunk in
+            var rest = chunk[...]
             while let end = rest.firstIndex(of: UInt8(ascii: "\n")) {
                 line += rest[..<end]
                 rest = rest[(end + 1)...]
@@ -84,13 +86,16 @@ struct RemoteServer {
         }
     }
 
-    private enum News: Sendable {
+    private enum ExchangeEvent: Sendable {
         case sent
-        case piece([UInt8])
-        case end(Result<EgressAnswer, EgressFailure>)
+        case chunk([UInt8])
+        case end(Result<EgressResponse, EgressFailure>)
     }
 
-    /// - Parameter take: gets the body of a good answer as it comes, on this thread, and says whether more is wanted.
+    /// Sends one HTTP request and blocks until it ends.
+    ///
+    /// - Parameter take: Receives each chunk of a successful response on the calling thread, and
+    ///   returns whether to continue reading.
     private func exchange(
         _ method: EgressRequest.Method,
         _ endpoint: String,
@@ -101,64 +106,67 @@ struct RemoteServer {
             throw .unreachable("the address is too long")
         }
         var settings = EgressClient.Settings()
-        settings.timeoutMilliseconds = Self.silenceMilliseconds
-        settings.answerBytesMax = Self.answerBytesMax
+        settings.timeoutMilliseconds = Self.idleTimeoutMilliseconds
+        settings.responseBytesMax = Self.responseBytesMax
         settings.authorities = authorities.map { Array($0.utf8) }
         let client = EgressClient(settings)
         defer { client.stop() }
-        let news = Mutex<[News]>([])
-        let came = Semaphore()
-        let tell: @Sendable (News) -> Void = { one in
-            news.withLock { $0.append(one) }
-            came.signal()
+        let events = Mutex<[ExchangeEvent]>([])
+        let available = Semaphore()
+        let enqueue: @Sendable (ExchangeEvent) -> Void = { one in
+            events.withLock { $0.append(one) }
+            available.signal()
         }
         var request = EgressRequest(method, url)
-        request.mayBeInside = true
+        request.allowsPrivateAddress = true
         if let token { request.headers = [("Authorization", "Bearer " + token)] }
-        request.whenSent = { tell(.sent) }
-        request.hear = { tell(.piece($0)) }
-        client.call(request) { tell(.end($0)) }
+        request.whenSent = { enqueue(.sent) }
+        request.onBodyChunk = { enqueue(.chunk($0)) }
+        client.call(request) { enqueue(.end($0)) }
         var wasSent = false
         while true {
-            came.wait()
-            switch news.withLock({ $0.removeFirst() }) {
+            available.wait()
+            switch events.withLock({ $0.removeFirst() }) {
             case .sent: wasSent = true
-            case .piece(let piece): guard take(piece) else { return }
-            case .end(.success(let answer)):
-                guard answer.status == 200 else { throw Self.problem(answer) }
+            case .chunk(let chunk): guard take(chunk) else { return }
+            case .end(.success(let response)):
+                guard response.status == 200 else { throw Self.problem(response) }
                 return
             case .end(.failure(let failure)):
                 throw wasSent
-                    ? .interrupted(Self.words(failure)) : .unreachable(Self.words(failure))
+                    ? .interrupted(Self.errorMessage(failure))
+                    : .unreachable(Self.errorMessage(failure))
             }
         }
     }
 
-    private static func problem(_ answer: EgressAnswer) -> Problem {
-        let body = try? AdminValue(parsing: answer.body)
+    private static func problem(_ response: EgressResponse) -> Problem {
+        let body = try? AdminValue(parsing: response.body)
         guard let error = body?["error"]?.string, let code = body?["errcode"]?.string else {
-            // A proxy that gave up may have passed the request on.
-            if [502, 504].contains(answer.status) {
-                return .interrupted("a proxy returned HTTP status \(answer.status)")
+            // A proxy that gave up may already have forwarded the request.
+            if [502, 504].contains(response.status) {
+                return .interrupted("a proxy returned HTTP status \(response.status)")
             }
             let advice =
-                answer.status == 503
+                response.status == 503
                 ? "Try again later." : "Use the address that Matrix clients use."
-            return .unreachable("HTTP status \(answer.status). \(advice)")
+            return .unreachable("HTTP status \(response.status). \(advice)")
         }
-        // OAuth has its code where Matrix has its words.
-        let words = body?["error_description"]?.string
-        return .refused(AdminFailure(code: words == nil ? code : error, message: words ?? error))
+        // The field `error` contains the code in OAuth, but the message in Matrix.
+        let errorMessage = body?["error_description"]?.string
+        return .refused(
+            AdminFailure(code: errorMessage == nil ? code : error, message: errorMessage ?? error)
+        )
     }
 
-    private static func words(_ failure: EgressFailure) -> String {
+    private static func errorMessage(_ failure: EgressFailure) -> String {
         switch failure {
-        case .unreachable(let why) where why.contains("CERTIFICATE_VERIFY_FAILED"):
+        case .unreachable(let reason) where reason.contains("CERTIFICATE_VERIFY_FAILED"):
             """
             the TLS certificate has expired or is not trusted. To trust a private CA, use \
             `warbler login --ca FILE`.
             """
-        case .unreachable(let why) where why.contains("failedToValidateHostname"):
+        case .unreachable(let reason) where reason.contains("failedToValidateHostname"):
             "the TLS certificate does not match the host name"
         case .timedOut, .stopped: "the server did not respond for 60 seconds"
         default: failure.description

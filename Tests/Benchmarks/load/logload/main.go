@@ -9,7 +9,7 @@
 //	etcd       PUT through etcd's JSON gateway (/v3/kv/put)
 //	etcd-grpc  PUT through etcd's native gRPC API (HTTP/2, what its clients use)
 //	nats       publish to a JetStream stream, awaiting the stream's acknowledgement
-//	http       POST the record to -url; 200 is the acknowledgement
+//	http       POST the entry to -url; 200 is the acknowledgement
 //
 // Every acknowledgement carries a position (a revision or a sequence number). logload checks
 // that the positions are unique, and finally compares their count with that of the store.

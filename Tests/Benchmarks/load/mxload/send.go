@@ -253,7 +253,7 @@ func (r *runner) verifySequence(p *kit.Phase, want map[int64]*msg, seq []event) 
 		if m.id != "" && m.id != e.ID {
 			wrongID++
 		}
-		// A message acknowledged before an earlier-standing one was even sent
+		// A message acknowledged before an earlier one in the timeline was even sent
 		// is out of real-time order.
 		if m.id != "" && m.acked.Before(maxStart) {
 			reorder++

@@ -7,7 +7,8 @@ import Testing
 
 import MultiRaft
 
-@Suite("Nodes that watch each other")
+/// Tests of failure detection, failover times and clock skew between nodes.
+@Suite("Cluster liveness")
 struct ClusterLivenessTests {
     private func settled(_ seed: UInt64 = 1) throws -> WatchedCluster {
         let cluster = try WatchedCluster(seed: seed)
@@ -16,18 +17,21 @@ struct ClusterLivenessTests {
         return cluster
     }
 
-    @Test("Where nothing happens, replicas are silent; nodes go on to send pulses")
-    func silence() throws {
+    @Test("Idle replicas quiesce while nodes keep sending coalesced heartbeats")
+    func quiescence() throws {
         let cluster = try settled()
-        let (messages, pulses) = (cluster.raftMessages, cluster.pulses)
-        let terms = cluster.partitions.map { cluster.picture(0, $0)?.term }
+        let (messages, heartbeats) = (cluster.raftMessages, cluster.heartbeats)
+        let terms = cluster.partitions.map { cluster.status(0, $0)?.term }
         try cluster.run(milliseconds: 10_000)
         #expect(cluster.raftMessages == messages)
-        #expect((250...350).contains(cluster.pulses - pulses), "5 a second, from each to each")
-        #expect(cluster.partitions.map { cluster.picture(0, $0)?.term } == terms)
+        #expect(
+            (250...350).contains(cluster.heartbeats - heartbeats),
+            "5 a second, from each to each"
+        )
+        #expect(cluster.partitions.map { cluster.status(0, $0)?.term } == terms)
     }
 
-    @Test("When a node is gone, others lead what it led within 6 s")
+    @Test("Other nodes take over a crashed node's leaderships within 6 s")
     func gone() throws {
         for seed in 1...3 as ClosedRange<UInt64> {
             let cluster = try settled(seed)
@@ -39,19 +43,19 @@ struct ClusterLivenessTests {
         }
     }
 
-    @Test("A host that is held up for 4 s costs its node no support")
-    func slowTurn() throws {
+    @Test("A scheduler that is blocked for 4 s does not cost its node support")
+    func slowScheduler() throws {
         let cluster = try settled()
         let leader = try #require(cluster.leader(of: PartitionID(1)))
-        let term = cluster.picture(leader, PartitionID(1))?.term
+        let term = cluster.status(leader, PartitionID(1))?.term
         cluster.machines[leader].isBusy = true
         try cluster.run(milliseconds: 4_000)
         cluster.machines[leader].isBusy = false
         try cluster.run(milliseconds: 3_000)
-        #expect(cluster.picture(leader, PartitionID(1))?.term == term)
+        #expect(cluster.status(leader, PartitionID(1))?.term == term)
     }
 
-    @Test("A leader whose disk hangs leads no more after 6 s, and its node ends after 20 s")
+    @Test("A leader whose disk hangs is replaced within 6 s, and its node exits after 20 s")
     func hungDisk() throws {
         let cluster = try settled()
         let leader = try #require(cluster.leader(of: PartitionID(1)))
@@ -62,19 +66,19 @@ struct ClusterLivenessTests {
         #expect(throws: DiskStalled.self) { try cluster.run(milliseconds: 20_000) }
     }
 
-    @Test("What a hung host led is led by others after 12 s, and its node ends after 20 s")
-    func hungHost() throws {
+    @Test("A leader whose scheduler hangs is replaced within 12 s, and its node exits after 20 s")
+    func hungScheduler() throws {
         let cluster = try settled()
         let leader = try #require(cluster.leader(of: PartitionID(1)))
         let others = [0, 1, 2].filter { $0 != leader }
         cluster.machines[leader].isBusy = true
         let time = try cluster.run(atMost: 15_000) { cluster.hasLeaders(among: others) }
         #expect(try #require(time) < 12_000)
-        #expect(throws: HostStalled.self) { try cluster.run(milliseconds: 20_000) }
+        #expect(throws: SchedulerStalled.self) { try cluster.run(milliseconds: 20_000) }
     }
 
-    @Test("A leader that is heard and hears nobody holds up nobody")
-    func deafLeader() throws {
+    @Test("A leader that can send but not receive is replaced")
+    func unreachableLeader() throws {
         let cluster = try settled()
         let leader = try #require(cluster.leader(of: PartitionID(1)))
         let others = [0, 1, 2].filter { $0 != leader }
@@ -83,16 +87,16 @@ struct ClusterLivenessTests {
         #expect(try #require(time) < 8_000)
     }
 
-    @Test("A node whose time is not that of the others leads nothing until it is")
+    @Test("A node with a skewed clock gives up its leaderships until the clock is corrected")
     func offTime() throws {
         let cluster = try settled()
         let leader = try #require(cluster.leader(of: PartitionID(1)))
         let others = [0, 1, 2].filter { $0 != leader }
         cluster.machines[leader].clock.setAhead(milliseconds: 3_600_000)
         #expect(try cluster.run(atMost: 10_000) { cluster.hasLeaders(among: others) } != nil)
-        let trouble = cluster.machines[leader].node?.takeClockTrouble()
-        #expect(try #require(trouble?.aheadMilliseconds) < -3_590_000)
-        // And its votes are worth something as soon as its time is right again.
+        let skew = cluster.machines[leader].node?.takeClockSkewReport()
+        #expect(try #require(skew?.aheadMilliseconds) < -3_590_000)
+        // The node's votes count again as soon as its clock is correct.
         cluster.machines[leader].clock.setAhead(milliseconds: 0)
         try cluster.run(milliseconds: 3_000)
         cluster.crash(others[0])
@@ -100,7 +104,7 @@ struct ClusterLivenessTests {
         #expect(try cluster.run(atMost: 10_000) { cluster.hasLeaders(among: rest) } != nil)
     }
 
-    @Test("A node that is off goes by the time of most while one of them is away")
+    @Test("A node with a skewed clock keeps using the majority's time while another node is down")
     func offTimeWithoutWitness() throws {
         let cluster = try settled()
         cluster.machines[0].clock.setAhead(milliseconds: 3_600_000)
@@ -120,13 +124,13 @@ struct ClusterLivenessTests {
     }
 
     @Test(
-        "A node that is off leads where nobody else has all records, by the time of most",
+        "A node with a skewed clock leads using the majority's time if only it has all entries",
         arguments: [3_600_000, -3_600_000] as [Int64]
     )
     func offTimeAndNeeded(ahead: Int64) throws {
         let cluster = try settled()
         let partition = PartitionID(1)
-        // Its clock jumps while it leads, and it records something at once.
+        // The leader's clock jumps, and the leader immediately appends an entry.
         let off = try #require(cluster.leader(of: partition))
         let right = [0, 1, 2].filter { $0 != off }
         cluster.machines[off].clock.setAhead(milliseconds: ahead)
@@ -135,14 +139,14 @@ struct ClusterLivenessTests {
         #expect(try cluster.run(atMost: 10_000) { cluster.hasLeaders(among: right) } != nil)
         let leader = try #require(cluster.leader(of: partition))
         let other = 3 - leader - off
-        func isRecorded(_ number: UInt64, on place: Int) throws -> Bool {
-            let before = try #require(cluster.picture(place, partition)).applied
+        func isRecorded(_ number: UInt64, on nodeIndex: Int) throws -> Bool {
+            let before = try #require(cluster.status(nodeIndex, partition)).applied
             cluster.record(number, in: partition)
             return try cluster.run(atMost: 1_000) {
-                cluster.picture(place, partition)?.applied ?? before > before
+                cluster.status(nodeIndex, partition)?.applied ?? before > before
             } != nil
         }
-        // Only the one that is off has this.
+        // Of the followers, only the skewed node receives the next entry.
         cluster.cuts = [[leader, other]]
         #expect(try isRecorded(1, on: off))
         cluster.crash(leader)
@@ -152,18 +156,18 @@ struct ClusterLivenessTests {
         try cluster.run(milliseconds: 15_000)
         #expect(try isRecorded(2, on: other))
         let log = cluster.machines[off].log
-        let tail = try MessageLog.recover(partition, from: log, mark: nil).log.tail.clock
+        let tail = try MessageLog.recover(partition, from: log, watermark: nil).log.tail.clock
         let now = cluster.machines[other].clock.wall.milliseconds
         for clock in [tail, try ClockFloor.stored(in: log)] {
             #expect((now - 2_000...now + 500).contains(clock.milliseconds))
         }
-        // It gives way as soon as the others can do without it.
+        // The skewed node gives up leadership as soon as the others have a quorum without it.
         cluster.cuts = []
         try cluster.start(leader)
         #expect(try cluster.run(atMost: 15_000) { cluster.hasLeaders(among: right) } != nil)
     }
 
-    @Test("Nobody goes forward in time on the word of less than a majority")
+    @Test("A node does not advance its time unless a majority agrees")
     func minorityAhead() throws {
         let cluster = try settled()
         cluster.machines[1].clock.setAhead(milliseconds: 3_600_000)
@@ -173,7 +177,7 @@ struct ClusterLivenessTests {
         #expect(machine.node?.agreedMilliseconds(at: machine.clock.wall) == machine.clock.wall)
     }
 
-    @Test("A node that is off learns the time from the one that is left, after it was held up")
+    @Test("After a stall, a node with a skewed clock learns the time from its only remaining peer")
     func offTimeAndHeldUp() throws {
         let cluster = try settled()
         let machine = cluster.machines[0]
@@ -181,7 +185,7 @@ struct ClusterLivenessTests {
         try cluster.run(milliseconds: 3_000)
         cluster.crash(2)
         try cluster.run(milliseconds: 15_000)
-        // Longer than ticks are counted.
+        // The stall is longer than the limit up to which missed ticks are counted.
         machine.isBusy = true
         try cluster.run(milliseconds: 15_000)
         machine.isBusy = false
@@ -192,14 +196,14 @@ struct ClusterLivenessTests {
         #expect((Int64(agreed.milliseconds) - Int64(reference.milliseconds)).magnitude < 500)
     }
 
-    @Test("An idle partition closes time on every node, less than a second behind")
+    @Test("An idle partition's closed timestamp lags by less than a second on every node")
     func idleTimeCloses() throws {
         let cluster = try settled()
         for _ in 0..<50 {
             try cluster.run(milliseconds: 100)
             for machine in cluster.machines {
                 for partition in cluster.partitions {
-                    let closed = machine.node?.closed(partition).milliseconds ?? 0
+                    let closed = machine.node?.closedTimestamp(partition).milliseconds ?? 0
                     #expect(closed + 1_000 > machine.clock.wall.milliseconds)
                 }
             }
@@ -207,9 +211,12 @@ struct ClusterLivenessTests {
     }
 }
 
-@Suite("Closed times")
-struct ClosedTimeTests {
-    @Test("Where all clocks were hours ahead, what is recorded by the right time closes at once")
+/// Tests that closed timestamps advance and are never violated.
+@Suite("Closed timestamps")
+struct ClosedTimestampTests {
+    @Test(
+        "After all clocks are set back by hours, the closed timestamp promptly covers new entries"
+    )
     func setBack() throws {
         let cluster = try WatchedCluster()
         for machine in cluster.machines { machine.clock.setAhead(milliseconds: 7_200_000) }
@@ -225,19 +232,22 @@ struct ClosedTimeTests {
         }
         try cluster.run(milliseconds: 2_000)
         let last = try [PartitionID(1), PartitionID(2)].map { partition in
-            try MessageLog.recover(partition, from: cluster.machines[0].log, mark: nil)
+            try MessageLog.recover(partition, from: cluster.machines[0].log, watermark: nil)
                 .log.tail.clock
         }
         let now = cluster.machines[0].clock.wall
         #expect(try #require(last.min()).wallTime > now.adding(milliseconds: 7_000_000))
         for machine in cluster.machines {
             for partition in cluster.partitions {
-                #expect(try #require(machine.node?.closed(partition)) >= last.max() ?? .zero)
+                #expect(
+                    try #require(machine.node?.closedTimestamp(partition)) >= last.max() ?? .zero
+                )
             }
         }
     }
 
-    /// A time that some node took for closed, and how far anybody had applied the partition then.
+    /// A timestamp that some node considered closed, with the highest index that any node had
+    /// applied at that time.
     private struct Closing {
         var partition: PartitionID
         var clock: HybridTimestamp
@@ -245,7 +255,7 @@ struct ClosedTimeTests {
     }
 
     @Test(
-        "Nothing is ever committed at or below a closed time",
+        "No entry is ever committed at or below a closed timestamp",
         arguments: 1...12 as ClosedRange<UInt64>
     )
     func staysClosed(seed: UInt64) throws {
@@ -253,10 +263,10 @@ struct ClosedTimeTests {
         var closings: [Closing] = []
         var latest: [PartitionID: HybridTimestamp] = [:]
         var number: UInt64 = 0
-        func look() {
+        func collectClosings() {
             for partition in cluster.partitions {
                 let nodes = cluster.machines.compactMap(\.node)
-                let clock = nodes.map { $0.closed(partition) }.max() ?? .zero
+                let clock = nodes.map { $0.closedTimestamp(partition) }.max() ?? .zero
                 guard clock > latest[partition] ?? .zero else { continue }
                 latest[partition] = clock
                 let applied = nodes.map { $0.applied(partition) }.max() ?? .zero
@@ -265,20 +275,21 @@ struct ClosedTimeTests {
         }
         func draw(_ count: UInt64) -> Int { Int(cluster.random.next() % count) }
         for _ in 0..<40 {
-            let place = draw(3)
+            let nodeIndex = draw(3)
             switch draw(8) {
-            case 0 where cluster.machines.allSatisfy { $0.node != nil }: cluster.crash(place)
-            case 1: cluster.cuts.formSymmetricDifference([[place, draw(3)]])
-            case 2: cluster.machines[place].isPaused.toggle()
-            case 3: cluster.machines[place].clock.setAhead(milliseconds: Int64(draw(2_000)) - 1_000)
-            case 4: cluster.machines[place].diskHangs.toggle()
+            case 0 where cluster.machines.allSatisfy { $0.node != nil }: cluster.crash(nodeIndex)
+            case 1: cluster.cuts.formSymmetricDifference([[nodeIndex, draw(3)]])
+            case 2: cluster.machines[nodeIndex].isPaused.toggle()
+            case 3:
+                cluster.machines[nodeIndex].clock.setAhead(milliseconds: Int64(draw(2_000)) - 1_000)
+            case 4: cluster.machines[nodeIndex].diskHangs.toggle()
             case 5: cluster.loss = UInt64(draw(20))
             default:
                 cluster.cuts = []
-                for (place, machine) in cluster.machines.enumerated() {
+                for (nodeIndex, machine) in cluster.machines.enumerated() {
                     machine.isPaused = false
                     machine.diskHangs = false
-                    if machine.node == nil { try cluster.start(place) }
+                    if machine.node == nil { try cluster.start(nodeIndex) }
                 }
             }
             try cluster.run(milliseconds: UInt64(draw(2_000))) {
@@ -286,25 +297,27 @@ struct ClosedTimeTests {
                     number += 1
                     cluster.record(number, in: cluster.partitions[draw(4)])
                 }
-                look()
+                collectClosings()
             }
         }
         #expect(closings.count > 50)
         for closing in closings { try check(closing, cluster) }
     }
 
-    /// Whatever was applied nowhere by then has a later clock, on whoever has it committed now.
+    /// Checks on every node that committed entries that no node had applied at the closing have a
+    /// later timestamp.
     private func check(_ closing: Closing, _ cluster: WatchedCluster) throws {
         for machine in cluster.machines {
-            let log = try MessageLog.recover(closing.partition, from: machine.log, mark: nil).log
+            let log = try MessageLog.recover(closing.partition, from: machine.log, watermark: nil)
+                .log
             var index = closing.applied.next
             while index <= min(log.committed, log.lastIndex) {
                 let record = try log.record(at: index).entry
                 index = index.next
-                // Those without facts have the clock of the one before them.
+                // An entry without facts has the timestamp of the preceding entry.
                 guard record.kind == .facts, !record.body.isEmpty else { continue }
                 #expect(record.clock > closing.clock, "\(closing.partition) at \(record.index)")
-                // Clocks only grow along a log.
+                // Timestamps never decrease along a log, so checking the first entry is enough.
                 break
             }
         }

@@ -10,7 +10,8 @@ import Testing
 
 import MultiRaft
 
-@Suite("How far nodes know that they are behind")
+/// Tests of a node's estimate of how stale its replicas are.
+@Suite("Replica staleness")
 struct FreshnessTests {
     private func settled(_ nodes: Int = 3) throws -> WatchedCluster {
         let cluster = try WatchedCluster(nodes)
@@ -20,23 +21,23 @@ struct FreshnessTests {
         return cluster
     }
 
-    private func lag(_ cluster: WatchedCluster, _ place: Int) -> UInt64 {
-        cluster.partitions.map { cluster.machines[place].node!.lagMilliseconds($0) }.max()!
+    private func lag(_ cluster: WatchedCluster, _ nodeIndex: Int) -> UInt64 {
+        cluster.partitions.map { cluster.machines[nodeIndex].node!.lagMilliseconds($0) }.max()!
     }
 
-    @Test("In touch, it is less than a second, and nobody is asked for that")
-    func inTouch() throws {
+    @Test("A connected node's lag is below one second without any extra Raft messages")
+    func connected() throws {
         let cluster = try settled()
         let messages = cluster.raftMessages
         var furthest: UInt64 = 0
         try cluster.run(milliseconds: 10_000) {
-            for place in 0..<3 { furthest = max(furthest, lag(cluster, place)) }
+            for nodeIndex in 0..<3 { furthest = max(furthest, lag(cluster, nodeIndex)) }
         }
         #expect(furthest < 1_000)
         #expect(cluster.raftMessages == messages)
     }
 
-    @Test("A node that is cut off knows since when")
+    @Test("An isolated node's lag grows from the time at which it was cut off")
     func cutOff() throws {
         let cluster = try settled()
         cluster.cuts = [[2, 0], [2, 1], [0, 2], [1, 2]]
@@ -48,58 +49,58 @@ struct FreshnessTests {
         #expect(try cluster.run(atMost: 10_000) { lag(cluster, 2) < 1_000 } != nil)
     }
 
-    @Test("A leader that was cut off with a node makes it no fresher: others may lead by then")
+    @Test("A leader in a minority does not keep itself or its follower fresh")
     func minority() throws {
         let cluster = try settled(5)
         let leader = try #require(cluster.leader(of: PartitionID(1)))
-        let friend = (leader + 1) % 5
-        let others = (0..<5).filter { $0 != leader && $0 != friend }
+        let follower = (leader + 1) % 5
+        let others = (0..<5).filter { $0 != leader && $0 != follower }
         cluster.cuts = Set(
             others.flatMap { other in
-                [leader, friend].flatMap { [[$0, other], [other, $0]] }
+                [leader, follower].flatMap { [[$0, other], [other, $0]] }
             }
         )
         try cluster.run(milliseconds: 3_000)
-        for place in [leader, friend] {
-            let node = cluster.machines[place].node!
+        for nodeIndex in [leader, follower] {
+            let node = cluster.machines[nodeIndex].node!
             #expect(node.lagMilliseconds(PartitionID(1)) >= 2_500)
         }
     }
 
-    @Test("A node whose own replica is lost hands commands to the leader of the others")
+    @Test("A node that lost its replica forwards commands to the leader")
     func withoutReplica() throws {
         let cluster = try settled()
         let partition = PartitionID(1)
         let leader = try #require(cluster.leader(of: partition))
-        let place = (leader + 1) % 3
-        let last = try #require(cluster.picture(place, partition)?.last)
-        cluster.crash(place)
+        let nodeIndex = (leader + 1) % 3
+        let last = try #require(cluster.status(nodeIndex, partition)?.last)
+        cluster.crash(nodeIndex)
         var batch = WriteBatch()
-        for family in [LogFamilies.records, LogFamilies.passing] {
+        for family in [LogFamilies.records, LogFamilies.compactable] {
             var key = ByteWriter()
             key.u16(partition.raw)
             key.u64(last.raw)
             batch.delete(key.bytes, in: family)
         }
-        try cluster.machines[place].log.write(batch, sync: true)
-        try cluster.start(place)
-        // Nobody takes a new one in.
-        cluster.isLost = { if case .newcomers = $0 { true } else { false } }
+        try cluster.machines[nodeIndex].log.write(batch, sync: true)
+        try cluster.start(nodeIndex)
+        // Prevent the node from being given a new replica.
+        cluster.isLost = { if case .addReplicas = $0 { true } else { false } }
 
         let alias = ReserveAlias(alias: "#a:t", roomID: "!r:t", creator: "@a:t", confirm: true)
         let command = Command(
             id: CommandID(high: 1, low: 1),
-            answerLifetime: Command.mintedLifetime,
+            resultLifetime: Command.generatedIDLifetime,
             action: .reserveAlias(alias)
         )
-        let answered = Atomic(false)
+        let succeeded = Atomic(false)
         let time = try cluster.run(atMost: 5_000) {
-            cluster.machines[place].node?.submit(command, to: partition) { outcome in
-                if case .answered = outcome { answered.store(true, ordering: .relaxed) }
+            cluster.machines[nodeIndex].node?.submit(command, to: partition) { outcome in
+                if case .answered = outcome { succeeded.store(true, ordering: .relaxed) }
             }
-            return answered.load(ordering: .relaxed)
+            return succeeded.load(ordering: .relaxed)
         }
         #expect(time != nil)
-        #expect(cluster.picture(place, partition) == nil)
+        #expect(cluster.status(nodeIndex, partition) == nil)
     }
 }

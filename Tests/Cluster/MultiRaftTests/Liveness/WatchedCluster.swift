@@ -12,11 +12,11 @@ import TestLiterals
 
 import MultiRaft
 
-/// Production nodes in one thread: what they say to each other, their disks and their clocks are the test's.
+/// A single-threaded cluster of production nodes whose network, disks and clocks the test controls.
 final class WatchedCluster {
     typealias Store = MemoryKeyValueStore
 
-    /// What a node's closures leave for the cluster.
+    /// A buffer for the messages that a node sends.
     final class Outgoing: Sendable {
         private let messages = Mutex<[(to: NodeID, message: PeerMessage)]>([])
         func add(_ more: [(to: NodeID, message: PeerMessage)]) { messages.withLock { $0 += more } }
@@ -48,14 +48,14 @@ final class WatchedCluster {
         let log = Store(families: LogFamilies.all + [.default], durability: .synced)
         let state = Store(families: [.state], durability: .noWAL())
         let clock = Clock()
-        var mark = Mark(incarnation: 0)
+        var watermark = DurabilityWatermark(bootEpoch: 0)
         var node: Node<Store>?
         var stepped: SteppedNode<Store>?
         var outgoing = Outgoing()
         var write: StorageWrite?
         var diskHangs = false
         var isPaused = false
-        /// The host takes no turn, and the process lives.
+        /// Whether the scheduler is blocked while the process keeps running.
         var isBusy = false
 
         init(_ id: NodeID) { self.id = id }
@@ -66,18 +66,18 @@ final class WatchedCluster {
 
     let machines: [Machine]
     let partitions = [PartitionID.keys, .control, PartitionID(1), PartitionID(2), .audit]
-    /// Directed links that carry nothing.
+    /// The directed links that drop all messages.
     var cuts: Set<[Int]> = []
-    /// In percent.
+    /// The message loss rate, in per cent.
     var loss: UInt64 = 0
-    /// Messages that never arrive, whoever sends them.
+    /// Returns true for messages that are dropped regardless of their sender.
     var isLost: (PeerMessage) -> Bool = { _ in false }
-    /// Everything that left a node, by what it was.
+    /// The numbers of messages sent, by kind.
     private(set) var raftMessages = 0
-    private(set) var pulses = 0
+    private(set) var heartbeats = 0
     private(set) var milliseconds: UInt64 = 0
     var random: SeededGenerator
-    private var onTheWay: [(due: UInt64, to: Int, message: PeerMessage)] = []
+    private var inFlight: [(due: UInt64, to: Int, message: PeerMessage)] = []
     private let ring = ClusterRing.create(
         root: SecretKey([UInt8](repeating: 7, count: 32)),
         milliseconds: 1_700_000_000_000,
@@ -89,24 +89,24 @@ final class WatchedCluster {
         machines = (1...count).map { Machine(NodeID(UInt32($0))) }
         let voters = machines.map { ReplicaID(of: $0.id) }
         for machine in machines {
-            var founding = Founding(
+            var bootstrap = Bootstrap(
                 ClusterID(bytes: ring.clusterID),
                 clock: HybridTimestamp(milliseconds: UInt64(Self.firstDate))
             )
             for partition in partitions.sorted() {
-                var log = try MessageLog.recover(partition, from: machine.log, mark: nil).log
-                try founding.begin(&log, as: ReplicaID(of: machine.id), voters: voters)
+                var log = try MessageLog.recover(partition, from: machine.log, watermark: nil).log
+                try bootstrap.begin(&log, as: ReplicaID(of: machine.id), voters: voters)
             }
-            try machine.log.write(founding.rows, sync: true)
-            machine.mark = Mark(incarnation: 0, entries: founding.marks)
+            try machine.log.write(bootstrap.rows, sync: true)
+            machine.watermark = DurabilityWatermark(bootEpoch: 0, entries: bootstrap.watermarks)
         }
-        for place in machines.indices { try start(place) }
+        for nodeIndex in machines.indices { try start(nodeIndex) }
     }
 
-    // MARK: Life
+    // MARK: Starting and crashing
 
-    func start(_ place: Int) throws {
-        let machine = machines[place]
+    func start(_ nodeIndex: Int) throws {
+        let machine = machines[nodeIndex]
         let outgoing = Outgoing()
         machine.outgoing = outgoing
         let secrets = Mutex(SeededGenerator(seed: random.next()))
@@ -122,7 +122,7 @@ final class WatchedCluster {
                 }
             },
             time: NodeTime(monotonic: { clock.monotonic }, wall: { clock.wall }),
-            writeMark: { _ in },
+            writeWatermark: { _ in },
             send: { outgoing.add($0) },
             publish: { _ in },
             failed: { _ in }
@@ -130,16 +130,16 @@ final class WatchedCluster {
         machine.node = node
         machine.stepped = try SteppedNode(
             node,
-            mark: machine.mark,
+            watermark: machine.watermark,
             willBegin: { found in
-                machine.mark.incarnation += 1
-                for entry in found { machine.mark.set(entry) }
+                machine.watermark.bootEpoch += 1
+                for entry in found { machine.watermark.set(entry) }
             }
         )
     }
 
-    func crash(_ place: Int) {
-        let machine = machines[place]
+    func crash(_ nodeIndex: Int) {
+        let machine = machines[nodeIndex]
         machine.node = nil
         machine.stepped = nil
         machine.write = nil
@@ -151,7 +151,7 @@ final class WatchedCluster {
         machine.state.reopen()
     }
 
-    // MARK: Time
+    // MARK: =
 
     func run(milliseconds: UInt64, _ each: () throws -> Void = {}) throws {
         for _ in 0..<(milliseconds * 1_000_000 / Self.step) {
@@ -160,7 +160,7 @@ final class WatchedCluster {
         }
     }
 
-    /// Runs until something holds. Returns how long that took; nil if it never did.
+    /// Runs until a condition holds. Returns the elapsed time in milliseconds, or nil on timeout.
     func run(atMost milliseconds: UInt64, until isDone: () -> Bool) throws -> UInt64? {
         let start = self.milliseconds
         while self.milliseconds < start + milliseconds {
@@ -173,31 +173,33 @@ final class WatchedCluster {
     private func pass() throws {
         milliseconds += Self.step / 1_000_000
         for machine in machines { machine.clock.pass(Self.step) }
-        let arriving = onTheWay.filter { $0.due <= milliseconds }
-        onTheWay.removeAll { $0.due <= milliseconds }
+        let arriving = inFlight.filter { $0.due <= milliseconds }
+        inFlight.removeAll { $0.due <= milliseconds }
         for (_, to, message) in arriving { machines[to].node?.receive(message) }
-        for place in machines.indices where !machines[place].isPaused { try step(place) }
+        for nodeIndex in machines.indices where !machines[nodeIndex].isPaused {
+            try step(nodeIndex)
+        }
     }
 
-    private func step(_ place: Int) throws {
-        let machine = machines[place]
+    private func step(_ nodeIndex: Int) throws {
+        let machine = machines[nodeIndex]
         guard let stepped = machine.stepped else { return }
         let now = machine.clock.monotonic
         if stepped.livenessDue <= now { try stepped.passLiveness() }
         if !machine.isBusy, stepped.due <= now { try stepped.pass() }
         try work(machine, stepped)
-        for (to, message) in machine.outgoing.take() { send(message, from: place, to: to) }
+        for (to, message) in machine.outgoing.take() { send(message, from: nodeIndex, to: to) }
     }
 
-    /// The disk takes one step for each write.
+    /// Performs a machine's disk I/O. Each write takes one step.
     private func work(_ machine: Machine, _ stepped: SteppedNode<Store>) throws {
         guard !machine.diskHangs else { return }
         if let write = machine.write {
             try machine.log.write(write.rows, sync: write.mustSync)
-            var marks = stepped.wrote(write)
-            while !marks.isEmpty {
-                for entry in marks { machine.mark.set(entry) }
-                marks = stepped.marked()
+            var watermarks = stepped.wrote(write)
+            while !watermarks.isEmpty {
+                for entry in watermarks { machine.watermark.set(entry) }
+                watermarks = stepped.watermarkWritten()
             }
         }
         machine.write = stepped.nextWrite()
@@ -206,39 +208,41 @@ final class WatchedCluster {
     private func send(_ message: PeerMessage, from: Int, to: NodeID) {
         switch message {
         case .raft: raftMessages += 1
-        case .pulse: pulses += 1
+        case .heartbeat: heartbeats += 1
         default: break
         }
         let target = Int(to.raw) - 1
         guard !cuts.contains([from, target]), random.next() % 100 >= loss, !isLost(message)
         else { return }
-        onTheWay.append((milliseconds + 1 + random.next() % 10, target, message))
+        inFlight.append((milliseconds + 1 + random.next() % 10, target, message))
     }
 
-    // MARK: Looking
+    // MARK: Inspection
 
-    func picture(_ place: Int, _ partition: PartitionID) -> PartitionPicture? {
-        machines[place].stepped?.pictures().first { $0.partition == partition }
+    func status(_ nodeIndex: Int, _ partition: PartitionID) -> PartitionStatus? {
+        machines[nodeIndex].stepped?.partitionStatuses().first { $0.partition == partition }
     }
 
-    /// Who leads a partition in the highest term that anybody leads in.
+    /// Returns the index of the machine that leads a partition in the highest term.
     func leader(of partition: PartitionID) -> Int? {
         machines.indices
-            .compactMap { place in picture(place, partition).map { (place, $0) } }
+            .compactMap { nodeIndex in status(nodeIndex, partition).map { (nodeIndex, $0) } }
             .filter { $0.1.isLeader }
             .max { $0.1.term < $1.1.term }?.0
     }
 
-    func hasLeaders(among places: [Int]) -> Bool {
+    func hasLeaders(among nodeIndexes: [Int]) -> Bool {
         partitions.allSatisfy { partition in
-            guard let leader = leader(of: partition), places.contains(leader) else { return false }
-            return places.allSatisfy {
-                picture($0, partition)?.leader == picture(leader, partition)?.leader
+            guard let leader = leader(of: partition), nodeIndexes.contains(leader) else {
+                return false
+            }
+            return nodeIndexes.allSatisfy {
+                status($0, partition)?.leader == status(leader, partition)?.leader
             }
         }
     }
 
-    /// Something to record, sent to whoever is taken for the leader.
+    /// Submits a read receipt to the partition's current leader in order to append an entry.
     func record(_ number: UInt64, in partition: PartitionID) {
         guard let leader = leader(of: partition) else { return }
         let receipt = Receipt(

@@ -1,61 +1,61 @@
 import Partitions
 import Primitives
 
-/// Nodes that watch each other, over a bad network and by clocks that run apart. No partitions: only what
-/// they promise each other.
+/// A simulation of nodes that exchange support over an unreliable network with drifting clocks. It
+/// has no Raft partitions.
 struct LivenessWorld {
     struct Broken: Error, CustomStringConvertible { var description: String }
 
     struct Node {
         var liveness: NodeLiveness
-        var life: UInt64 = 1
+        var bootEpoch: UInt64 = 1
         var support = NodeSupport()
         var isUp = true
-        /// The process stands still; its clock does not.
+        /// Whether the process is paused. Its clock keeps running.
         var isPaused = false
         var suspendedAt: UInt64?
         var diskHangs = false
-        var hostHangs = false
+        var schedulerHangs = false
         var steps: UInt64 = 0
         var asksDisk = false
         var syncs: UInt64 = 0
         var inputs: [LivenessInput] = []
-        /// What its clock shows at true time 0, and by how many parts in a million it is fast.
+        /// The clock's reading at true time 0. `fast` is its drift in parts per million.
         var offset: UInt64 = 0
         var fast: Int64 = 0
-        /// True time since when it is up.
+        /// The true time at which the node started.
         var startedAt: UInt64 = 0
         var diskIsDead = false
-        var hostIsDead = false
-        var laterLife: UInt64?
+        var schedulerIsDead = false
+        var laterBootEpoch: UInt64?
     }
 
-    /// Steps of true time.
+    /// The length of one simulation step, in nanoseconds of true time.
     static let step: UInt64 = 5_000_000
     private static let settings = LivenessSettings()
 
     private(set) var now: UInt64 = 0
     var nodes: [Node]
-    /// Directed links that carry nothing.
+    /// The directed links that drop all messages.
     var cuts: Set<[Int]> = []
-    /// In percent.
+    /// The message loss rate, in per cent.
     var loss: UInt64 = 0
     var delayMaxSteps: UInt64 = 1
-    private var onTheWay: [(due: UInt64, to: Int, message: SupportMessage)] = []
+    private var inFlight: [(due: UInt64, to: Int, message: SupportMessage)] = []
     private var random: SeededGenerator
-    /// Promises that somebody counted on, seen at each step.
-    private(set) var heldPromises = 0
+    /// The number of support grants that nodes relied on, summed over all steps.
+    private(set) var checkedGrants = 0
 
     init(_ count: Int, seed: UInt64 = 1) {
         random = SeededGenerator(seed: seed)
         nodes = (0..<count).map {
-            Node(liveness: NodeLiveness(NodeID(UInt32($0 + 1)), life: 1))
+            Node(liveness: NodeLiveness(NodeID(UInt32($0 + 1)), bootEpoch: 1))
         }
-        for place in nodes.indices {
-            nodes[place].inputs = [.peers(ids)]
-            nodes[place].offset = 100_000_000_000 + random.next() % 1_000_000_000_000
-            // Half of what two clocks may drift apart, to either side.
-            nodes[place].fast = Int64(random.next() % 9_000) - 4_500
+        for index in nodes.indices {
+            nodes[index].inputs = [.peers(ids)]
+            nodes[index].offset = 100_000_000_000 + random.next() % 1_000_000_000_000
+            // Each clock drifts by up to half of the permitted relative drift, in either direction.
+            nodes[index].fast = Int64(random.next() % 9_000) - 4_500
         }
     }
 
@@ -64,8 +64,8 @@ struct LivenessWorld {
     mutating func chance(_ percent: UInt64) -> Bool { random.next() % 100 < percent }
     mutating func pick(_ count: Int) -> Int { Int(random.next() % UInt64(count)) }
 
-    func clock(of place: Int) -> MonotonicTime {
-        let node = nodes[place]
+    func clock(of index: Int) -> MonotonicTime {
+        let node = nodes[index]
         let now = node.suspendedAt ?? now
         let elapsed = UInt64(Int64(now) + Int64(now / 1_000_000) * node.fast)
         return MonotonicTime(nanoseconds: node.offset + elapsed)
@@ -77,108 +77,110 @@ struct LivenessWorld {
 
     mutating func pass() throws {
         now += Self.step
-        let arriving = onTheWay.filter { $0.due <= now }
-        onTheWay.removeAll { $0.due <= now }
+        let arriving = inFlight.filter { $0.due <= now }
+        inFlight.removeAll { $0.due <= now }
         for (_, to, message) in arriving where nodes[to].isUp {
             nodes[to].inputs.append(.message(message))
         }
-        for place in nodes.indices where nodes[place].isUp && !nodes[place].isPaused { run(place) }
+        for index in nodes.indices where nodes[index].isUp && !nodes[index].isPaused { run(index) }
         try check()
     }
 
-    private mutating func run(_ place: Int) {
-        let isProven = nodes[place].asksDisk && !nodes[place].diskHangs
+    private mutating func run(_ index: Int) {
+        let isProven = nodes[index].asksDisk && !nodes[index].diskHangs
         if isProven {
-            nodes[place].syncs += 1
-            nodes[place].asksDisk = false
+            nodes[index].syncs += 1
+            nodes[index].asksDisk = false
         }
-        if !nodes[place].hostHangs { nodes[place].steps += 1 }
-        let time = clock(of: place)
-        let inputs = nodes[place].inputs
-        guard isProven || !inputs.isEmpty || nodes[place].liveness.due <= time else { return }
-        nodes[place].inputs = []
-        let output = nodes[place].liveness.run(
+        if !nodes[index].schedulerHangs { nodes[index].steps += 1 }
+        let time = clock(of: index)
+        let inputs = nodes[index].inputs
+        guard isProven || !inputs.isEmpty || nodes[index].liveness.due <= time else { return }
+        nodes[index].inputs = []
+        let output = nodes[index].liveness.run(
             inputs,
             now: time,
-            // Set by somebody, and the same for all.
+            // The wall clock is set externally and is the same on all nodes.
             wallTime: WallTime(milliseconds: now / 1_000_000),
-            syncs: nodes[place].syncs,
-            steps: nodes[place].steps
+            syncs: nodes[index].syncs,
+            steps: nodes[index].steps
         )
-        if let support = output.support { nodes[place].support = support }
-        if output.asksDisk { nodes[place].asksDisk = true }
-        nodes[place].diskIsDead = output.diskIsDead
-        nodes[place].hostIsDead = output.hostIsDead
-        nodes[place].laterLife = output.laterLife ?? nodes[place].laterLife
-        for (to, message) in output.messages { send(message, from: place, to: Int(to.raw) - 1) }
+        if let support = output.support { nodes[index].support = support }
+        if output.needsDiskProbe { nodes[index].asksDisk = true }
+        nodes[index].diskIsDead = output.diskIsDead
+        nodes[index].schedulerIsDead = output.schedulerIsDead
+        nodes[index].laterBootEpoch = output.laterBootEpoch ?? nodes[index].laterBootEpoch
+        for (to, message) in output.messages { send(message, from: index, to: Int(to.raw) - 1) }
     }
 
     private mutating func send(_ message: SupportMessage, from: Int, to: Int) {
         guard !cuts.contains([from, to]), !chance(loss) else { return }
         for _ in 0..<(chance(loss) ? 2 : 1) {
             let delay = 1 + random.next() % delayMaxSteps
-            onTheWay.append((now + delay * Self.step, to, message))
+            inFlight.append((now + delay * Self.step, to, message))
         }
     }
 
-    /// The machine stands still, and no clock of its own counts that.
-    mutating func suspend(_ place: Int) {
-        nodes[place].isPaused = true
-        nodes[place].suspendedAt = now
+    /// Suspends a machine together with its monotonic clock.
+    mutating func suspend(_ index: Int) {
+        nodes[index].isPaused = true
+        nodes[index].suspendedAt = now
     }
 
-    mutating func resume(_ place: Int) {
-        nodes[place].isPaused = false
-        nodes[place].offset -= now - (nodes[place].suspendedAt ?? now)
-        nodes[place].suspendedAt = nil
+    mutating func resume(_ index: Int) {
+        nodes[index].isPaused = false
+        nodes[index].offset -= now - (nodes[index].suspendedAt ?? now)
+        nodes[index].suspendedAt = nil
     }
 
-    mutating func crash(_ place: Int) {
-        nodes[place].isUp = false
-        nodes[place].isPaused = false
-        nodes[place].inputs = []
-        nodes[place].support = NodeSupport()
+    mutating func crash(_ index: Int) {
+        nodes[index].isUp = false
+        nodes[index].isPaused = false
+        nodes[index].inputs = []
+        nodes[index].support = NodeSupport()
     }
 
-    mutating func start(_ place: Int) {
-        nodes[place].life += 1
-        let life = nodes[place].life
-        nodes[place].liveness = NodeLiveness(NodeID(UInt32(place + 1)), life: life)
-        nodes[place].inputs = [.peers(ids)]
-        nodes[place].syncs = 0
-        nodes[place].asksDisk = false
-        nodes[place].isUp = true
-        nodes[place].startedAt = now
+    mutating func start(_ index: Int) {
+        nodes[index].bootEpoch += 1
+        let bootEpoch = nodes[index].bootEpoch
+        nodes[index].liveness = NodeLiveness(NodeID(UInt32(index + 1)), bootEpoch: bootEpoch)
+        nodes[index].inputs = [.peers(ids)]
+        nodes[index].syncs = 0
+        nodes[index].asksDisk = false
+        nodes[index].isUp = true
+        nodes[index].startedAt = now
     }
 
-    /// Whether `place` counts on `other` at this moment.
-    func counts(_ place: Int, on other: Int) -> Bool {
-        nodes[place].support.received.contains {
-            $0.by.raw == other + 1 && $0.endsNanoseconds > clock(of: place)
+    /// Returns whether the node at `index` currently relies on support from `other`.
+    func relies(_ index: Int, on other: Int) -> Bool {
+        nodes[index].support.received.contains {
+            $0.by.raw == other + 1 && $0.endsNanoseconds > clock(of: index)
         }
     }
 
-    func supports(_ place: Int, _ other: Int) -> Bool {
-        nodes[place].support.given.contains { $0.to.raw == other + 1 }
+    func supports(_ index: Int, _ other: Int) -> Bool {
+        nodes[index].support.given.contains { $0.to.raw == other + 1 }
     }
 
-    /// Whoever counts on a promise is right to do so: it was not withdrawn, or its giver was restarted a
-    /// moment ago and votes for nobody yet.
+    /// Checks that every grant that a node relies on is valid: it was not withdrawn, or its
+    /// supporter has just restarted and does not vote yet.
     private mutating func check() throws {
-        // A machine that stands still counts on nothing.
-        for place in nodes.indices where nodes[place].isUp && nodes[place].suspendedAt == nil {
-            let time = clock(of: place)
-            for promise in nodes[place].support.received where promise.endsNanoseconds > time {
-                heldPromises += 1
-                let giver = nodes[Int(promise.by.raw) - 1]
-                let given = NodeSupport.Given(to: NodeID(UInt32(place + 1)), epoch: promise.epoch)
+        // A suspended machine relies on nothing.
+        for index in nodes.indices where nodes[index].isUp && nodes[index].suspendedAt == nil {
+            let time = clock(of: index)
+            for grant in nodes[index].support.received where grant.endsNanoseconds > time {
+                checkedGrants += 1
+                let supporter = nodes[Int(grant.by.raw) - 1]
+                let given = NodeSupport.Given(to: NodeID(UInt32(index + 1)), epoch: grant.epoch)
                 let isInGrace =
-                    giver.startedAt > 0
-                    && now - giver.startedAt <= Self.settings.supportNanoseconds
-                guard giver.isUp, !isInGrace, !giver.support.given.contains(given) else { continue }
+                    supporter.startedAt > 0
+                    && now - supporter.startedAt <= Self.settings.supportNanoseconds
+                guard supporter.isUp, !isInGrace, !supporter.support.given.contains(given) else {
+                    continue
+                }
                 throw Broken(
-                    description: "at \(now) node \(place + 1) counts on \(promise), "
-                        + "but there is \(giver.support.given)"
+                    description: "at \(now) node \(index + 1) counts on \(grant), "
+                        + "but there is \(supporter.support.given)"
                 )
             }
         }

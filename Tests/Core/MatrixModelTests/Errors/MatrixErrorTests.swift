@@ -3,7 +3,7 @@ import Testing
 
 @Suite("Matrix errors")
 struct MatrixErrorTests {
-    @Test("The body has errcode, error and the code's own fields")
+    @Test("An error body contains errcode, error and the fields specific to its code")
     func body() {
         #expect(
             String(decoding: MatrixError.forbidden("No \"entry\"").body, as: UTF8.self)
@@ -19,7 +19,9 @@ struct MatrixErrorTests {
         #expect(MatrixError.unknownToken().fields.isEmpty)
     }
 
-    @Test("Codes are upper case with a prefix, and only M_UNKNOWN and gateways' faults are 5xx")
+    @Test(
+        "Error codes are uppercase with the prefix M_, and only M_UNKNOWN and gateway errors are 5xx"
+    )
     func codes() {
         for code in MatrixErrorCode.allCases {
             #expect(code.rawValue.hasPrefix("M_"))
@@ -32,7 +34,7 @@ struct MatrixErrorTests {
         #expect(MatrixError(.forbidden, "x", status: 401).status == 401)
     }
 
-    @Test("Text that is no JSON is M_NOT_JSON; JSON that Matrix forbids is M_BAD_JSON")
+    @Test("Invalid JSON is M_NOT_JSON, and JSON that Matrix forbids is M_BAD_JSON")
     func json() {
         func code(_ text: String, _ limits: JSONLimits = JSONLimits()) -> MatrixErrorCode? {
             do {
@@ -49,7 +51,7 @@ struct MatrixErrorTests {
         #expect(code("{}") == nil)
     }
 
-    @Test("No message of a JSON error repeats the client's bytes")
+    @Test("Each JSON error has a distinct message and maps to a client error status")
     func messages() {
         let errors: [JSONError] = [
             .tooLarge(limit: 1), .tooDeep(limit: 1), .tooManyValues(limit: 1), .truncated,

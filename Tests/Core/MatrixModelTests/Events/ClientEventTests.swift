@@ -1,7 +1,7 @@
 import MatrixModel
 import Testing
 
-@Suite("Events as clients see them")
+@Suite("The client event format")
 struct ClientEventTests {
     private var event: ClientEvent {
         ClientEvent(
@@ -21,7 +21,7 @@ struct ClientEventTests {
         return String(decoding: writer.finish(), as: UTF8.self)
     }
 
-    @Test("A state event in full")
+    @Test("A state event is written with all of its fields")
     func full() {
         #expect(
             text { event.write(into: &$0) }
@@ -30,7 +30,7 @@ struct ClientEventTests {
         )
     }
 
-    @Test("In a sync: no room ID, with unsigned data; for a redaction, what it redacts")
+    @Test("A sync event omits the room ID and includes unsigned and redacts")
     func inSync() {
         var event = event
         event.roomID = nil
@@ -45,7 +45,7 @@ struct ClientEventTests {
         )
     }
 
-    @Test("Stripped: content, sender, state key and type")
+    @Test("A stripped event contains only content, sender, state key and type")
     func stripped() {
         #expect(
             text { event.writeStripped(into: &$0) }

@@ -28,7 +28,7 @@ struct EventBuilderTests {
     }
 
     @Test(
-        "Hash, ID, signature and redaction are what another server computes",
+        "An event's hash, ID, signature and redacted content match Synapse's",
         arguments: EventVector.all
     )
     func vectors(vector: EventVector) throws {
@@ -47,7 +47,7 @@ struct EventBuilderTests {
         )
     }
 
-    @Test("A built event verifies, and still does after redaction", arguments: EventVector.all)
+    @Test("A built event verifies before and after redaction", arguments: EventVector.all)
     func verification(vector: EventVector) throws {
         let version = vector.version
         let builder = try builder()
@@ -57,7 +57,7 @@ struct EventBuilderTests {
         let redacted = try pdu.redacted(version: version)
         #expect(redacted.salt.isEmpty)
         for event in [pdu, redacted] {
-            #expect(event.isIdentifiedRightly(version: version))
+            #expect(event.hasValidID(version: version))
             #expect(
                 event.isSigned(by: Self.domain, keyID: "ed25519:1", key: key, version: version)
             )
@@ -90,14 +90,14 @@ struct EventBuilderTests {
         #expect(root["signatures"]?["domain"]?["ed25519:1"]?.string == vector.signature)
         #expect(root["io.warbler.salt"]?.string == Base64.encode(Self.salt))
         #expect(root.count == (vector.draft.roomID == nil ? 10 : 11) + (pdu.isState ? 1 : 0))
-        // What is hashed is the federation format without hashes and signatures.
+        // The content hash covers the federation format without hashes and signatures.
         #expect(
             sha256(try root.canonical(omitting: ["hashes", "signatures", "unsigned"]))
                 == pdu.contentHash
         )
     }
 
-    @Test("In version 12 the create event's ID names the room")
+    @Test("In room version 12, the room ID is derived from the create event's ID")
     func roomFromCreate() throws {
         var create = draft(content: #"{"room_version":"12"}"#)
         create.roomID = nil
@@ -108,14 +108,15 @@ struct EventBuilderTests {
         #expect(pdu.roomID.raw.first == "!")
         #expect(RoomID(pdu.roomID.raw) != nil)
         #expect(pdu.roomID.createEventID == pdu.eventID)
-        // Another salt, another room: how a room finds its partition.
+        // A different salt gives a different room ID, which lets the server choose an ID that maps
+        // to a given partition.
         let other = try builder().build(create, version: .v12, salt: [UInt8](1...16))
         #expect(other.roomID != pdu.roomID)
     }
 
-    @Test("To try a salt costs the same however long the content is")
+    @Test("The cost of trying a salt does not depend on the content length")
     func saltTrials() throws {
-        /// Of a thousand tries, in nanoseconds of this thread.
+        /// Returns the thread CPU time of 1,000 attempts, in nanoseconds.
         func cost(_ contentBytes: Int) throws -> UInt64 {
             let text = String(repeating: "x", count: contentBytes)
             var create = draft(content: #"{"room_version":"12","text":"\#(text)"}"#)
@@ -133,14 +134,14 @@ struct EventBuilderTests {
         #expect(try cost(60_000) < 5 * cost(10))
     }
 
-    /// What this thread has used of a processor.
+    /// Returns the CPU time that this thread has used.
     private func threadNanoseconds() -> UInt64 {
         var time = timespec()
         clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
         return UInt64(time.tv_sec) * 1_000_000_000 + UInt64(time.tv_nsec)
     }
 
-    @Test("Only a version 12 create event goes without a room ID")
+    @Test("Only a version 12 create event has no room ID")
     func roomIDMismatch() throws {
         var event = draft()
         event.roomID = nil
@@ -157,7 +158,7 @@ struct EventBuilderTests {
         }
     }
 
-    @Test("65,536 bytes of canonical PDU pass and one more does not")
+    @Test("A canonical PDU of 65,536 bytes is accepted and one of 65,537 bytes is rejected")
     func sizeLimit() throws {
         let builder = try builder()
         func content(_ count: Int) -> String {
@@ -177,7 +178,7 @@ struct EventBuilderTests {
         #expect(MatrixError(EventError.tooLarge(bytes: 65_537)).status == 413)
     }
 
-    @Test("Fields of 255 bytes pass, of 256 they do not")
+    @Test("A type or state key of 255 bytes is accepted and one of 256 bytes is rejected")
     func fieldLimits() throws {
         let builder = try builder()
         for (count, fails) in [(254, false), (255, false), (256, true)] {
@@ -192,7 +193,9 @@ struct EventBuilderTests {
         }
     }
 
-    @Test("Graph limits and numbers out of range")
+    @Test(
+        "An event with too many references, an out-of-range number or non-object content is rejected"
+    )
     func ranges() throws {
         let builder = try builder()
         func failure(_ change: (inout EventDraft) -> Void) -> EventError? {
@@ -224,7 +227,7 @@ struct EventBuilderTests {
         } catch { return error as? EventError }
     }
 
-    @Test("The salt hides the content: the same text under two salts shares no hash")
+    @Test("The same content with different salts has different hashes and event IDs")
     func salting() throws {
         let builder = try builder()
         let one = try builder.build(draft(), version: .v11, salt: Self.salt)
@@ -236,7 +239,7 @@ struct EventBuilderTests {
         )
     }
 
-    @Test("A second server's signature stands beside the first, in order")
+    @Test("Signatures from several servers are written in canonical order")
     func twoSignatures() throws {
         let pdu = try builder().build(draft(), version: .v11, salt: Self.salt)
         let signature = pdu.signatures[0]
@@ -269,7 +272,7 @@ struct EventBuilderTests {
         #expect(root["signatures"]?["domain"]?.count == 1)
     }
 
-    @Test("Any changed field breaks the event ID")
+    @Test("Changing an event's timestamp invalidates its ID, content hash and signature")
     func tampering() throws {
         let vector = EventVector.all[4]
         let builder = try builder()
@@ -290,7 +293,7 @@ struct EventBuilderTests {
             salt: pdu.salt
         )
         let key = try #require(VerifyKey(builder.signingKey.publicKey))
-        #expect(!forged.isIdentifiedRightly(version: .v12))
+        #expect(!forged.hasValidID(version: .v12))
         #expect(!forged.isContentIntact(version: .v12))
         #expect(!forged.isSigned(by: Self.domain, keyID: "ed25519:1", key: key, version: .v12))
     }

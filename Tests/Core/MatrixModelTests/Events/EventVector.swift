@@ -1,9 +1,11 @@
 import MatrixModel
 import Testing
 
-/// Events with the IDs, hashes and signatures that Synapse 1.163.2 gives them: an independent
-/// reading of the specification. All are of `@a:domain`, signed with the key of the appendices'
-/// test vectors, and salted with the bytes 0 to 15.
+/// A test event with the ID, hash and signature computed by Synapse 1.163.2, an independent
+/// implementation of the specification.
+///
+/// Every event is sent by `@a:domain`, signed with the key from the test vectors in the
+/// specification's appendices, and salted with the bytes 0 to 15.
 struct EventVector: Sendable, CustomTestStringConvertible {
     let version: RoomVersion
     let draft: EventDraft

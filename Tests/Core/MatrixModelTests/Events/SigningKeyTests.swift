@@ -2,10 +2,11 @@ import MatrixModel
 import Primitives
 import Testing
 
-/// The appendices' "Cryptographic Test Vectors". Those for events are of room version 1: their
-/// content hashes hold for every version, their signatures are checked over the version 1
-/// redaction written out here.
-@Suite("Signing")
+/// Tests against the "Cryptographic Test Vectors" in the appendices of the Matrix specification.
+///
+/// The event vectors use room version 1. Their content hashes are valid for every version, and
+/// their signatures are checked against the version 1 redaction, which is written out here.
+@Suite("Signing keys")
 struct SigningKeyTests {
     private let key = SigningKey(version: "1", seed: EventBuilderTests.seed)
 
@@ -22,7 +23,7 @@ struct SigningKeyTests {
         )
     }
 
-    @Test("JSON signing")
+    @Test("JSON signatures match the specification's test vectors")
     func json() throws {
         #expect(
             try signed("{}")
@@ -34,7 +35,7 @@ struct SigningKeyTests {
         )
     }
 
-    @Test("A minimal event")
+    @Test("The hash and signature of a minimal event match the specification's test vector")
     func minimalEvent() throws {
         let event = #"""
             { "room_id": "!x:domain", "sender": "@a:domain", "origin": "domain",
@@ -52,7 +53,9 @@ struct SigningKeyTests {
         )
     }
 
-    @Test("An event with content that redaction takes away")
+    @Test(
+        "The hash and signature of an event with redactable content match the specification's test vector"
+    )
     func redactableEvent() throws {
         let event = #"""
             { "content": { "body": "Here is the message content" }, "event_id": "$0:domain",
@@ -72,7 +75,9 @@ struct SigningKeyTests {
         )
     }
 
-    @Test("A signed object verifies; a changed one, another name or another key does not")
+    @Test(
+        "A signed object verifies, but not with changed content, another server name or another key ID"
+    )
     func verification() throws {
         let signature =
             "KqmLSbO39/Bzb0QIYE82zqLwsA+PDzYIpIRA2sRQ4sL53+sN6/fpNSoqE7BP7vBZhG6kYdD13EIMJpvhJI+6Bw"
@@ -101,7 +106,7 @@ struct SigningKeyTests {
         #expect(!(try isSigned("[]")))
     }
 
-    @Test("RFC 8032's first test vector")
+    @Test("Ed25519 signing matches the first test vector of RFC 8032")
     func rfc8032() throws {
         let seed = bytes("9d61b19deffd5a60ba844af492ec2cc44449c5697b326919703bac031cae7f60")
         let key = try #require(SigningKey(version: "a_1", seed: seed))
@@ -118,7 +123,7 @@ struct SigningKeyTests {
         )
     }
 
-    @Test("Keys of another length and versions outside the grammar are refused")
+    @Test("A key with the wrong length or an invalid version string is rejected")
     func grammar() {
         let seed = [UInt8](repeating: 1, count: 32)
         #expect(SigningKey(version: "a_1B", seed: seed)?.keyID == "ed25519:a_1B")
@@ -138,7 +143,7 @@ struct SigningKeyTests {
         #expect(!dumped.contains("Curve25519") && !dumped.contains("rawRepresentation"))
     }
 
-    @Test("SHA-256 of FIPS 180-4's example")
+    @Test("SHA-256 matches the FIPS 180-4 example")
     func hash() {
         #expect(
             sha256(Array("abc".utf8))

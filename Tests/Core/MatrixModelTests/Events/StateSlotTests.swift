@@ -3,7 +3,7 @@ import Testing
 
 @Suite("State slots")
 struct StateSlotTests {
-    @Test("Two spellings of one character fill two slots")
+    @Test("Canonically equivalent state keys are different state slots")
     func bytes() {
         let composed = StateSlot("t", "\u{E9}")
         let decomposed = StateSlot("t", "e\u{301}")
@@ -11,7 +11,7 @@ struct StateSlotTests {
         #expect(Set([composed, decomposed, composed]).count == 2)
     }
 
-    @Test("Type and key do not run into one another")
+    @Test("State slots compare the type and the state key separately")
     func boundary() {
         #expect(StateSlot("ab", "c") != StateSlot("a", "bc"))
         #expect(StateSlot("a") == StateSlot("a", ""))

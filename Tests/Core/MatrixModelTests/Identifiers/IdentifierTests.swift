@@ -9,7 +9,7 @@ struct IdentifierTests {
     }
 
     @Test(
-        "Server names the specification calls valid",
+        "Valid server names are parsed into a host and a port",
         arguments: [
             ("matrix.org", "matrix.org", nil), ("matrix.org:8888", "matrix.org", 8888),
             ("1.2.3.4", "1.2.3.4", nil), ("1.2.3.4:1234", "1.2.3.4", 1234),
@@ -26,7 +26,7 @@ struct IdentifierTests {
     }
 
     @Test(
-        "Server names outside the grammar",
+        "Server names that violate the grammar are rejected",
         arguments: [
             "", ":80", "a:", "a:123456", "a:8o", "a b", "a_b", "ä.de", "a/b", "a@b", "[::1", "::1]",
             "[]", "[:]", "[::g]", "[::1]80", "[::1]:", "a:80:90", "a\0", "http://a", "a%41",
@@ -44,7 +44,7 @@ struct IdentifierTests {
     }
 
     @Test(
-        "User IDs: today's, historical and foreign localparts",
+        "User ID localparts are classified as compliant, historical or neither",
         arguments: [
             ("@alice:example.org", true, false), ("@a.b_c=d-e/f+0:x:8448", true, false),
             ("@Alice:x", false, true), ("@a!b:x", false, true), ("@~:x", false, true),
@@ -61,7 +61,7 @@ struct IdentifierTests {
     }
 
     @Test(
-        "Texts that are no user ID",
+        "Malformed user IDs are rejected",
         arguments: [
             "", "@", "alice:x", "@alice", "@alice:", "#a:x", "@a\0b:x", "@a:b c", " @a:x", "@a:x ",
         ]
@@ -70,7 +70,7 @@ struct IdentifierTests {
         #expect(UserID(text) == nil)
     }
 
-    @Test("255 bytes pass and 256 do not")
+    @Test("An identifier of 255 bytes is accepted and one of 256 bytes is rejected")
     func lengths() {
         for (count, passes) in [(254, true), (255, true), (256, false)] {
             #expect((UserID(padded("@", ":x", to: count)) != nil) == passes)
@@ -80,12 +80,12 @@ struct IdentifierTests {
             #expect((DeviceID(padded("", "", to: count)) != nil) == passes)
             #expect((ServerName(padded("", "", to: count)) != nil) == passes)
         }
-        // Bytes, not characters.
+        // The limit counts bytes, not characters.
         #expect(UserID("@" + String(repeating: "é", count: 126) + ":x") != nil)
         #expect(UserID("@" + String(repeating: "é", count: 127) + ":x") == nil)
     }
 
-    @Test("New accounts follow today's grammar only")
+    @Test("New user IDs must follow the current grammar")
     func newUsers() throws {
         let server = try #require(ServerName("example.org"))
         #expect(UserID(new: "alice", on: server)?.raw == "@alice:example.org")
@@ -96,7 +96,7 @@ struct IdentifierTests {
         #expect(UserID(new: String(repeating: "a", count: 243), on: server) == nil)
     }
 
-    @Test("Room IDs with a domain and by hash")
+    @Test("Room IDs are parsed in both the domain form and the hash form")
     func roomIDs() throws {
         let old = try #require(RoomID("!Abc:example.org:1"))
         #expect(old.server?.raw == "example.org:1")
@@ -116,7 +116,7 @@ struct IdentifierTests {
         ] { #expect(RoomID(text) == nil) }
     }
 
-    @Test("Event IDs are their hash")
+    @Test("An event ID encodes the event's reference hash")
     func eventIDs() throws {
         let hash = [UInt8](repeating: 0xFB, count: 32)
         let event = EventID(referenceHash: hash)
@@ -128,7 +128,7 @@ struct IdentifierTests {
         for text in ["", "$", "x", "$a\0"] { #expect(EventID(text) == nil) }
     }
 
-    @Test("Aliases and devices")
+    @Test("Valid room aliases and device IDs are parsed, and malformed ones are rejected")
     func aliasesAndDevices() throws {
         let alias = try #require(RoomAlias("#général:x.org"))
         #expect(alias.localpart == "général" && alias.server.raw == "x.org")

@@ -9,7 +9,7 @@ struct JSONCanonicalTests {
     }
 
     @Test(
-        "The specification's examples (appendices, Canonical JSON)",
+        "Canonical JSON matches the examples in the specification's appendices",
         arguments: [
             ("{}", "{}"),
             ("{\n    \"one\": 1,\n    \"two\": \"Two\"\n}", #"{"one":1,"two":"Two"}"#),
@@ -37,9 +37,9 @@ struct JSONCanonicalTests {
         #expect(try canonical(input) == expected)
     }
 
-    /// Python's `json`, in which Synapse is at home, reads and writes each of the results as it is.
+    /// Python's `json` module, which Synapse uses, reads and writes each of the results unchanged.
     @Test(
-        "Where any number may stand, it stands as other servers would write it again",
+        "In non-strict mode, numbers are written as other servers would write them",
         arguments: [
             ("1.5", "1.5"), ("1.0", "1"), ("-0.0", "0"), ("1e-1", "0.1"), ("1e10", "10000000000"),
             ("9007199254740992", "9007199254740992"), ("9007199254740993.0", "9007199254740992"),
@@ -72,7 +72,7 @@ struct JSONCanonicalTests {
         )
     }
 
-    @Test("Many keys, escaped or not, come out sorted")
+    @Test("The keys of large objects are sorted, whether or not they are escaped")
     func manyKeys() throws {
         var generator = SeededGenerator(seed: 3)
         for count in [11, 12, 13, 14, 200] {
@@ -98,7 +98,7 @@ struct JSONCanonicalTests {
     }
 
     @Test(
-        "Numbers that are no integers within ±(2^53-1) have no canonical form",
+        "Only integers within ±(2^53-1) have a canonical form",
         arguments: [
             "1.5", "1.0", "-0.0", "1e-1", "9007199254740992", "-9007199254740992", "1e16",
             "123456789012345678901234567890",
@@ -109,13 +109,13 @@ struct JSONCanonicalTests {
         #expect(throws: JSONError.notCanonical(at: 6)) { try canonical(#"{"a":["# + text + "]}") }
     }
 
-    @Test("The largest integers pass")
+    @Test("The integers ±(2^53-1) are canonical")
     func largestIntegers() throws {
         let text = #"[9007199254740991,-9007199254740991,0]"#
         #expect(try canonical(text) == text)
     }
 
-    @Test("What is canonical is known to be and copied whole")
+    @Test("The parser detects whether its input is already canonical")
     func fixedPoint() throws {
         let text = #"{"a":[1,{"b":"é","c":null}],"d":{}}"#
         let root = try JSONDocument(parsing: text).root
@@ -131,7 +131,7 @@ struct JSONCanonicalTests {
         #expect(try JSONDocument(parsing: " [1]\n").root.isCanonical)
     }
 
-    @Test("Members can be left out, sorted or not")
+    @Test("Named members are omitted from the canonical form of sorted and unsorted objects")
     func omitting() throws {
         for text in [
             #"{"a":1,"signatures":{"x":[]},"unsigned":{},"z":2}"#,
@@ -145,7 +145,7 @@ struct JSONCanonicalTests {
         #expect(throws: JSONError.notAnObject) { try array.canonical(omitting: []) }
     }
 
-    @Test("Any tree survives writing, disordering and canonical form", arguments: 0..<20)
+    @Test("A random tree has the same canonical form however it is formatted", arguments: 0..<20)
     func roundTrip(seed: Int) throws {
         var trees = RandomJSON(seed: UInt64(seed))
         for _ in 0..<50 {
@@ -164,14 +164,14 @@ struct JSONCanonicalTests {
         }
     }
 
-    @Test("Damaged texts are refused or read, never more", arguments: 0..<10)
-    func damaged(seed: Int) throws {
+    @Test("Mutated JSON is either rejected or has a stable canonical form", arguments: 0..<10)
+    func mutatedInput(seed: Int) throws {
         var trees = RandomJSON(seed: 1000 + UInt64(seed))
         for _ in 0..<300 {
             var bytes = trees.messyText(trees.value(depth: 0))
             for _ in 0..<Int.random(in: 1...3, using: &trees.generator) {
-                let place = Int.random(in: 0..<bytes.count, using: &trees.generator)
-                bytes[place] = UInt8.random(in: 0...255, using: &trees.generator)
+                let position = Int.random(in: 0..<bytes.count, using: &trees.generator)
+                bytes[position] = UInt8.random(in: 0...255, using: &trees.generator)
             }
             guard let root = try? JSONDocument(parsing: bytes).root,
                 let canonical = try? root.canonical()

@@ -2,7 +2,7 @@ import MatrixModel
 import Primitives
 import Testing
 
-@Suite("JSON: what is accepted and what is refused")
+@Suite("JSON parsing")
 struct JSONParserTests {
     private func parse(_ text: String, _ limits: JSONLimits = JSONLimits()) throws -> JSONView {
         try JSONDocument(parsing: text, limits: limits).root
@@ -20,7 +20,7 @@ struct JSONParserTests {
     }
 
     @Test(
-        "Every kind of value stands alone as a text",
+        "Every kind of value is accepted at the top level",
         arguments: [
             "null", "true", "false", "0", "-0", "12", "1.5", "-1.5e-3", "1E+9", #""""#, #""a""#,
             "[]",
@@ -34,7 +34,7 @@ struct JSONParserTests {
     }
 
     @Test(
-        "Texts that are no JSON are refused where they go wrong",
+        "Invalid JSON is rejected with the position of the error",
         arguments: [
             ("", JSONError.truncated), ("  ", .truncated), ("{", .truncated), ("[1,", .truncated),
             ("[1", .truncated), (#"{"a""#, .truncated), (#"{"a":"#, .truncated),
@@ -65,7 +65,7 @@ struct JSONParserTests {
     }
 
     @Test(
-        "Surrogates come in pairs or not at all",
+        "Unpaired surrogate escapes are rejected",
         arguments: [
             #""\ud800""#, #""\udc00""#, #""\ud800x""#, #""\ud800\n""#, #""\ud800\ud800""#,
             #""\udfff\ud800""#, #"{"\udbff":1}"#, #""\ud800\u0041""#,
@@ -79,7 +79,7 @@ struct JSONParserTests {
     }
 
     @Test(
-        "UTF-8 is checked as RFC 3629 has it",
+        "UTF-8 that is invalid under RFC 3629 is rejected",
         arguments: [
             [0x80], [0xBF], [0xC0, 0x80], [0xC1, 0xBF], [0xC2], [0xC2, 0x41], [0xE0, 0x9F, 0xBF],
             [0xE1, 0x80], [0xE1, 0x80, 0x41], [0xED, 0xA0, 0x80], [0xED, 0xBF, 0xBF],
@@ -97,7 +97,7 @@ struct JSONParserTests {
         }
     }
 
-    @Test("Every control character is refused at every alignment")
+    @Test("Every unescaped control character is rejected at every alignment")
     func controlCharacters() {
         for byte in UInt8(0)..<0x20 {
             for lead in 0..<17 {
@@ -110,7 +110,7 @@ struct JSONParserTests {
     }
 
     @Test(
-        "A key may stand only once, however it is spelt",
+        "A duplicate key is rejected however it is escaped",
         arguments: [
             #"{"a":1,"a":2}"#, #"{"a":1,"b":2,"a":3}"#, #"{"b":1,"a":2,"b":3}"#,
             #"{"a":1,"\u0061":2}"#, #"{"\u0061":1,"\u0061":2}"#, #"{"":1,"":2}"#,
@@ -124,7 +124,7 @@ struct JSONParserTests {
         }
     }
 
-    @Test("A repeated key is found in a large object in any order")
+    @Test("A duplicate key is detected in a large unsorted object")
     func duplicateKeysAmongMany() throws {
         var keys = (0..<500).map { "key\($0)" }
         var generator = SeededGenerator(seed: 11)
@@ -140,7 +140,7 @@ struct JSONParserTests {
         }
     }
 
-    @Test("Two spellings of one character are two keys")
+    @Test("Canonically equivalent keys are different keys")
     func canonicalEquivalence() throws {
         let root = try parse("{\"e\u{301}\":1,\"\u{E9}\":2}")
         #expect(root["\u{E9}"]?.integer == 2)
@@ -149,7 +149,10 @@ struct JSONParserTests {
         #expect(root[key]?.integer == 1)
     }
 
-    @Test("Depth is bounded: the limit passes, one more does not", arguments: [1, 2, 64])
+    @Test(
+        "Nesting up to the depth limit is accepted and deeper nesting is rejected",
+        arguments: [1, 2, 64]
+    )
     func depth(limit: Int) {
         let limits = JSONLimits(depth: limit)
         func nested(_ count: Int) -> String {
@@ -164,7 +167,7 @@ struct JSONParserTests {
         #expect(failure(objects, limits) == .tooDeep(limit: limit))
     }
 
-    @Test("What is stored may be nested twice as deep as anything that is accepted")
+    @Test("Stored JSON may be nested twice as deeply as client input")
     func storedDepth() throws {
         func nested(_ depth: Int) -> String {
             String(repeating: "[", count: depth) + String(repeating: "]", count: depth)
@@ -178,14 +181,14 @@ struct JSONParserTests {
         #expect(failure(nested(2 * most + 1), .stored) == .tooDeep(limit: 2 * most))
     }
 
-    @Test("A million brackets cost no stack")
+    @Test("A million opening brackets are rejected without a stack overflow")
     func manyBrackets() {
         #expect(
             failure([UInt8](repeating: UInt8(ascii: "["), count: 1 << 20)) == .tooDeep(limit: 64)
         )
     }
 
-    @Test("Length and number of values are bounded")
+    @Test("The input length, the number of values and the length of a number are limited")
     func limits() {
         #expect(failure("[1,2]", JSONLimits(bytes: 5)) == nil)
         #expect(failure("[1,2]", JSONLimits(bytes: 4)) == .tooLarge(limit: 4))

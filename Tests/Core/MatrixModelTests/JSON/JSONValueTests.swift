@@ -1,9 +1,9 @@
 import MatrixModel
 import Testing
 
-@Suite("JSON: small trees")
+@Suite("Mutable JSON values")
 struct JSONValueTests {
-    @Test("Literals read like the JSON they stand for")
+    @Test("Swift literals serialise to the equivalent JSON")
     func literals() {
         let rule: JSONValue = [
             "rule_id": ".m.rule.master", "enabled": false, "actions": [], "n": nil, "count": 3,
@@ -14,7 +14,7 @@ struct JSONValueTests {
         )
     }
 
-    @Test("A parsed tree is the written one")
+    @Test("A parsed value equals the equivalent literal")
     func parsing() throws {
         let value = try JSONValue(parsing: Array(#"{"b":[1,1.5,"x\n"],"a":{"t":true}}"#.utf8))
         #expect(value == ["b": [1, .double(1.5), "x\n"], "a": ["t": true]])
@@ -23,7 +23,7 @@ struct JSONValueTests {
         #expect(value["c"] == nil)
     }
 
-    @Test("Setting a member replaces it in its place, adds it at the end, or removes it")
+    @Test("Setting a member replaces it in place, appends it or removes it")
     func members() {
         var value: JSONValue = ["a": 1, "b": 2]
         value["a"] = 3
@@ -35,7 +35,7 @@ struct JSONValueTests {
         #expect(value.members?.map(\.key) == ["a", "c"])
     }
 
-    @Test("Names are compared byte by byte")
+    @Test("Member names are compared byte by byte")
     func names() {
         var value = JSONValue.object([])
         value["\u{E9}"] = 1

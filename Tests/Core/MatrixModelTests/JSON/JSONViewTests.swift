@@ -5,7 +5,7 @@ import Testing
 struct JSONViewTests {
     private func parse(_ text: String) throws -> JSONView { try JSONDocument(parsing: text).root }
 
-    @Test("An accessor answers only for its kind")
+    @Test("An accessor returns nil for a value of another kind")
     func kinds() throws {
         let root = try parse(#"{"n":null,"t":true,"f":false,"i":7,"d":1.5,"s":"x","a":[1],"o":{}}"#)
         #expect(root.kind == .object)
@@ -28,7 +28,7 @@ struct JSONViewTests {
     }
 
     @Test(
-        "Integers are exact within ±(2^53-1) and nothing else is one",
+        "Only exact integers within ±(2^53-1) are read as integers",
         arguments: [
             ("0", 0), ("-0", 0), ("-1", -1), ("9007199254740991", 9_007_199_254_740_991),
             ("-9007199254740991", -9_007_199_254_740_991), ("9007199254740992", nil),
@@ -41,7 +41,7 @@ struct JSONViewTests {
         #expect(try parse(text).integer == value)
     }
 
-    @Test("Escapes say what they mean")
+    @Test("String escapes are decoded")
     func escapes() throws {
         let text = #""\"\\\/\b\f\n\r\t\u0041\u00e9\u65e5\ud83d\ude00\u0000\uFFFFz""#
         let expected = "\"\\/\u{8}\u{C}\n\r\tAé日😀\0\u{FFFF}z"
@@ -51,7 +51,7 @@ struct JSONViewTests {
         #expect(try parse(#""plain""#).stringBytes.map(Array.init) == Array("plain".utf8))
     }
 
-    @Test("Keys are found by what they say, not by how they are written")
+    @Test("Keys are matched after their escapes are decoded")
     func escapedKeys() throws {
         let root = try parse(#"{"\u0061b":1,"c\n":2}"#)
         #expect(root["ab"]?.integer == 1)
@@ -61,7 +61,7 @@ struct JSONViewTests {
         #expect(root.members.map(\.key) == ["ab", "c\n"])
     }
 
-    @Test("Elements and members come in the order of the text, nested ones skipped")
+    @Test("Iteration returns direct elements and members in document order")
     func sequences() throws {
         let root = try parse(#"{"b":[1,[2,3],{"x":4}],"a":{"y":[5]},"c":6}"#)
         #expect(root.members.map(\.key) == ["b", "a", "c"])
@@ -74,7 +74,7 @@ struct JSONViewTests {
         #expect(try parse("{}").members.map(\.key) == [])
     }
 
-    @Test("An array of strings reads as one, any other value as none")
+    @Test("Only an array of strings can be read as a list of strings")
     func strings() throws {
         #expect(try parse(#"["a","\u0062"]"#).strings == ["a", "b"])
         #expect(try parse("[]").strings == [])
@@ -82,7 +82,7 @@ struct JSONViewTests {
         #expect(try parse(#""a""#).strings == nil)
     }
 
-    @Test("Raw bytes are the value as it came, white space inside and none outside")
+    @Test("Raw bytes keep the white space inside a value and exclude the white space around it")
     func rawBytes() throws {
         let root = try parse(#" { "a" : [ 1 , "x" ] , "s" : "q\"" , "n" : -1.50 } "#)
         func raw(_ view: JSONView?) -> String? {
@@ -94,7 +94,7 @@ struct JSONViewTests {
         #expect(raw(root)?.first == "{" && raw(root)?.last == "}")
     }
 
-    @Test("Comparing with a literal needs the whole text")
+    @Test("Comparing with a literal matches only the whole string")
     func literalComparison() throws {
         #expect(try parse(#""m.text""#).isString("m.text"))
         #expect(try parse(#""m.\u0074ext""#).isString("m.text"))

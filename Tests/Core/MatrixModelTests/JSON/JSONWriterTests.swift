@@ -9,7 +9,7 @@ struct JSONWriterTests {
         return String(decoding: writer.finish(), as: UTF8.self)
     }
 
-    @Test("Commas stand between members and elements and nowhere else")
+    @Test("Commas are written only between members and elements")
     func commas() {
         let written = text { writer in
             writer.beginObject()
@@ -35,7 +35,7 @@ struct JSONWriterTests {
         )
     }
 
-    @Test("A run-time key is escaped, a value always")
+    @Test("Dynamic keys and string values are escaped")
     func escapes() {
         let name = "a\"b"
         let written = text { writer in
@@ -49,7 +49,7 @@ struct JSONWriterTests {
         )
     }
 
-    @Test("An escape is found at every place of the eight-byte scan")
+    @Test("A character that needs escaping is found at every offset of the eight-byte scan")
     func everyAlignment() throws {
         for byte in [UInt8(0), 0x1F, UInt8(ascii: "\""), UInt8(ascii: "\\")] {
             for lead in 0..<18 {
@@ -68,7 +68,7 @@ struct JSONWriterTests {
     }
 
     @Test(
-        "Integers of every length",
+        "Integers of every length are written in decimal",
         arguments: [0, 9, 10, 99, -1, -10, 9_007_199_254_740_991, Int64.max, Int64.min]
     )
     func integers(value: Int64) {
@@ -82,7 +82,7 @@ struct JSONWriterTests {
         #expect(text { $0.double(-1e-7) } == "-1e-07")
     }
 
-    @Test("A spliced slice lands as it is")
+    @Test("A raw slice is written unchanged")
     func slices() throws {
         let document = try JSONDocument(parsing: #"{"a":{"b" : 1}}"#)
         let inner = try #require(document.root["a"])

@@ -1,7 +1,7 @@
 import MatrixModel
 import Primitives
 
-/// Trees and texts that a seed replays.
+/// A seeded generator of random JSON trees and texts.
 struct RandomJSON {
     var generator: SeededGenerator
     init(seed: UInt64) { generator = SeededGenerator(seed: seed) }
@@ -40,7 +40,7 @@ struct RandomJSON {
         return all
     }
 
-    /// The same tree in another dress: members in any order, white space, needless escapes.
+    /// Serialises the tree with shuffled members, extra white space and unnecessary escapes.
     mutating func messyText(_ value: JSONValue) -> [UInt8] {
         var output: [UInt8] = []
         messy(value, &output)

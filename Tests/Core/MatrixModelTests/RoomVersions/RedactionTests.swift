@@ -4,7 +4,7 @@ import Testing
 @Suite("Redaction")
 struct RedactionTests {
     @Test(
-        "Each type keeps its own keys",
+        "Redaction keeps only the keys specified for each event type",
         arguments: [
             ("m.room.message", #"{"body":"x","membership":"join"}"#, "{}"),
             ("m.room.name", #"{"name":"x"}"#, "{}"),
@@ -53,13 +53,13 @@ struct RedactionTests {
         for version in [RoomVersion.v11, .v12] {
             let redacted = try version.redactedContent(type: type, content: Array(content.utf8))
             #expect(String(decoding: redacted, as: UTF8.self) == expected)
-            // Redacting twice changes nothing more.
+            // Redaction is idempotent.
             #expect(try version.redactedContent(type: type, content: redacted) == redacted)
         }
     }
 
     @Test(
-        "Each version keeps its own keys, and finds its own event IDs",
+        "Redacted content and event IDs match Synapse's in every room version",
         arguments: VersionVector.all
     )
     func versions(vector: VersionVector) throws {
@@ -84,7 +84,7 @@ struct RedactionTests {
                 "in version \(version)"
             )
             for event in [pdu, redacted] {
-                #expect(event.isIdentifiedRightly(version: version))
+                #expect(event.hasValidID(version: version))
             }
             #expect(pdu.isContentIntact(version: version))
             let trials = try EventBuilder.trials(of: draft, version: version)
@@ -93,7 +93,7 @@ struct RedactionTests {
         #expect(steps.isEmpty)
     }
 
-    @Test("A redaction names its target beside the content until version 11")
+    @Test("A redaction event has a top-level redacts key before room version 11")
     func redacts() throws {
         let vector = try #require(VersionVector.all.first { $0.redacts != nil })
         let key = try #require(SigningKey(version: "1", seed: EventBuilderTests.seed))
@@ -110,7 +110,7 @@ struct RedactionTests {
         }
     }
 
-    @Test("What is kept may hold any number until version 6")
+    @Test("Content that survives redaction may contain any number before room version 6")
     func numbers() throws {
         let vector = VersionVector(
             "m.room.power_levels",
@@ -124,12 +124,12 @@ struct RedactionTests {
             let draft = vector.draft(in: version)
             return try builder.build(draft, version: version, salt: EventBuilderTests.salt)
         }
-        // Synapse's ID, too.
+        // Synapse computes the same ID.
         #expect(try build(.v5).eventID.raw == "$W0RyZa2Lz6Ro0h5gdQ5FKiyA8by4Uy2bYG3qf8ISskE")
         #expect(throws: EventError.self) { try build(.v6) }
     }
 
-    @Test("What comes in disorder goes out canonical")
+    @Test("Redacting non-canonical content produces canonical JSON")
     func disorder() throws {
         let content = Array(#"{ "join_rule": "x", "allow": [ {"b":1, "a":2} ] }"#.utf8)
         let redacted = try RoomVersion.v11.redactedContent(
@@ -142,7 +142,7 @@ struct RedactionTests {
         )
     }
 
-    @Test("Content that is no object is refused where it matters")
+    @Test("Redaction rejects non-object content for event types that keep keys")
     func notAnObject() {
         for type in ["m.room.create", "m.room.member"] {
             #expect(throws: JSONError.notAnObject) {

@@ -3,7 +3,7 @@ import Testing
 
 @Suite("Room versions")
 struct RoomVersionTests {
-    @Test("Identifiers are those of m.room.create; others are unknown")
+    @Test("Room versions 3 to 12 are recognised and all other identifiers are unknown")
     func identifiers() {
         #expect(RoomVersion.allCases.map(\.identifier) == (3...12).map(String.init))
         for version in RoomVersion.allCases {
@@ -14,7 +14,7 @@ struct RoomVersionTests {
         }
     }
 
-    /// By hand from the pages of the room versions: what came, or went, with which.
+    /// The version that introduced each change, transcribed from the room version specifications.
     static let changes: [(String, from: Int, @Sendable (RoomVersion) -> Bool)] = [
         ("URL-safe event IDs", 4, { $0.eventIDsAreURLSafe }),
         ("canonical JSON", 6, { $0.enforcesCanonicalJSON }),
@@ -23,7 +23,7 @@ struct RoomVersionTests {
         ("knocking", 7, { $0.hasKnocking }),
         ("restricted joins", 8, { $0.hasRestrictedJoins }),
         ("knock_restricted", 10, { $0.hasRestrictedKnocking }),
-        ("power levels are integers", 10, { !$0.levelsMayBeTexts }),
+        ("power levels are integers", 10, { !$0.allowsStringPowerLevels }),
         ("no creator in the create event", 11, { !$0.createNamesCreator }),
         ("redacts in the content", 11, { $0.redactsIsInContent }),
         ("a redaction spares the create event", 11, { $0.redactionSparesCreate }),
@@ -33,7 +33,7 @@ struct RoomVersionTests {
         ("state resolution 2.1", 12, { $0.resolvesFromEmptyState }),
     ]
 
-    @Test("Each difference came with its version and stayed")
+    @Test("Each room version feature applies from the version that introduced it onwards")
     func differences() {
         for (name, first, holds) in Self.changes {
             #expect(

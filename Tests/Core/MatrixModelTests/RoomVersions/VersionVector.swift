@@ -1,9 +1,10 @@
 import MatrixModel
 import Testing
 
-/// One event in rooms of every version, with the IDs and the redacted contents that Synapse 1.163.2
-/// gives it: an independent reading of the specification. All are of `@a:domain`, signed and salted
-/// as those of `EventVector`.
+/// A test event with the IDs and redacted contents that Synapse 1.163.2, an independent
+/// implementation of the specification, computes in every room version.
+///
+/// Every event is sent by `@a:domain`, and is signed and salted as in `EventVector`.
 struct VersionVector: Sendable, CustomTestStringConvertible {
     let type: String
     let stateKey: String?
@@ -11,7 +12,7 @@ struct VersionVector: Sendable, CustomTestStringConvertible {
     let redacts: String?
     let steps: [Step]
 
-    /// What holds from one version on, up to the next step.
+    /// The expected values from one room version up to the next step.
     struct Step: Sendable {
         let version: RoomVersion
         let id: String

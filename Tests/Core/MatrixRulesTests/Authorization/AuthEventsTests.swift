@@ -29,18 +29,20 @@ struct AuthEventsTests {
         return v12
     }
 
-    @Test("A create event has none")
+    @Test("A create event has no auth events")
     func createEvent() {
         #expect(slots("m.room.create", stateKey: "").isEmpty)
     }
 
-    @Test("Ordinary events: power levels and the sender's member event")
+    @Test("An ordinary event's auth events are the power levels and the sender's membership")
     func ordinary() {
         #expect(slots("m.room.message") == [levels, member(alice)])
         #expect(slots("m.room.name", stateKey: "") == [levels, member(alice)])
     }
 
-    @Test("Member events: the target, and the join rules where they matter")
+    @Test(
+        "A member event's auth events add the target's membership and, where relevant, the join rules"
+    )
     func members() {
         func slots(_ membership: String, of target: UserID, more: String = "") -> [StateSlot] {
             self.slots(
@@ -55,11 +57,13 @@ struct AuthEventsTests {
         #expect(slots("invite", of: bob) == [levels, member(alice), member(bob), rules])
         #expect(slots("ban", of: bob) == [levels, member(alice), member(bob)])
         #expect(slots("leave", of: bob) == [levels, member(alice), member(bob)])
-        let voucher = #","join_authorised_via_users_server":"\#(bob)""#
+        let authoriser = #","join_authorised_via_users_server":"\#(bob)""#
         #expect(
-            slots("join", of: alice, more: voucher) == [levels, member(alice), rules, member(bob)]
+            slots("join", of: alice, more: authoriser) == [
+                levels, member(alice), rules, member(bob),
+            ]
         )
-        #expect(slots("leave", of: alice, more: voucher) == [levels, member(alice)])
+        #expect(slots("leave", of: alice, more: authoriser) == [levels, member(alice)])
         let token = #","third_party_invite":{"signed":{"token":"abc"}}"#
         #expect(
             slots("invite", of: bob, more: token)
@@ -70,7 +74,7 @@ struct AuthEventsTests {
         )
     }
 
-    @Test("Entries of a foreign event are checked against the selection")
+    @Test("The auth events of a remote event are checked against the expected selection")
     func checked() {
         let event = AuthorizableEvent(type: "m.room.message", sender: alice)
         func check(

@@ -38,7 +38,7 @@ struct CreateRulesTests {
         #expect(again == .createHasPreviousEvents)
     }
 
-    @Test("In version 11 the room ID is of the sender's server")
+    @Test("In version 11, the room ID must belong to the sender's server")
     func roomIDDomain() {
         #expect(create(.v11, roomID: "!room:elsewhere.org") == .createRoomID)
         #expect(create(.v11, roomID: "!room") == .createRoomID)
@@ -50,7 +50,10 @@ struct CreateRulesTests {
         #expect(create(.v12, roomID: "!room:example.org") == .createRoomID)
     }
 
-    @Test("An unknown, missing or other room version is denied", arguments: RoomVersion.allCases)
+    @Test(
+        "A create event with an unknown, missing or mismatched room version is denied",
+        arguments: RoomVersion.allCases
+    )
     func roomVersion(version: RoomVersion) {
         #expect(create(version, content: #"{"room_version":"nope"}"#) == .createRoomVersion)
         #expect(create(version, content: "{}") == .createRoomVersion)
@@ -74,7 +77,7 @@ struct CreateRulesTests {
         #expect(create(.v11, content: v11) == nil)
     }
 
-    @Test("Decoding keeps creators, federation, type and predecessor")
+    @Test("Decoding a create event keeps the creators, federation flag, type and predecessor")
     func decoding() throws {
         let content = json(
             #"""
@@ -91,24 +94,24 @@ struct CreateRulesTests {
         #expect(create.predecessor == RoomID("!old:example.org"))
     }
 
-    @Test("Nothing but a create event stands in an empty room", arguments: RoomVersion.allCases)
+    @Test("An empty room denies every event except a create event", arguments: RoomVersion.allCases)
     func noRoom(version: RoomVersion) {
         let message = AuthorizableEvent(type: "m.room.message", sender: alice)
         let result = authorize(message, in: version, state: AuthorizationSnapshot())
         #expect(result == .denied(.noCreateEvent))
     }
 
-    @Test("m.federate=false keeps other servers out", arguments: RoomVersion.allCases)
+    @Test("m.federate=false denies events from other servers", arguments: RoomVersion.allCases)
     func federation(version: RoomVersion) {
-        let stranger = UserID(trusted: "@eve:elsewhere.org")
+        let remoteUser = UserID(trusted: "@eve:elsewhere.org")
         var room = RoomFixture(version, isFederated: false)
-        room.memberships[stranger] = .join
+        room.memberships[remoteUser] = .join
         room.joinRules = JoinRules(.public)
-        #expect(room.send("m.room.message", by: stranger) == .notFederated)
-        #expect(room.member("join", of: stranger) == .notFederated)
+        #expect(room.send("m.room.message", by: remoteUser) == .notFederated)
+        #expect(room.member("join", of: remoteUser) == .notFederated)
         #expect(room.send("m.room.message", by: bob) == nil)
         var open = RoomFixture(version)
-        open.memberships[stranger] = .join
-        #expect(open.send("m.room.message", by: stranger) == nil)
+        open.memberships[remoteUser] = .join
+        #expect(open.send("m.room.message", by: remoteUser) == nil)
     }
 }

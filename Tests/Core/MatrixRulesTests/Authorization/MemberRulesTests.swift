@@ -23,7 +23,10 @@ struct MemberRulesTests {
 
     // MARK: Join
 
-    @Test("The creator joins right after the create event", arguments: RoomVersion.allCases)
+    @Test(
+        "The creator may join immediately after the create event",
+        arguments: RoomVersion.allCases
+    )
     func creatorJoins(version: RoomVersion) {
         var room = RoomFixture(version, additionalCreators: [bob])
         room.levels = nil
@@ -34,16 +37,16 @@ struct MemberRulesTests {
         #expect(room.member("join", of: bob, ancestry: .createOnly) == .notInvited)
     }
 
-    @Test("Nobody joins for somebody else")
+    @Test("A user cannot join on behalf of another user")
     func joinForAnother() {
         var room = RoomFixture(.v11)
         room.joinRules = JoinRules(.public)
-        #expect(room.member("join", of: carol, by: alice) == .notOneself)
+        #expect(room.member("join", of: carol, by: alice) == .senderIsNotTarget)
     }
 
     struct JoinCase: Sendable {
         let rule: JoinRule?
-        /// Memberships from which a join without a voucher is allowed.
+        /// The memberships from which a join is allowed without an authorising user.
         let from: Set<Membership>
     }
 
@@ -57,7 +60,11 @@ struct MemberRulesTests {
         JoinCase(rule: nil, from: []),
     ]
 
-    @Test("Join rule × current membership", arguments: joins, [RoomVersion.v10, .v11, .v12])
+    @Test(
+        "A join is allowed or denied according to the join rule and the current membership",
+        arguments: joins,
+        [RoomVersion.v10, .v11, .v12]
+    )
     func join(row: JoinCase, version: RoomVersion) {
         var room = RoomFixture(version)
         room.joinRules = JoinRules(row.rule)
@@ -80,28 +87,28 @@ struct MemberRulesTests {
         room.levels?.invite = 50
         room.setLevel(bob, 50)
         room.memberships[dave] = .join
-        func join(vouchedBy voucher: String, signed: Bool = true) -> AuthorizationDenial? {
+        func join(authorisedBy authoriser: String, signed: Bool = true) -> AuthorizationDenial? {
             room.member(
                 "join",
                 of: carol,
-                more: #","join_authorised_via_users_server":"\#(voucher)""#,
+                more: #","join_authorised_via_users_server":"\#(authoriser)""#,
                 isSignedByAuthoriser: signed
             )
         }
-        #expect(join(vouchedBy: bob.raw) == nil)
-        #expect(join(vouchedBy: alice.raw) == nil)
-        #expect(join(vouchedBy: dave.raw) == .authoriserLacksPower)
-        #expect(join(vouchedBy: user("eve").raw) == .authoriserLacksPower)
-        #expect(join(vouchedBy: "nonsense") == .authoriserLacksPower)
-        #expect(join(vouchedBy: bob.raw, signed: false) == .missingAuthoriserSignature)
+        #expect(join(authorisedBy: bob.raw) == nil)
+        #expect(join(authorisedBy: alice.raw) == nil)
+        #expect(join(authorisedBy: dave.raw) == .authoriserLacksPower)
+        #expect(join(authorisedBy: user("eve").raw) == .authoriserLacksPower)
+        #expect(join(authorisedBy: "nonsense") == .authoriserLacksPower)
+        #expect(join(authorisedBy: bob.raw, signed: false) == .missingAuthoriserSignature)
         room.memberships[bob] = .leave
-        #expect(join(vouchedBy: bob.raw) == .authoriserLacksPower)
+        #expect(join(authorisedBy: bob.raw) == .authoriserLacksPower)
         room.memberships[carol] = .ban
-        #expect(join(vouchedBy: alice.raw) == .banned)
+        #expect(join(authorisedBy: alice.raw) == .banned)
     }
 
-    @Test("A voucher does not open an invite-only room")
-    func voucherElsewhere() {
+    @Test("An authorising user does not allow a join to an invite-only room")
+    func authoriserInInviteOnlyRoom() {
         let room = RoomFixture(.v11)
         let more = #","join_authorised_via_users_server":"\#(alice)""#
         #expect(room.member("join", of: carol, more: more) == .notInvited)
@@ -109,7 +116,10 @@ struct MemberRulesTests {
 
     // MARK: Invite
 
-    @Test("Inviting needs membership, power and a target outside", arguments: RoomVersion.allCases)
+    @Test(
+        "An invite requires a joined sender with the invite level and a target who is not joined or banned",
+        arguments: RoomVersion.allCases
+    )
     func invite(version: RoomVersion) {
         var room = RoomFixture(version)
         #expect(room.member("invite", of: carol, by: bob) == nil)
@@ -131,7 +141,7 @@ struct MemberRulesTests {
         }
     }
 
-    @Test("Without power levels anybody joined may invite, the invite level being 0")
+    @Test("Without power levels, any joined user may invite")
     func inviteWithoutLevels() {
         var room = RoomFixture(.v11)
         room.levels = nil
@@ -140,7 +150,7 @@ struct MemberRulesTests {
 
     // MARK: Leave
 
-    @Test("One leaves from invite, join and knock only")
+    @Test("A user may leave only from the invite, join and knock memberships")
     func leave() {
         var room = RoomFixture(.v11)
         for (current, expected) in [
@@ -152,7 +162,7 @@ struct MemberRulesTests {
         }
     }
 
-    @Test("Kicking needs membership, the kick level and a lower target")
+    @Test("A kick requires a joined sender with the kick level and a target with a lower level")
     func kick() {
         var room = RoomFixture(.v11)
         room.memberships[carol] = .join
@@ -169,7 +179,7 @@ struct MemberRulesTests {
         #expect(
             room.member("leave", of: carol, by: bob) == .insufficientPower(needed: 50, has: 49)
         )
-        // Taking back an invitation or turning down a knock is the same.
+        // The same rule applies to withdrawing an invitation and rejecting a knock.
         room.memberships[carol] = .invite
         #expect(room.member("leave", of: carol, by: alice) == nil)
         room.memberships[carol] = .knock
@@ -200,7 +210,7 @@ struct MemberRulesTests {
     // MARK: Ban
 
     @Test(
-        "Banning needs membership, the ban level and a lower target",
+        "A ban requires a joined sender with the ban level and a target with a lower level",
         arguments: Membership.allCases
     )
     func ban(current: Membership) {
@@ -216,7 +226,7 @@ struct MemberRulesTests {
         )
     }
 
-    @Test("In version 12 no creator removes another, and nobody else removes one")
+    @Test("In version 12, a creator cannot be kicked or banned, even by another creator")
     func creatorsAreSafe() {
         var room = RoomFixture(.v12, additionalCreators: [bob])
         room.memberships[carol] = .join
@@ -233,7 +243,10 @@ struct MemberRulesTests {
 
     // MARK: Knock
 
-    @Test("Join rule × current membership for knocks", arguments: Self.knockRules)
+    @Test(
+        "A knock is allowed or denied according to the join rule and the current membership",
+        arguments: Self.knockRules
+    )
     func knock(rule: JoinRule?, isOpen: Bool) {
         var room = RoomFixture(.v11)
         room.joinRules = JoinRules(rule)
@@ -253,11 +266,11 @@ struct MemberRulesTests {
     static let knockRules: [(JoinRule?, Bool)] =
         JoinRule.allCases.map { ($0, $0 == .knock || $0 == .knockRestricted) } + [(nil, false)]
 
-    @Test("Nobody knocks for somebody else")
+    @Test("A user cannot knock on behalf of another user")
     func knockForAnother() {
         var room = RoomFixture(.v11)
         room.joinRules = JoinRules(.knock)
-        #expect(room.member("knock", of: carol, by: bob) == .notOneself)
+        #expect(room.member("knock", of: carol, by: bob) == .senderIsNotTarget)
     }
 }
 

@@ -5,7 +5,7 @@ import Testing
 @Suite("Authorization: m.room.power_levels")
 struct PowerLevelRulesTests {
     @Test(
-        "Single levels must be integers",
+        "Top-level power levels must be integers",
         arguments: PowerLevels.Field.allCases,
         [#""50""#, "1.5", "1.0", "null", "true", "[50]", "{}", "9007199254740992"]
     )
@@ -18,7 +18,7 @@ struct PowerLevelRulesTests {
     }
 
     @Test(
-        "Maps must be objects of integers",
+        "Power level maps must be objects of integers",
         arguments: ["events", "notifications", "users"],
         ["[]", "1", "null", #""x""#, #"{"@a:b":"50"}"#, #"{"@a:b":1.5}"#, #"{"@a:b":null}"#]
     )
@@ -28,26 +28,29 @@ struct PowerLevelRulesTests {
         #expect(denial == .malformedPowerLevels(property))
     }
 
-    @Test("Keys of users are user IDs", arguments: ["alice", "@alice", "", "!a:b", "@a:b c"])
+    @Test(
+        "The keys of the users map must be user IDs",
+        arguments: ["alice", "@alice", "", "!a:b", "@a:b c"]
+    )
     func malformedUser(key: String) {
         let room = RoomFixture(.v11)
         let denial = room.powerLevels(#"{"users":{"\#(key)":0}}"#, by: alice)
         #expect(denial == .malformedPowerLevels("users"))
     }
 
-    @Test("The shape is checked for the first power levels too")
+    @Test("The first power levels event is also validated")
     func firstIsChecked() {
         var room = RoomFixture(.v11)
         room.levels = nil
         #expect(room.powerLevels(#"{"ban":"1"}"#, by: alice) == .malformedPowerLevels("ban"))
-        // What is in range and well-formed passes, however high.
+        // Any well-formed level within range is allowed, however high.
         #expect(room.powerLevels(#"{"ban":1000,"users":{"@a:b":500}}"#, by: alice) == nil)
         #expect(room.powerLevels("{}", by: alice) == nil)
-        // Without the event, bob is nobody and state needs 50.
+        // Without a power levels event, Bob has level 0 and state events require 50.
         #expect(room.powerLevels("{}", by: bob) == .insufficientPower(needed: 50, has: 0))
     }
 
-    @Test("In version 12 no creator is listed, in 11 they may be")
+    @Test("Power levels may list a creator in version 11 but not in version 12")
     func creatorListed() {
         var room = RoomFixture(.v12, additionalCreators: [carol])
         for creator in [alice, carol] {
@@ -74,11 +77,12 @@ struct PowerLevelRulesTests {
         var testDescription: String { "\(from) → \(to)" }
     }
 
-    /// Changes by bob, who has 50 unless the content says otherwise. `B` stands for bob's entry.
+    /// Changes made by Bob, who has level 50 unless the content says otherwise. `B` is a
+    /// placeholder for Bob's entry.
     static let changes: [Change] =
         PowerLevels.Field.allCases.flatMap { field -> [Change] in
             let key = field.rawValue
-            // bob must keep the power to send state at all.
+            // Bob must keep the level that is required to send state events.
             return [
                 Change(#"{B}"#, #"{B,"\#(key)":50}"#, nil),
                 Change(#"{B}"#, #"{B,"\#(key)":51}"#, key),
@@ -107,7 +111,7 @@ struct PowerLevelRulesTests {
             ]
         }
         + [
-            // Adding and changing others.
+            // Adding and changing other users.
             Change(#"{"users":{B}}"#, #"{"users":{B,C:50}}"#, nil),
             Change(#"{"users":{B}}"#, #"{"users":{B,C:51}}"#, "users.\(carol)"),
             Change(#"{"users":{B,C:49}}"#, #"{"users":{B,C:50}}"#, nil),
@@ -117,14 +121,18 @@ struct PowerLevelRulesTests {
             Change(#"{"users":{B,C:50}}"#, #"{"users":{B}}"#, "users.\(carol)"),
             Change(#"{"users":{B,C:50}}"#, #"{"users":{B,C:50}}"#, nil),
             Change(#"{"users":{B,C:99}}"#, #"{"users":{B,C:98}}"#, "users.\(carol)"),
-            // Oneself.
+            // Changing the sender's own level.
             Change(#"{"users":{B}}"#, #"{"users":{b:49}}"#, nil),
             Change(#"{"users":{B}}"#, #"{"users":{b:51}}"#, "users.\(bob)"),
             Change(#"{"users":{B}}"#, #"{"users":{}}"#, nil),
             Change(#"{"users":{B}}"#, #"{}"#, nil),
         ]
 
-    @Test("Changes of levels", arguments: changes, [RoomVersion.v6, .v9, .v11, .v12])
+    @Test(
+        "A power level change is allowed only within the sender's own level",
+        arguments: changes,
+        [RoomVersion.v6, .v9, .v11, .v12]
+    )
     func change(row: Change, version: RoomVersion) throws {
         func content(_ text: String) -> String {
             let inUsers = text.contains("users\":{")
@@ -144,7 +152,7 @@ struct PowerLevelRulesTests {
         #expect(denial == row.denied.map { .powerLevelChange($0) })
     }
 
-    /// Replaces `short` where it stands right after `{` or `,`.
+    /// Replaces `short` wherever it directly follows `{` or `,`.
     private func replacing(_ text: String, _ short: String, _ long: String) -> String {
         var result = ""
         var rest = text[...]
@@ -160,7 +168,7 @@ struct PowerLevelRulesTests {
         return result
     }
 
-    @Test("A v12 creator may set anything, and a level of one's own reaches no creator")
+    @Test("A version 12 creator may change any power level")
     func creatorsSetAnything() throws {
         var room = RoomFixture(.v12)
         room.levels = try PowerLevels(
@@ -170,7 +178,7 @@ struct PowerLevelRulesTests {
         #expect(room.powerLevels(#"{"ban":9007199254740990}"#, by: alice) == nil)
     }
 
-    @Test("Decoding tells absent from default and skips what it does not know")
+    @Test("Decoding power levels distinguishes absent from default values and ignores unknown keys")
     func decoding() throws {
         let levels = try PowerLevels(
             json(#"{"ban":50,"x":"y","users":{"@a:b":-3},"events":{"m.x":1},"historical":"1"}"#),

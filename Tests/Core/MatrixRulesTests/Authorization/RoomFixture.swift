@@ -17,8 +17,8 @@ let bob = user("bob")
 let carol = user("carol")
 let dave = user("dave")
 
-/// A room of one version, created by alice: alice and bob are in, everything else is set by the
-/// test that needs it.
+/// A test room of one version, created by Alice, that Alice and Bob have joined. Each test sets any
+/// other state that it needs.
 struct RoomFixture {
     var version: RoomVersion
     var create: CreateContent

@@ -6,7 +6,7 @@ import Testing
 struct RoomPresetTests {
     private func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
 
-    @Test("The table of presets")
+    @Test("Each preset sets the specified join rule, history visibility and guest access")
     func table() {
         for preset in RoomPreset.allCases {
             let isPublic = preset == .publicChat
@@ -39,7 +39,7 @@ struct RoomPresetTests {
         return try PowerLevels(JSONDocument(parsing: bytes).root, in: version)
     }
 
-    @Test("Default power levels", arguments: RoomPreset.allCases)
+    @Test("Each preset produces the expected default power levels", arguments: RoomPreset.allCases)
     func defaults(preset: RoomPreset) throws {
         let v11 = try levels(preset, .v11)
         #expect(v11.users == (preset.trustsInvitees ? [alice: 100, bob: 100] : [alice: 100]))
@@ -54,14 +54,18 @@ struct RoomPresetTests {
         }
     }
 
-    @Test("An override replaces whole properties", arguments: RoomVersion.allCases)
+    @Test("A power level override replaces whole properties", arguments: RoomVersion.allCases)
     func overridden(version: RoomVersion) throws {
         let levels = try levels(.privateChat, version, override: #"{"events":{"x":1},"ban":7}"#)
         #expect(levels.events == ["x": 1])
         #expect(levels.ban == 7 && levels.kick == 50)
     }
 
-    @Test("A new room passes its own rules", arguments: RoomPreset.allCases, RoomVersion.allCases)
+    @Test(
+        "The initial events of a new room pass its authorisation rules",
+        arguments: RoomPreset.allCases,
+        RoomVersion.allCases
+    )
     func newRoomIsAllowed(preset: RoomPreset, version: RoomVersion) throws {
         var room = RoomFixture(version)
         room.levels = nil
@@ -93,7 +97,7 @@ struct RoomPresetTests {
         #expect(creators(.trustedPrivateChat, .v11).isEmpty)
     }
 
-    @Test("Join rules decode, keeping rooms of membership conditions only")
+    @Test("Decoding join rules keeps only the rooms of valid membership conditions")
     func joinRules() {
         let rules = JoinRules(
             json(

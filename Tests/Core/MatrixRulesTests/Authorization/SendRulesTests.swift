@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Authorization: sending")
 struct SendRulesTests {
-    @Test("Only joined users send", arguments: Membership.allCases)
+    @Test("Only joined users may send events", arguments: Membership.allCases)
     func joinedOnly(membership: Membership) {
         var room = RoomFixture(.v11)
         room.memberships[carol] = membership
@@ -13,7 +13,7 @@ struct SendRulesTests {
         #expect(room.send("m.room.redaction", by: carol) == expected)
     }
 
-    @Test("A v12 creator who is not joined does not send")
+    @Test("A version 12 creator who is not joined may not send events")
     func absentCreator() {
         var room = RoomFixture(.v12)
         room.memberships[alice] = .leave
@@ -52,7 +52,7 @@ struct SendRulesTests {
             isState: false,
             needed: 60
         ),
-        // The redact level says nothing about sending a redaction event.
+        // The redact level does not affect sending a redaction event.
         LevelCase(
             levels: #"{"redact":100}"#,
             type: "m.room.redaction",
@@ -61,7 +61,11 @@ struct SendRulesTests {
         ),
     ]
 
-    @Test("Each type has its required level", arguments: levelCases, RoomVersion.allCases)
+    @Test(
+        "Sending an event requires the power level for its type",
+        arguments: levelCases,
+        RoomVersion.allCases
+    )
     func levels(row: LevelCase, version: RoomVersion) throws {
         var room = RoomFixture(version)
         room.levels = try PowerLevels(json(row.levels), in: version)
@@ -75,7 +79,7 @@ struct SendRulesTests {
         )
     }
 
-    @Test("users_default is the level of everybody not listed")
+    @Test("users_default is the level of every unlisted user")
     func usersDefault() {
         var room = RoomFixture(.v11)
         room.levels?.usersDefault = 50
@@ -87,7 +91,10 @@ struct SendRulesTests {
         )
     }
 
-    @Test("Without power levels the creator stands above the rest", arguments: RoomVersion.allCases)
+    @Test(
+        "Without power levels, only creators have a level above 0",
+        arguments: RoomVersion.allCases
+    )
     func noPowerLevels(version: RoomVersion) {
         var room = RoomFixture(version, additionalCreators: [carol])
         room.levels = nil
@@ -104,7 +111,9 @@ struct SendRulesTests {
         #expect(room.send("m.room.message", by: bob) == nil)
     }
 
-    @Test("Creators need not be listed in version 12 and are in no way special in 11")
+    @Test(
+        "Unlisted creators have unlimited power in version 12 and the default level in version 11"
+    )
     func creatorPower() throws {
         var old = RoomFixture(.v11)
         old.levels = try PowerLevels(json(#"{"state_default":500}"#), in: .v11)
@@ -118,14 +127,14 @@ struct SendRulesTests {
         #expect(new.send("m.room.name", by: bob, stateKey: "") == nil)
     }
 
-    @Test("State keys that begin with @ belong to that user")
+    @Test("A state key that begins with @ may be set only by that user")
     func foreignStateKey() {
         let room = RoomFixture(.v11)
         #expect(room.send("x.custom", by: alice, stateKey: alice.raw) == nil)
         #expect(room.send("x.custom", by: alice, stateKey: bob.raw) == .foreignStateKey)
         #expect(room.send("x.custom", by: alice, stateKey: "@") == .foreignStateKey)
         #expect(room.send("x.custom", by: alice, stateKey: "_\(bob)") == nil)
-        // Two spellings of one letter are two users.
+        // Canonically equivalent user IDs are different users.
         var spelled = room
         let composed = UserID(trusted: "@\u{E9}:example.org")
         spelled.memberships[composed] = .join
@@ -137,7 +146,7 @@ struct SendRulesTests {
         )
     }
 
-    @Test("A redaction takes effect on one's own events, or with the redact level")
+    @Test("A user may redact their own events, and other users' events only with the redact level")
     func redactions() {
         var room = RoomFixture(.v11)
         room.setLevel(bob, 50)
@@ -163,8 +172,8 @@ struct SendRulesTests {
         #expect(power.levelToNotify("other") == 50)
     }
 
-    @Test("Every denial has a sentence")
-    func sentences() {
+    @Test("Authorisation denials have readable messages")
+    func messages() {
         let denials: [AuthorizationDenial] = [
             .senderNotJoined, .insufficientPower(needed: 50, has: 0), .notInvited,
             .targetPowerTooHigh(.infinite, .infinite), .powerLevelChange("users.@a:b"),

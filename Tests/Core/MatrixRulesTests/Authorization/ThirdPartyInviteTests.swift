@@ -42,14 +42,14 @@ struct ThirdPartyInviteTests {
         room.member("invite", of: carol, by: sender, more: #","third_party_invite":\#(thirdParty)"#)
     }
 
-    @Test("A signed invitation of the same sender is allowed, whichever key fits")
+    @Test("A third-party invite from the same sender is allowed if any listed key verifies it")
     func valid() throws {
         #expect(try invite(room(), #"{"signed":\#(signed())}"#) == nil)
         #expect(try invite(room(), #"{"signed":\#(signed(by: otherKey))}"#) == nil)
         #expect(try invite(room(urlSafeKey: true), #"{"signed":\#(signed())}"#) == nil)
     }
 
-    @Test("A banned target stays out")
+    @Test("A third-party invite for a banned user is denied")
     func banned() throws {
         var room = room()
         room.memberships[carol] = .ban
@@ -57,7 +57,7 @@ struct ThirdPartyInviteTests {
     }
 
     @Test(
-        "The invitation must be whole",
+        "An incomplete third-party invite is denied",
         arguments: [
             "{}", #"{"signed":{}}"#, "1",
             #"{"signed":{"mxid":"@carol:example.org"}}"#, #"{"signed":{"token":"abc"}}"#,
@@ -67,7 +67,7 @@ struct ThirdPartyInviteTests {
         #expect(invite(room(), thirdParty) == .thirdPartyInviteMalformed)
     }
 
-    @Test("It must be for the target, known to the room and issued by the sender")
+    @Test("A third-party invite must name the target, have a known token and come from its issuer")
     func bindings() throws {
         #expect(
             try invite(room(), #"{"signed":\#(signed(mxid: dave.raw))}"#)
@@ -81,18 +81,18 @@ struct ThirdPartyInviteTests {
         )
     }
 
-    @Test("A missing or wrong signature is denied")
+    @Test("A third-party invite with a missing or wrong signature is denied")
     func signature() throws {
-        let stranger = SigningKey(version: "0", seed: [UInt8](repeating: 9, count: 32))!
+        let unknownKey = SigningKey(version: "0", seed: [UInt8](repeating: 9, count: 32))!
         #expect(
-            try invite(room(), #"{"signed":\#(signed(by: stranger))}"#)
+            try invite(room(), #"{"signed":\#(signed(by: unknownKey))}"#)
                 == .thirdPartyInviteSignature
         )
         let unsigned = #"{"signed":{"mxid":"\#(carol)","token":"abc"}}"#
         #expect(invite(room(), unsigned) == .thirdPartyInviteSignature)
     }
 
-    @Test("Issuing one needs the invite level, not the state level")
+    @Test("Issuing a third-party invite requires the invite level, not the state level")
     func issuing() {
         var room = RoomFixture(.v11)
         #expect(room.send("m.room.third_party_invite", by: bob, stateKey: "t") == nil)

@@ -2,16 +2,17 @@ import MatrixModel
 import MatrixRules
 import Testing
 
-/// What only some room versions allow, by hand from the rules of each. Synapse 1.163.2 decides all of
-/// it alike.
-@Suite("Authorization: what changed between room versions")
+/// Tests of events that only some room versions allow, transcribed from the rules of each version.
+/// Synapse 1.163.2 gives the same results.
+@Suite("Authorization: differences between room versions")
 struct VersionRulesTests {
     struct Case: Sendable, CustomTestStringConvertible {
         let testDescription: String
         let allowed: ClosedRange<Int>
         let joinRule: String
-        /// Of carol, who is neither joined nor has a level. Alice has 100, bob 50, dave 0.
-        let standing: Membership
+        /// The membership of Carol, who is not joined and has no power level. Alice has level 100,
+        /// Bob 50 and Dave 0.
+        let membership: Membership
         let type: String
         let stateKey: String
         let sender: UserID
@@ -21,7 +22,7 @@ struct VersionRulesTests {
             _ name: String,
             _ allowed: ClosedRange<Int>,
             joinRule: String = "invite",
-            standing: Membership = .leave,
+            membership: Membership = .leave,
             _ type: String,
             _ stateKey: String,
             by sender: UserID,
@@ -30,19 +31,19 @@ struct VersionRulesTests {
             testDescription = name
             self.allowed = allowed
             self.joinRule = joinRule
-            self.standing = standing
+            self.membership = membership
             self.type = type
             self.stateKey = stateKey
             self.sender = sender
             self.content = content
         }
 
-        /// Something that carol does for herself.
+        /// Returns a case in which Carol changes her own membership.
         static func carol(
             _ name: String,
             _ allowed: ClosedRange<Int>,
             _ joinRule: String,
-            from standing: Membership = .leave,
+            from membership: Membership = .leave,
             _ content: String
         ) -> Case {
             let user = user("carol")
@@ -50,7 +51,7 @@ struct VersionRulesTests {
                 name,
                 allowed,
                 joinRule: joinRule,
-                standing: standing,
+                membership: membership,
                 "m.room.member",
                 user.raw,
                 by: user,
@@ -68,7 +69,7 @@ struct VersionRulesTests {
         }
     }
 
-    private static let vouched =
+    private static let authorisedJoin =
         #"{"join_authorised_via_users_server":"@alice:example.org","membership":"join"}"#
 
     private static let join = #"{"membership":"join"}"#
@@ -80,9 +81,9 @@ struct VersionRulesTests {
         Case("another server's aliases", 6...12, "m.room.aliases", "elsewhere.org", by: alice),
         .carol("a knock", 7...12, "knock", knock),
         .carol("an invited join where one may knock", 7...12, "knock", from: .invite, join),
-        .carol("a restricted join", 8...12, "restricted", vouched),
+        .carol("a restricted join", 8...12, "restricted", authorisedJoin),
         .carol("an invited join where it is restricted", 8...12, "restricted", from: .invite, join),
-        .carol("a restricted join or knock", 10...12, "knock_restricted", vouched),
+        .carol("a restricted join or knock", 10...12, "knock_restricted", authorisedJoin),
         .carol("a knock where joins are restricted", 10...12, "knock_restricted", knock),
         .levels(
             "a notification level above one's own",
@@ -110,13 +111,16 @@ struct VersionRulesTests {
         ),
     ]
 
-    @Test("Allowed from one version to another, and in no other", arguments: cases)
+    @Test(
+        "A version-dependent event is allowed only in its range of room versions",
+        arguments: cases
+    )
     func allowed(row: Case) throws {
         for version in RoomVersion.allCases {
             var room = RoomFixture(version)
             room.setLevel(bob, 50)
             room.memberships[dave] = .join
-            room.memberships[carol] = row.standing
+            room.memberships[carol] = row.membership
             room.joinRules = JoinRules(json(#"{"join_rule":"\#(row.joinRule)"}"#))
             let creator = version.creatorsAreAboveLevels ? "" : #""@alice:example.org":100,"#
             let users = creator + #""@bob:example.org":50"#
@@ -132,7 +136,9 @@ struct VersionRulesTests {
         }
     }
 
-    @Test("Texts and fractions are levels only as each version writes them")
+    @Test(
+        "String and fractional power levels are accepted only in the room versions that allow them"
+    )
     func levels() throws {
         func ban(_ text: String, _ version: RoomVersion) -> PowerLevel? {
             try? PowerLevels(json(#"{"ban":\#(text)}"#), in: version).ban
@@ -157,7 +163,7 @@ struct VersionRulesTests {
         #expect(ban("1e300", .v3) == nil)
     }
 
-    @Test("A create event names its creator until version 11, and who is named has the power")
+    @Test("Before version 11, the creator is the user named in the create event's content")
     func creator() throws {
         let bare = json(#"{"room_version":"10"}"#)
         #expect(throws: AuthorizationDenial.createCreator) {
@@ -172,13 +178,13 @@ struct VersionRulesTests {
         #expect(try CreateContent(later, sender: alice).isCreator(alice))
     }
 
-    @Test("Who vouches for a join is named in auth_events since version 8")
+    @Test("The user who authorises a join is included in auth_events from version 8 onwards")
     func authEvents() {
         let event = AuthorizableEvent(
             type: "m.room.member",
             stateKey: carol.raw,
             sender: carol,
-            content: json(Self.vouched)
+            content: json(Self.authorisedJoin)
         )
         for version in RoomVersion.allCases {
             let slots = authEventSlots(for: event, in: version)

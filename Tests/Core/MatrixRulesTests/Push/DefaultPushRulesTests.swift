@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Default push rules")
 struct DefaultPushRulesTests {
-    @Test("The rules of the specification, in its order")
+    @Test("The default push rules match the specification and its order")
     func order() {
         let rules = PushRules(defaultsFor: alice)
         #expect(
@@ -30,7 +30,7 @@ struct DefaultPushRulesTests {
         }
     }
 
-    @Test("The content of m.push_rules")
+    @Test("The default rules serialise to the expected m.push_rules content")
     func content() {
         let content = PushRules(defaultsFor: alice).content
         let override = content["global"]?["override"]?.elements ?? []
@@ -51,7 +51,7 @@ struct DefaultPushRulesTests {
         #expect(kinds == ["override", "content", "room", "sender", "underride"])
     }
 
-    @Test("Rules that guess at mentions come only when asked for")
+    @Test("Legacy mention rules are included only on request")
     func legacy() {
         let rules = PushRules(defaultsFor: alice, legacyMentions: true)
         #expect(rules.rule(.override, ".m.rule.contains_display_name") != nil)
@@ -66,7 +66,7 @@ struct DefaultPushRulesTests {
         var stateKey: String?
         var members = 5
         var levels = "{}"
-        /// The rule that decides, without its prefix.
+        /// The ID of the rule that matches, without its prefix.
         var rule: String?
         var notifies = false
         var highlights = false
@@ -244,7 +244,7 @@ struct DefaultPushRulesTests {
         Case(name: "a sticker", type: "m.sticker", content: "{}", rule: nil),
     ]
 
-    @Test("What each default rule makes of events", arguments: cases)
+    @Test("The default rules produce the expected outcome for each kind of event", arguments: cases)
     func evaluate(row: Case) {
         let scene = PushScene(memberCount: row.members, levels: row.levels)
         let outcome = scene.outcome(row.type, row.content, stateKey: row.stateKey)
@@ -252,7 +252,7 @@ struct DefaultPushRulesTests {
         #expect(outcome.notifies == row.notifies)
         #expect(outcome.highlights == row.highlights)
         #expect(outcome.sound == row.sound)
-        // The copy shared by all users says the same.
+        // The default rule set that all users share gives the same outcome.
         let event = PushEvent(
             type: row.type,
             sender: bob,
@@ -272,12 +272,12 @@ struct DefaultPushRulesTests {
         #expect(shared == outcome)
     }
 
-    @Test("Nobody is notified of their own events")
+    @Test("Users are not notified of their own events")
     func ownEvents() {
         #expect(PushScene().outcome(sender: alice) == .nothing)
     }
 
-    @Test("The master switch silences everything, the user's own rules included")
+    @Test("The master rule disables all notifications, including those from user-defined rules")
     func master() throws {
         var scene = try PushScene().with("[]")
         #expect(scene.outcome().notifies)
@@ -286,7 +286,7 @@ struct DefaultPushRulesTests {
         #expect(scene.rules[.override].map(\.id).prefix(2) == [".m.rule.master", "test"])
     }
 
-    @Test("Guessed mentions count only in events without m.mentions")
+    @Test("Legacy mention rules apply only to events without m.mentions")
     func legacyOutcomes() {
         let rules = PushRules(defaultsFor: alice, legacyMentions: true)
         var scene = PushScene(rules: rules)

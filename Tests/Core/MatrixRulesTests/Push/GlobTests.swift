@@ -55,7 +55,7 @@ struct GlobTests {
         ),
     ]
 
-    @Test("A pattern covers the whole value", arguments: whole)
+    @Test("A glob matches against the whole value", arguments: whole)
     func matchesWhole(_ row: Case) {
         #expect(Glob(row.pattern).matches(row.text) == row.matches)
     }
@@ -97,12 +97,12 @@ struct GlobTests {
         Case(String(repeating: "w", count: 70), String(repeating: "W", count: 71), false),
     ]
 
-    @Test("A pattern covers words of a body", arguments: words)
+    @Test("A glob matches at word boundaries in a message body", arguments: words)
     func matchesWord(_ row: Case) {
         #expect(Glob(row.pattern).matchesWord(in: row.text) == row.matches)
     }
 
-    @Test("Patterns made to explode a backtracking matcher take linear time")
+    @Test("Patterns that cause catastrophic backtracking are matched in linear time")
     func hostilePatterns() {
         let glob = Glob(String(repeating: "*a", count: 120) + "*b")
         let text = String(repeating: "a", count: 60_000)
@@ -157,7 +157,7 @@ struct GlobTests {
         func isBoundary(_ index: Int) -> Bool { !isWord(index) || !isWord(index - 1) }
         for start in 0...characters.count where isBoundary(start) {
             for end in start...characters.count where isBoundary(end) {
-                // An empty stretch of text is no word, unless there is nothing else.
+                // An empty range is not a word, unless the whole text is empty.
                 if start == end, !characters.isEmpty { continue }
                 if oracle(Array(pattern)[...], characters[start..<end]) { return true }
             }

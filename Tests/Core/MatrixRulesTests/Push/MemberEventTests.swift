@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Push rules and member events")
 struct MemberEventTests {
-    /// Whether any member event of others notifies alice, who is in the room.
+    /// Returns whether any member event of another user notifies Alice, who is in the room.
     private func notifies(_ scene: PushScene) -> Bool {
         ["join", "leave", "invite", "ban", "knock"].contains { membership in
             scene.outcome(
@@ -15,10 +15,10 @@ struct MemberEventTests {
         }
     }
 
-    @Test("They are passed over with the server's own rules, and with those that most people make")
-    func passedOver() throws {
+    @Test("Member events are skipped under the default rules and typical user-defined rules")
+    func skipped() throws {
         var scene = PushScene()
-        #expect(PushRuleSet.defaults.passesOverMembers && !notifies(scene))
+        #expect(PushRuleSet.defaults.ignoresMemberEvents && !notifies(scene))
         let quiet = #"{"actions":[]}"#
         try scene.rules.put(.room, "!quiet:example.org", json(quiet))
         try scene.rules.put(.sender, bob.raw, json(quiet))
@@ -27,19 +27,19 @@ struct MemberEventTests {
         let mute = json(#"{"conditions":\#(muted),"actions":[]}"#)
         try scene.rules.put(.override, "muted", mute)
         scene = try scene.with(#"[{"kind":"event_match","key":"type","pattern":"m.custom"}]"#)
-        #expect(PushRuleSet(scene.rules).passesOverMembers && !notifies(scene))
+        #expect(PushRuleSet(scene.rules).ignoresMemberEvents && !notifies(scene))
     }
 
     @Test(
-        "They are judged where a rule may notify of them",
+        "Member events are evaluated if a rule could notify for them",
         arguments: [
             "[]", #"[{"kind":"event_match","key":"type","pattern":"m.room.member"}]"#,
             #"[{"kind":"event_match","key":"type","pattern":"m.room.*"}]"#,
             #"[{"kind":"event_match","key":"content.membership","pattern":"leave"}]"#,
         ]
     )
-    func judged(conditions: String) throws {
+    func evaluated(conditions: String) throws {
         let scene = try PushScene().with(conditions)
-        #expect(!PushRuleSet(scene.rules).passesOverMembers && notifies(scene))
+        #expect(!PushRuleSet(scene.rules).ignoresMemberEvents && notifies(scene))
     }
 }

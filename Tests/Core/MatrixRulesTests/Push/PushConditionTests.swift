@@ -141,7 +141,10 @@ struct PushConditionTests {
         Case("[]", true),
     ]
 
-    @Test("Conditions", arguments: eventMatch + propertyIs + propertyContains + malformed)
+    @Test(
+        "Event property conditions match as specified, and malformed conditions never match",
+        arguments: eventMatch + propertyIs + propertyContains + malformed
+    )
     func condition(row: Case) throws {
         let scene = try PushScene().with(row.conditions)
         let outcome = scene.outcome(row.type, row.content, stateKey: row.stateKey)
@@ -149,7 +152,7 @@ struct PushConditionTests {
     }
 
     @Test(
-        "room_member_count",
+        "room_member_count compares the member count and never matches an invalid expression",
         arguments: [
             ("2", 2, true), ("2", 3, false), ("==2", 2, true), ("<3", 2, true), ("<2", 2, false),
             (">1", 2, true), (">2", 2, false), ("<=2", 2, true), ("<=1", 2, false),
@@ -164,7 +167,7 @@ struct PushConditionTests {
         #expect((scene.outcome("x", "{}").ruleID == "test") == matches)
     }
 
-    @Test("All conditions must hold")
+    @Test("A rule matches only if all of its conditions hold")
     func conjunction() throws {
         let scene = try PushScene().with(
             #"""
@@ -175,7 +178,7 @@ struct PushConditionTests {
         #expect(scene.outcome("y", "{}").ruleID == nil)
     }
 
-    @Test("contains_display_name looks for the name as words")
+    @Test("contains_display_name matches the name at word boundaries")
     func displayName() throws {
         var scene = try PushScene().with(#"[{"kind":"contains_display_name"}]"#)
         func matches(_ body: String) -> Bool {
@@ -188,7 +191,7 @@ struct PushConditionTests {
         #expect(!matches(""))
         scene.displayName = nil
         #expect(!matches("nil"))
-        // As long as a pattern may be, and not a character more.
+        // The name is limited to the maximum length of a pattern.
         for count in [256, 257] {
             let name = String(repeating: "é", count: count)
             scene.displayName = name
@@ -196,7 +199,7 @@ struct PushConditionTests {
         }
     }
 
-    @Test("sender_notification_permission asks for the key's level")
+    @Test("sender_notification_permission requires the notification level for its key")
     func senderPermission() throws {
         var scene = try PushScene().with(#"[{"kind":"sender_notification_permission","key":"k"}]"#)
         func matches() -> Bool { scene.outcome("x", "{}").ruleID == "test" }
@@ -207,7 +210,7 @@ struct PushConditionTests {
         #expect(!matches())
     }
 
-    @Test("Kinds are checked in order, and the first match decides")
+    @Test("Rule kinds are evaluated in order, and the first match decides")
     func precedence() throws {
         var scene = PushScene()
         func rule() -> String? { scene.outcome().ruleID }
@@ -240,7 +243,7 @@ struct PushConditionTests {
         #expect(scene.outcome().ruleID == ".m.rule.message")
     }
 
-    @Test("Tweaks are passed on, and a highlight needs a notification")
+    @Test("The outcome includes the rule's tweaks, and a highlight requires a notification")
     func tweaks() throws {
         var scene = PushScene()
         func actions(_ text: String) throws -> PushOutcome {

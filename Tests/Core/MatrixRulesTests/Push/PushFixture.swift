@@ -5,7 +5,7 @@ let room = RoomID(trusted: "!room:example.org")
 
 func text(_ value: JSONValue) -> String { String(decoding: value.serialized(), as: UTF8.self) }
 
-/// An event by bob in a room with alice as recipient, and what her rules make of it.
+/// A fixture that evaluates Alice's push rules against an event that Bob sends to a room.
 struct PushScene {
     var rules = PushRules(defaultsFor: alice)
     var memberCount = 5
@@ -38,7 +38,7 @@ struct PushScene {
         )
     }
 
-    /// The scene with one override rule of the given conditions added.
+    /// Returns a copy of the fixture with an added override rule that has the given conditions.
     func with(_ conditions: String) throws -> PushScene {
         var scene = self
         try scene.rules.put(

@@ -10,7 +10,7 @@ struct PushRulesEditingTests {
         rules[kind].filter { !$0.isDefault }.map(\.id)
     }
 
-    @Test("A new rule is enabled and the most important of the user's")
+    @Test("A new rule is enabled and has the highest priority of the user's rules")
     func added() throws {
         var rules = PushRules(defaultsFor: alice)
         try rules.put(.override, "a", json(silent))
@@ -27,7 +27,7 @@ struct PushRulesEditingTests {
         #expect(rules[.room].map(\.id) == ["!x:y"])
     }
 
-    @Test("before and after place a rule next to another of the user's")
+    @Test("before and after position a rule relative to another user-defined rule")
     func placed() throws {
         var rules = PushRules(defaultsFor: alice)
         for id in ["c", "b", "a"] { try rules.put(.override, id, json(silent)) }
@@ -35,10 +35,10 @@ struct PushRulesEditingTests {
         #expect(ids(rules) == ["a", "x", "b", "c"])
         try rules.put(.override, "y", json(silent), after: "c")
         #expect(ids(rules) == ["a", "x", "b", "c", "y"])
-        // Both: before wins.
+        // If both are given, `before` takes precedence.
         try rules.put(.override, "z", json(silent), before: "a", after: "c")
         #expect(ids(rules) == ["z", "a", "x", "b", "c", "y"])
-        // Moving one that exists.
+        // An existing rule can be moved.
         try rules.put(.override, "z", json(silent), after: "y")
         #expect(ids(rules) == ["a", "x", "b", "c", "y", "z"])
         try rules.put(.override, "y", json(silent), before: "a")
@@ -48,7 +48,7 @@ struct PushRulesEditingTests {
         #expect(rules[.override].last?.id == ".m.rule.suppress_edits")
     }
 
-    @Test("A rule cannot stand next to one of the server's or none at all")
+    @Test("A rule cannot be positioned relative to a default or unknown rule")
     func misplaced() {
         var rules = PushRules(defaultsFor: alice)
         for other in [".m.rule.master", ".m.rule.reaction", "ghost"] {
@@ -62,7 +62,7 @@ struct PushRulesEditingTests {
         #expect(rules == PushRules(defaultsFor: alice))
     }
 
-    @Test("Replacing a rule keeps its place and its switch")
+    @Test("Replacing a rule keeps its position and enabled state")
     func replaced() throws {
         var rules = PushRules(defaultsFor: alice)
         for id in ["b", "a"] { try rules.put(.override, id, json(silent)) }
@@ -74,7 +74,7 @@ struct PushRulesEditingTests {
     }
 
     @Test(
-        "IDs that are reserved, empty, too long or hold slashes are refused",
+        "Rule IDs that are reserved, empty, too long or contain slashes are rejected",
         arguments: [".m.rule.mine", ".", "", "a/b", "a\\b", String(repeating: "x", count: 256)]
     )
     func badID(id: String) {
@@ -85,7 +85,7 @@ struct PushRulesEditingTests {
     }
 
     @Test(
-        "Bodies of the wrong shape are refused",
+        "Malformed rule bodies are rejected",
         arguments: [
             (PushRuleKind.override, "{}", "actions"),
             (.override, #"{"actions":"notify"}"#, "actions"),
@@ -109,7 +109,7 @@ struct PushRulesEditingTests {
         #expect(throws: PushRuleError.malformed(part)) { try rules.put(kind, "a", json(body)) }
     }
 
-    @Test("Patterns, parts and rules are counted")
+    @Test("The pattern length, the number of actions and the number of rules are limited")
     func limits() throws {
         var rules = PushRules(defaultsFor: alice)
         let longest = String(repeating: "ä", count: Glob.lengthMax)
@@ -131,7 +131,7 @@ struct PushRulesEditingTests {
         try rules.put(.room, "!1:b", json(silent))
     }
 
-    @Test("Removing")
+    @Test("A user-defined rule can be removed, but a default or unknown rule cannot")
     func removed() throws {
         var rules = PushRules(defaultsFor: alice)
         try rules.put(.sender, bob.raw, json(silent))
@@ -144,7 +144,7 @@ struct PushRulesEditingTests {
         #expect(rules == PushRules(defaultsFor: alice))
     }
 
-    @Test("The server's rules can be switched and given other actions")
+    @Test("Default rules can be disabled and given different actions")
     func defaultsChanged() throws {
         var rules = PushRules(defaultsFor: alice)
         try rules.setEnabled(.underride, ".m.rule.message", false)
@@ -160,7 +160,7 @@ struct PushRulesEditingTests {
         }
     }
 
-    @Test("What is stored is only what differs, and reading it back changes nothing")
+    @Test("Only differences from the default rules are stored, and they survive a round trip")
     func roundTrip() throws {
         var rules = PushRules(defaultsFor: alice)
         #expect(text(rules.stored) == "{}")
@@ -182,12 +182,12 @@ struct PushRulesEditingTests {
         #expect(stored.contains(#"{"rule_id":".m.rule.message","actions":[]}"#))
         #expect(!stored.contains("reaction"))
         #expect(PushRules(user: alice, stored: json(stored)) == rules)
-        // The whole content works as well.
+        // The full `m.push_rules` content is also accepted as the stored form.
         #expect(PushRules(user: alice, stored: json(text(rules.content))) == rules)
     }
 
-    @Test("Damaged stored rules are skipped, the rest counts")
-    func damaged() {
+    @Test("Corrupt stored rules are skipped and the remaining rules apply")
+    func corruptRules() {
         let stored = json(
             #"""
             {"override":[{"rule_id":"a"},{"rule_id":7,"actions":[]},3,
@@ -209,7 +209,7 @@ struct PushRulesEditingTests {
         #expect(PushRules(user: alice, stored: json("7")) == PushRules(defaultsFor: alice))
     }
 
-    @Test("Rules are shown with what their kind has")
+    @Test("A serialised rule contains only the fields of its kind")
     func shapes() throws {
         var rules = PushRules(defaultsFor: alice)
         let body = json(#"{"actions":["notify"],"pattern":"p","conditions":[]}"#)
@@ -224,8 +224,8 @@ struct PushRulesEditingTests {
         #expect(keys(.sender) == keys(.room))
     }
 
-    @Test("Every refusal has a sentence")
-    func sentences() {
+    @Test("Every push rule error has a message")
+    func messages() {
         #expect(
             "\(PushRuleError.relativeRuleNotFound("x"))"
                 == "The push rule given in before or after was not found: x"

@@ -6,14 +6,16 @@ struct HistoryVisibilityTests {
     struct Row: Sendable, CustomTestStringConvertible {
         let setting: HistoryVisibility
         let then: Membership
-        /// For each membership the user has now: whether the event may be read. "Now" is reached
-        /// directly from "then"; `join` now means the user joined after the event, if not before.
+        /// Whether the event is readable, for each current membership of the user.
+        ///
+        /// The current membership directly follows `then`. A current `join` means that the user
+        /// joined after the event, unless the user was already joined.
         let now: [Membership: Bool]
 
         var testDescription: String { "\(setting), then \(then)" }
     }
 
-    /// setting × membership at the event × membership now.
+    /// Every combination of setting, membership at the event and current membership.
     static let table: [Row] = HistoryVisibility.allCases.flatMap { setting in
         Membership.allCases.map { then in
             var now: [Membership: Bool] = [:]
@@ -31,7 +33,10 @@ struct HistoryVisibilityTests {
         }
     }
 
-    @Test("Setting × membership at the event × membership now", arguments: table)
+    @Test(
+        "An event's visibility depends on the setting, the membership at the event and the current membership",
+        arguments: table
+    )
     func settings(_ row: Row) {
         for (now, expected) in row.now {
             let timeline = VisibilityTimeline(
@@ -43,17 +48,17 @@ struct HistoryVisibilityTests {
         }
     }
 
-    @Test("Words of event content round-trip, and unknown ones mean shared")
+    @Test("Visibility and membership strings round-trip, and an unknown visibility means shared")
     func words() {
         for setting in HistoryVisibility.allCases {
-            #expect(HistoryVisibility(setting.word) == setting)
+            #expect(HistoryVisibility(setting.name) == setting)
         }
         #expect(HistoryVisibility("everyone") == nil)
         #expect(HistoryVisibility(orShared: "everyone") == .shared)
         #expect(HistoryVisibility(orShared: nil) == .shared)
         #expect(HistoryVisibility(orShared: "joined") == .joined)
         for membership in Membership.allCases {
-            #expect(Membership(membership.word) == membership)
+            #expect(Membership(membership.name) == membership)
         }
         #expect(Membership("Join") == nil)
     }

@@ -4,7 +4,7 @@ import Testing
 @Suite("Visibility timeline")
 struct VisibilityTimelineTests {
     typealias Setting = VisibilityTimeline.Change<HistoryVisibility>
-    typealias Standing = VisibilityTimeline.Change<Membership>
+    typealias MembershipAtPosition = VisibilityTimeline.Change<Membership>
 
     private func timeline(
         _ visibility: [(UInt64, HistoryVisibility)],
@@ -12,7 +12,7 @@ struct VisibilityTimelineTests {
     ) -> VisibilityTimeline {
         VisibilityTimeline(
             visibility: visibility.map { Setting(at: $0.0, $0.1) },
-            membership: membership.map { Standing(at: $0.0, $0.1) }
+            membership: membership.map { MembershipAtPosition(at: $0.0, $0.1) }
         )
     }
 
@@ -20,38 +20,39 @@ struct VisibilityTimelineTests {
         (1...end).filter { timeline.permits($0) }
     }
 
-    @Test("Somebody who was never there reads only what is world-readable")
-    func stranger() {
+    @Test("A user who was never a member can read only world-readable events")
+    func nonMember() {
         let timeline = timeline([(3, .joined), (6, .worldReadable), (9, .shared)], [])
-        // 6 opens the room and 9 closes it; both are readable, being judged before or after.
+        // Event 6 opens the room and event 9 closes it. Both are readable, because the setting
+        // either before or after each allows it.
         #expect(readable(timeline, upTo: 12) == [6, 7, 8, 9])
         #expect(!timeline.mayEnter)
         #expect(!timeline.hasEverJoined)
     }
 
-    @Test("With no setting at all, history is shared")
+    @Test("Without a visibility setting, history is shared")
     func defaultIsShared() {
         let joined = timeline([], [(5, .join)])
         #expect(joined.readable == [0...UInt64.max])
         #expect(timeline([], []).readable.isEmpty)
     }
 
-    @Test("Shared history reaches back from a join and ends at the leave")
+    @Test("Shared history includes the events before a join and ends at the leave")
     func sharedUntilLeave() {
         let left = timeline([(1, .shared)], [(5, .join), (8, .leave)])
         #expect(readable(left, upTo: 12) == Array(1...8))
-        // Coming back opens what was said in between.
+        // Rejoining makes the events in between readable.
         let back = timeline([(1, .shared)], [(5, .join), (8, .leave), (11, .join)])
         #expect(back.readable == [0...UInt64.max])
-        // Being invited again opens nothing.
+        // A new invitation makes no further events readable.
         let invited = timeline([(1, .shared)], [(5, .join), (8, .leave), (11, .invite)])
         #expect(readable(invited, upTo: 14) == Array(1...8))
     }
 
-    @Test("Joined history shows the user's own join and leave and what lies between")
+    @Test("Joined history includes the user's own join and leave and the events between them")
     func joinedOnly() {
         let timeline = timeline([(1, .joined)], [(5, .join), (8, .leave), (11, .join), (13, .ban)])
-        // Position 0 is before the setting, shared by default and joined later.
+        // Position 0 precedes the setting, so it is shared by default, and the user joined later.
         #expect(timeline.readable == [0...1, 5...8, 11...13])
     }
 
@@ -66,28 +67,28 @@ struct VisibilityTimelineTests {
         #expect(readable(knocked, upTo: 10) == [1, 7, 8, 9, 10])
     }
 
-    @Test("Under joined visibility an invited user does not see the invitation's history")
+    @Test("Under joined visibility, the events between an invitation and the join are hidden")
     func invitedButJoinedOnly() {
         let timeline = timeline([(1, .joined)], [(4, .invite), (7, .join)])
         #expect(readable(timeline, upTo: 9) == [1, 7, 8, 9])
     }
 
     @Test(
-        "A change of the setting is readable if either side allows it",
+        "A visibility change is readable if the old or the new setting allows it",
         arguments: HistoryVisibility.allCases,
         HistoryVisibility.allCases
     )
     func settingChange(before: HistoryVisibility, after: HistoryVisibility) {
-        let stranger = timeline([(1, before), (5, after)], [])
+        let nonMember = timeline([(1, before), (5, after)], [])
         let isOpen = before == .worldReadable || after == .worldReadable
-        #expect(stranger.permits(5) == isOpen)
+        #expect(nonMember.permits(5) == isOpen)
         let laterMember = timeline([(1, before), (5, after)], [(9, .join)])
         let isShared = before == .shared || after == .shared
         #expect(laterMember.permits(5) == (isOpen || isShared))
     }
 
     @Test(
-        "The user's own member event is readable if either side allows it",
+        "A user's own member event is readable if the old or the new membership allows it",
         arguments: Membership.allCases,
         Membership.allCases
     )
@@ -96,22 +97,22 @@ struct VisibilityTimelineTests {
         #expect(timeline.permits(5) == (before == .join || after == .join))
     }
 
-    @Test("A later, stricter setting does not hide what was open, nor a looser one open it")
-    func judgedAtTheEvent() {
+    @Test("A visibility change does not affect earlier events")
+    func evaluatedAtTheEvent() {
         let stricter = timeline([(1, .shared), (5, .joined)], [(9, .join)])
         #expect(readable(stricter, upTo: 10) == [1, 2, 3, 4, 5, 9, 10])
         let looser = timeline([(1, .joined), (5, .shared)], [(9, .join)])
         #expect(readable(looser, upTo: 10) == [1, 5, 6, 7, 8, 9, 10])
     }
 
-    @Test("A ban ends reading like a leave does")
+    @Test("A ban ends the readable history in the same way as a leave")
     func banned() {
         let timeline = timeline([(1, .shared)], [(2, .join), (6, .ban)])
         #expect(readable(timeline, upTo: 9) == Array(1...6))
         #expect(timeline.mayEnter)
     }
 
-    @Test("Ranges are walked in both directions")
+    @Test("The nearest readable position is found in both directions")
     func neighbours() {
         let timeline = timeline(
             [(0, .joined)],
@@ -130,7 +131,7 @@ struct VisibilityTimelineTests {
         #expect(nothing.lastReadable(atOrBefore: 9) == nil)
     }
 
-    @Test("Changes at the very first and last positions are judged")
+    @Test("Changes at the minimum and maximum positions are handled")
     func extremes() {
         let timeline = timeline([(0, .joined)], [(0, .join), (UInt64.max, .leave)])
         #expect(timeline.readable == [0...UInt64.max])
@@ -138,7 +139,7 @@ struct VisibilityTimelineTests {
         #expect(lateOpen.readable == [UInt64.max...UInt64.max])
     }
 
-    @Test("The timeline agrees with the rules judged event by event")
+    @Test("The timeline agrees with evaluating the rules for each event separately")
     func agreesWithOracle() {
         var seed: UInt64 = 42
         func next(_ bound: UInt64) -> UInt64 {
@@ -147,29 +148,29 @@ struct VisibilityTimelineTests {
         }
         for _ in 0..<2_000 {
             var settings: [(UInt64, HistoryVisibility)] = []
-            var standings: [(UInt64, Membership)] = []
+            var memberships: [(UInt64, Membership)] = []
             for position in UInt64(0)..<24 {
                 switch next(5) {
                 case 0: settings.append((position, HistoryVisibility(rawValue: UInt8(next(4)))!))
-                case 1: standings.append((position, Membership(rawValue: UInt8(next(5)))!))
+                case 1: memberships.append((position, Membership(rawValue: UInt8(next(5)))!))
                 default: break
                 }
             }
-            let timeline = timeline(settings, standings)
+            let timeline = timeline(settings, memberships)
             for position in UInt64(0)..<24 {
-                let expected = oracle(settings, standings, position)
+                let expected = oracle(settings, memberships, position)
                 #expect(timeline.permits(position) == expected)
             }
         }
     }
 
-    /// The specification's text, read literally, for one event.
+    /// A literal implementation of the specification's rules for one event.
     private func oracle(
         _ settings: [(UInt64, HistoryVisibility)],
-        _ standings: [(UInt64, Membership)],
+        _ memberships: [(UInt64, Membership)],
         _ position: UInt64
     ) -> Bool {
-        let joinsLater = standings.contains { $0.0 > position && $0.1 == .join }
+        let joinsLater = memberships.contains { $0.0 > position && $0.1 == .join }
         func allow(
             _ settingsAt: [(UInt64, HistoryVisibility)],
             _ at: [(UInt64, Membership)]
@@ -185,7 +186,7 @@ struct VisibilityTimelineTests {
             settings.filter { $0.0 < position }, settings.filter { $0.0 <= position }
         )
         let (before, after) = (
-            standings.filter { $0.0 < position }, standings.filter { $0.0 <= position }
+            memberships.filter { $0.0 < position }, memberships.filter { $0.0 <= position }
         )
         return allow(settingsBefore, before) || allow(settingsAfter, after)
     }

@@ -2,6 +2,7 @@ import Primitives
 import Raft
 import Testing
 
+/// Property-based tests of configuration changes and their encoding.
 @Suite("Membership changes")
 struct ConfigurationChangeTests {
     private func draw(_ random: inout SeededGenerator) -> ConfigurationChange.Step {
@@ -19,7 +20,7 @@ struct ConfigurationChangeTests {
         )
     }
 
-    @Test("A simple change leads where a joint one does, if it is allowed at all")
+    @Test("A permitted simple change produces the same configuration as a joint change")
     func simpleEqualsJoint() {
         var random = SeededGenerator(seed: 3)
         var compared = 0
@@ -47,7 +48,7 @@ struct ConfigurationChangeTests {
         #expect(compared > 1_000)
     }
 
-    @Test("Whatever is applied, members and lists agree and no majority is lost")
+    @Test("After any sequence of changes, the members match the configuration and a voter remains")
     func invariants() {
         var random = SeededGenerator(seed: 4)
         for _ in 0..<300 {
@@ -75,7 +76,7 @@ struct ConfigurationChangeTests {
         }
     }
 
-    @Test("What is encoded is decoded")
+    @Test("A configuration change survives an encoding round trip")
     func roundTrip() throws {
         var random = SeededGenerator(seed: 5)
         for _ in 0..<2_000 {
@@ -99,8 +100,8 @@ struct ConfigurationChangeTests {
         #expect(ConfigurationChange.leaveJoint.encoded().isEmpty)
     }
 
-    @Test("Damaged bytes are refused, never taken for something else silently")
-    func damage() {
+    @Test("Decoding rejects a truncated or malformed configuration change")
+    func malformedBytes() {
         let change = ConfigurationChange(
             [.init(.addVoter, ReplicaID(300)), .init(.remove, ReplicaID(2))],
             context: [1, 2, 3]

@@ -2,9 +2,13 @@ import Primitives
 import Raft
 import Testing
 
-@Suite("The window of messages under way")
+/// Tests of `InflightWindow`, the flow control for append messages.
+@Suite("The in-flight message window")
 struct InflightWindowTests {
-    @Test("It behaves like a list", arguments: [(3, 0), (1, 0), (64, 0), (8, 40), (300, 1_000)])
+    @Test(
+        "The in-flight window matches a list model under random operations",
+        arguments: [(3, 0), (1, 0), (64, 0), (8, 40), (300, 1_000)]
+    )
     func model(maxCount: Int, maxBytes: Int) {
         var random = SeededGenerator(seed: UInt64(maxCount))
         var window = InflightWindow(maxCount: maxCount, maxBytes: maxBytes)
@@ -35,7 +39,7 @@ struct InflightWindowTests {
         }
     }
 
-    @Test("Each rejection halves it, down to a few, and what arrives widens it again")
+    @Test("Each rejection halves the window down to a minimum, and acknowledgements widen it again")
     func narrowing() {
         var window = InflightWindow(maxCount: 100, maxBytes: 0)
         var last = LogIndex.zero

@@ -2,17 +2,17 @@ import Primitives
 import Raft
 import Testing
 
-/// Quorums against a second implementation that is too simple to be wrong.
+/// Tests that compare the quorum calculations with a naive reference implementation.
 @Suite("Quorums")
 struct QuorumTests {
     private static let cases = 50_000
 
-    /// IDs from 1 to 9, any number of them.
+    /// Returns a random subset of the IDs from 1 to 9.
     private func drawVoters(_ random: inout SeededGenerator) -> [ReplicaID] {
         (1...9).filter { _ in random.next() % 2 == 0 }.map { ReplicaID($0) }
     }
 
-    /// Tries every index that anybody has.
+    /// Computes the commit index by trying the index of every voter.
     private func slowCommitted(_ voters: [ReplicaID], _ have: [ReplicaID: LogIndex]) -> LogIndex? {
         if voters.isEmpty { return nil }
         let candidates = [LogIndex.zero] + voters.compactMap { have[$0] }
@@ -24,12 +24,12 @@ struct QuorumTests {
     private func slowOutcome(_ voters: [ReplicaID], _ votes: [ReplicaID: Bool]) -> VoteOutcome {
         if voters.isEmpty { return .won }
         if voters.count(where: { votes[$0] == true }) * 2 > voters.count { return .won }
-        // Won if all who are silent said yes?
+        // The vote is pending if it would be won with all outstanding votes.
         let best = voters.count { votes[$0] ?? true }
         return best * 2 > voters.count ? .pending : .lost
     }
 
-    @Test("A majority's commit index and vote are what a simple count says")
+    @Test("A majority quorum's commit index and vote outcome match a naive count")
     func majorities() {
         var random = SeededGenerator(seed: 1)
         for _ in 0..<Self.cases {
@@ -46,7 +46,7 @@ struct QuorumTests {
         }
     }
 
-    @Test("A joint quorum needs both halves, in whatever order they stand")
+    @Test("A joint quorum requires both majorities and is symmetric in them")
     func joint() {
         var random = SeededGenerator(seed: 2)
         for _ in 0..<Self.cases {
@@ -75,7 +75,7 @@ struct QuorumTests {
         }
     }
 
-    @Test("Any two majorities of the same voters share a member, also over a single change")
+    @Test("Majorities before and after adding one voter always share a member")
     func overlap() {
         for count in 1...6 {
             let voters = (1...count).map { ReplicaID(UInt64($0)) }

@@ -4,12 +4,14 @@ import Homeserver
 import MatrixModel
 import Testing
 
-/// What one user may make the server keep, hold or do has an end.
-@Suite("Caps")
+/// Tests of the limits on the storage, memory and work that one user can make the server use.
+@Suite("Per-user resource limits")
 struct CapTests {
     private func text(_ count: Int) -> String { String(repeating: "a", count: count) }
 
-    @Test("Account data ends at 8 MiB; what is there may shrink, and others are not concerned")
+    @Test(
+        "Account data is limited to 8 MiB per user, and existing items can still be replaced or shrunk"
+    )
     func accountData() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -18,10 +20,10 @@ struct CapTests {
             let item = #"{"x":"\#(text(65_000))"}"#
             var count = 0
             while true {
-                let answer = try await alice.ask("PUT", path + "item\(count)", item)
-                if answer.status != 200 {
-                    answer.expect(403, "M_USER_LIMIT_EXCEEDED")
-                    #expect(answer.json["info_uri"]?.string != nil)
+                let response = try await alice.ask("PUT", path + "item\(count)", item)
+                if response.status != 200 {
+                    response.expect(403, "M_USER_LIMIT_EXCEEDED")
+                    #expect(response.json["info_uri"]?.string != nil)
                     break
                 }
                 count += 1
@@ -36,7 +38,9 @@ struct CapTests {
         }
     }
 
-    @Test("What one person has recorded in a day has an end, and others go on")
+    @Test(
+        "A user who exceeds the daily write quota is rate-limited, and other users are not affected"
+    )
     func bytesPerDay() async throws {
         try await TestServer.run({ $0.rates[.bytesPerDay] = .init(perDay: 200_000) }) { server in
             let alice = try await server.user("alice")
@@ -56,27 +60,27 @@ struct CapTests {
         }
     }
 
-    @Test("Account data that are there already are not written again")
+    @Test("Unchanged account data is not written again")
     func sameAccountData() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             let path = "/user/\(alice.id)/account_data/item"
-            func news(_ since: String) async throws -> (count: Int, next: String) {
-                let answer = try await alice.get("/sync?timeout=0&since=\(since)")
-                let events = answer["account_data"]?["events"]?.elements ?? []
-                return (events.count, try #require(answer["next_batch"]?.string))
+            func accountDataUpdates(_ since: String) async throws -> (count: Int, next: String) {
+                let response = try await alice.get("/sync?timeout=0&since=\(since)")
+                let events = response["account_data"]?["events"]?.elements ?? []
+                return (events.count, try #require(response["next_batch"]?.string))
             }
             try await alice.put(path, #"{"x":1.50}"#)
             let first = try #require(try await alice.get("/sync?timeout=0")["next_batch"]?.string)
             try await alice.put(path, #"{"x":1.50}"#)
-            let same = try await news(first)
+            let same = try await accountDataUpdates(first)
             #expect(same.count == 0)
             try await alice.put(path, #"{"x":1.5}"#)
-            #expect(try await news(same.next).count == 1)
+            #expect(try await accountDataUpdates(same.next).count == 1)
         }
     }
 
-    @Test("A room's state ends at 8 MiB; what is there may be replaced by less")
+    @Test("Room state is limited to 8 MiB, and existing state can be replaced with smaller content")
     func roomState() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -84,9 +88,13 @@ struct CapTests {
             let content = #"{"x":"\#(text(60_000))"}"#
             var count = 0
             while true {
-                let answer = try await alice.ask("PUT", "/rooms/\(room)/state/x/\(count)", content)
-                if answer.status != 200 {
-                    answer.expect(413, "M_TOO_LARGE")
+                let response = try await alice.ask(
+                    "PUT",
+                    "/rooms/\(room)/state/x/\(count)",
+                    content
+                )
+                if response.status != 200 {
+                    response.expect(413, "M_TOO_LARGE")
                     break
                 }
                 count += 1
@@ -99,7 +107,7 @@ struct CapTests {
         }
     }
 
-    @Test("A member event has 8 KiB of content", arguments: [8_192, 8_193])
+    @Test("The content of a member event is limited to 8 KiB", arguments: [8_192, 8_193])
     func memberEvents(count: Int) async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -111,23 +119,23 @@ struct CapTests {
         }
     }
 
-    @Test("Invitations carry no copy of a topic that is longer than any that is meant to be read")
+    @Test("The stripped state of an invitation omits an oversized topic")
     func strippedState() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             let bob = try await server.user("bob")
             let room = try await alice.createRoom(#"{"name":"Tea","topic":"\#(text(60_000))"}"#)
             try await alice.post("/rooms/\(room)/invite", #"{"user_id":"\#(bob.id)"}"#)
-            let answer = try await bob.ask("GET", "/sync?timeout=0")
-            let state = answer.expect(200)["rooms"]?["invite"]?[room]?["invite_state"]
+            let response = try await bob.ask("GET", "/sync?timeout=0")
+            let state = response.expect(200)["rooms"]?["invite"]?[room]?["invite_state"]
             let types = state?["events"]?.elements?.compactMap { $0["type"]?.string } ?? []
             #expect(types.contains("m.room.name"))
             #expect(!types.contains("m.room.topic"))
-            #expect(answer.body.count < 10_000)
+            #expect(response.body.count < 10_000)
         }
     }
 
-    @Test("Pages of large events end at 2 MiB, and the next ones bring the rest")
+    @Test("A page of large events is limited to 2 MiB, and later pages return the rest")
     func pages() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -139,12 +147,12 @@ struct CapTests {
             var events: [String] = []
             var from: String?
             repeat {
-                let answer = try await alice.ask(
+                let response = try await alice.ask(
                     "GET",
                     "/rooms/\(room)/messages?dir=b&limit=1000" + (from.map { "&from=\($0)" } ?? "")
                 )
-                let page = answer.expect(200)
-                #expect(answer.body.count < 2_300_000)
+                let page = response.expect(200)
+                #expect(response.body.count < 2_300_000)
                 let chunk = page["chunk"]?.elements ?? []
                 events += chunk.filter { $0["type"]?.string == "m.room.message" }
                     .compactMap { $0["event_id"]?.string }
@@ -154,14 +162,14 @@ struct CapTests {
             #expect(Set(events).count == 80)
 
             let filter = "%7B%22room%22:%7B%22timeline%22:%7B%22limit%22:1000%7D%7D%7D"
-            let answer = try await alice.ask("GET", "/sync?timeout=0&filter=\(filter)")
-            let timeline = answer.expect(200)["rooms"]?["join"]?[room]?["timeline"]
-            #expect(answer.body.count < 2_300_000)
+            let response = try await alice.ask("GET", "/sync?timeout=0&filter=\(filter)")
+            let timeline = response.expect(200)["rooms"]?["join"]?[room]?["timeline"]
+            #expect(response.body.count < 2_300_000)
             #expect(timeline?["limited"]?.bool == true)
         }
     }
 
-    @Test("Rooms and invitations may be set to none in a day")
+    @Test("A daily limit of zero forbids creating rooms and sending invitations")
     func none() async throws {
         try await TestServer.run({
             $0.rates[.roomsPerDay] = .init(perSecond: 0, burst: 0)
@@ -181,7 +189,7 @@ struct CapTests {
         }
     }
 
-    @Test("Push rules have 128 KiB together, and a rule's body 64 KiB")
+    @Test("Push rules are limited to 128 KiB in total and 64 KiB per request body")
     func pushRules() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -195,9 +203,9 @@ struct CapTests {
                 + Array(repeating: condition, count: 32).joined(separator: ",") + "]}"
             var count = 0
             while true {
-                let answer = try await alice.ask("PUT", rule + "r\(count)", body)
-                if answer.status != 200 {
-                    answer.expect(403, "M_USER_LIMIT_EXCEEDED")
+                let response = try await alice.ask("PUT", rule + "r\(count)", body)
+                if response.status != 200 {
+                    response.expect(403, "M_USER_LIMIT_EXCEEDED")
                     break
                 }
                 count += 1
@@ -208,7 +216,7 @@ struct CapTests {
         }
     }
 
-    @Test("Tags have the size of other account data together")
+    @Test("The tags of a room together have the size limit of one account data item")
     func tags() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -221,7 +229,7 @@ struct CapTests {
         }
     }
 
-    @Test("Many rules over many long messages end before they hold up the server")
+    @Test("Evaluating many push rules over many long messages stops at a work limit")
     func unreadWork() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -238,10 +246,10 @@ struct CapTests {
                 try await alice.say(text(50_000), in: room, transaction: "\(number)")
             }
             try await alice.say("short", in: room, transaction: "last")
-            let answer = try await bob.get("/sync?timeout=0")
-            let unread = answer["rooms"]?["join"]?[room]?["unread_notifications"]
+            let response = try await bob.get("/sync?timeout=0")
+            let unread = response["rooms"]?["join"]?[room]?["unread_notifications"]
             let count = try #require(unread?["notification_count"]?.integer)
-            // The newest count first, the rest not at all.
+            // The newest events are evaluated first, and the rest are not counted.
             #expect((1...5).contains(count))
         }
     }

@@ -3,22 +3,23 @@ import GatewayTestSupport
 import MatrixModel
 import Testing
 
-/// Whatever is accepted can be read again: by the leader, by every other member, and by who set it.
+/// Tests that all nested content that the server accepts can be read again by the leader, by other
+/// members and by its sender.
 @Suite("Deeply nested content")
 struct DeepContentTests {
-    /// An object of this depth, with these members beside the deep one.
+    /// Returns a JSON object of the given depth that also contains `members`.
     private func object(_ depth: Int, _ members: String = "") -> String {
         let open = String(repeating: "[", count: depth - 1)
         let close = String(repeating: "]", count: depth - 1)
         return "{" + members + (members.isEmpty ? "" : ",") + #""x":\#(open)\#(close)}"#
     }
 
-    /// With the deepest nesting that the configuration permits.
+    /// Runs `body` on a server with the deepest nesting that the configuration permits.
     private func run(_ body: (TestServer) async throws -> Void) async throws {
         try await TestServer.run({ $0.limits.jsonDepth = 128 }, body)
     }
 
-    /// Everything that reads rooms or the account; each must answer 200.
+    /// Calls the endpoints that read rooms or the account, and expects status 200 from each.
     private func readEverything(_ user: TestUser, since: String? = nil) async throws {
         try await user.get("/sync?timeout=0")
         try await user.get("/sync?timeout=0&full_state=true")
@@ -37,7 +38,7 @@ struct DeepContentTests {
     }
 
     @Test(
-        "Events of any depth are refused, or read by every member",
+        "Every member can read events that are nested up to the maximum depth",
         arguments: [64, 65, 100, 128]
     )
     func events(depth: Int) async throws {
@@ -52,7 +53,7 @@ struct DeepContentTests {
                 """#
             )
             try await bob.post("/rooms/\(room)/join")
-            // Own rules, so that the rules judge each event.
+            // A custom push rule makes the server evaluate the rules against each event.
             try await bob.put(
                 "/pushrules/global/content/tea",
                 #"{"actions":["notify"],"pattern":"tea"}"#
@@ -77,17 +78,17 @@ struct DeepContentTests {
             }
             try await readEverything(alice)
             try await readEverything(bob, since: since)
-            let news = try await bob.get("/sync?timeout=0&since=\(since)")
-            let told = news["rooms"]?["join"]?[room]?["unread_notifications"]
-            #expect(told?["notification_count"]?.integer ?? 0 >= 1)
-            // The leader still reads the rules of the room: who comes, may.
+            let update = try await bob.get("/sync?timeout=0&since=\(since)")
+            let unread = update["rooms"]?["join"]?[room]?["unread_notifications"]
+            #expect(unread?["notification_count"]?.integer ?? 0 >= 1)
+            // The leader can still read the room's authorisation state, so a new user can join.
             let carol = try await server.user("carol")
             try await carol.post("/rooms/\(room)/join")
             try await readEverything(carol)
         }
     }
 
-    @Test("A deep history visibility is no open door")
+    @Test("A deeply nested history visibility event is still enforced")
     func historyVisibility() async throws {
         try await run { server in
             let alice = try await server.user("alice")
@@ -105,7 +106,9 @@ struct DeepContentTests {
         }
     }
 
-    @Test("Deep account data, tags, rules and filters harm nobody, not even their owner")
+    @Test(
+        "Deeply nested account data, tags, push rules and filters do not break their owner's reads"
+    )
     func account() async throws {
         try await run { server in
             let alice = try await server.user("alice")
@@ -117,7 +120,8 @@ struct DeepContentTests {
             try await alice.put("/user/\(alice.id)/rooms/\(room)/account_data/deep", deep)
             try await alice.put("/user/\(alice.id)/rooms/\(room)/tags/deep", deep)
             try await alice.put("/user/\(alice.id)/rooms/\(room)/tags/second", "{}")
-            // A condition lies two levels deep in the body, and five in what is kept.
+            // A condition is two levels deep in the request body and five levels deep in the stored
+            // form.
             try await alice.put(
                 "/pushrules/global/override/deep",
                 #"{"actions":["notify"],"conditions":[\#(object(126, #""kind":"k""#))]}"#
@@ -135,7 +139,7 @@ struct DeepContentTests {
         }
     }
 
-    @Test("Nothing deeper than can be kept is accepted, whatever the settings say")
+    @Test("Content nested deeper than the storage limit is rejected regardless of the settings")
     func tooDeep() async throws {
         try await TestServer.run({ $0.limits.jsonDepth = 1_000 }) { server in
             let alice = try await server.user("alice")
@@ -152,7 +156,7 @@ struct DeepContentTests {
         }
     }
 
-    @Test("Of a create event too large for a room ID, nothing happens but a refusal")
+    @Test("Creating a room with an oversized create event returns M_TOO_LARGE")
     func largeCreation() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")

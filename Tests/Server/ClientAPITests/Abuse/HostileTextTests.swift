@@ -7,6 +7,7 @@ import Primitives
 import Providers
 import Testing
 
+/// Tests that text that is expensive to process and oversized identifiers are rejected.
 @Suite("Hostile text and oversized identifiers")
 struct HostileTextTests {
     private let marks = "x" + String(repeating: "\u{301}", count: 31)
@@ -52,7 +53,7 @@ struct HostileTextTests {
 
     @Test("A name from LDAP or OpenID Connect with a long run of combining marks is discarded")
     func providerNames() {
-        let user = ForeignPerson(subject: "1", name: marks, displayName: marks)
+        let user = ExternalUser(subject: "1", name: marks, displayName: marks)
         #expect(user?.subject == "1" && user?.name == nil && user?.displayName == nil)
     }
 
@@ -76,7 +77,7 @@ struct HostileTextTests {
             let owner = try await server.user("olga", as: .owner)
             _ = try await server.user("alice")
             let roles = RoleAdministration(server.accounts, by: UserID(trusted: owner.id))
-            let erasure = try await roles.askToErase(person: "alice")
+            let erasure = try await roles.requestErasure(user: "alice")
             // A value of 255 bytes passes the length check, and then fails for another reason.
             for count in [255, 256] {
                 let text = String(long.prefix(count))
@@ -134,7 +135,7 @@ struct HostileTextTests {
             let fallbacks = (0...20).map { #""a:\#($0)":"k","# }.joined()
             let device = scene.alice.dehydrated("D")
                 .replacing(#""fallback_keys":{"#, with: #""fallback_keys":{"# + fallbacks)
-            try await scene.alice.asleep("PUT", "", device).expect(413)
+            try await scene.alice.dehydratedDeviceRequest("PUT", "", device).expect(413)
             await #expect(throws: MatrixError.self) {
                 try await AccountAdministration(server.accounts)
                     .create("carol", password: "horse battery staple", displayName: key)

@@ -4,7 +4,8 @@ import MatrixModel
 import Primitives
 import Testing
 
-/// A room, and a former moderator who left everything behind that could be abused later.
+/// A test fixture with a room and a former moderator who, before leaving, created everything that
+/// could be abused later.
 private struct AbandonedRoom {
     let owner: TestUser
     let outsider: TestUser
@@ -28,7 +29,7 @@ private struct AbandonedRoom {
         events = [try await owner.say("a", in: room), try await outsider.say("b", in: room)]
         alias = "%23room\(number):\(TestServer.name)"
         try await outsider.put("/directory/room/\(alias)", #"{"room_id":"\#(room)"}"#)
-        // The server refuses this request. Otherwise the key would authorize forged invitations.
+        // The server rejects this request. Otherwise the key would authorise forged invitations.
         _ = try await outsider.ask("PUT", path("state/m.room.third_party_invite/t"), Self.publicKey)
     }
 
@@ -47,7 +48,7 @@ private struct AbandonedRoom {
         }
     }
 
-    /// Member event content with a correctly signed third-party invitation for `target`.
+    /// Returns member event content with a correctly signed third-party invitation for `target`.
     func forgedInvite(_ target: String) throws -> String {
         let fields = #""mxid":"\#(target)","token":"t""#
         let signature = Base64.encode(try Self.key.sign(Array("{\(fields)}".utf8)))
@@ -55,7 +56,7 @@ private struct AbandonedRoom {
         return #"{"membership":"invite","third_party_invite":{"signed":\#(signed)}}"#
     }
 
-    /// Everything that the owner can observe, except the outsider's own member events.
+    /// Returns everything that the owner can observe, except the outsider's own member events.
     func snapshot() async throws -> [JSONValue] {
         func isOwnMembership(_ event: JSONValue) -> Bool {
             event["type"] == "m.room.member" && event["state_key"]?.string == outsider.id
@@ -78,7 +79,7 @@ private struct AbandonedRoom {
         return observed
     }
 
-    /// One request for every combination of the values that `template` can take.
+    /// Returns a path and a body for every combination of the values that `template` can take.
     func requests(_ template: String, _ random: inout SeededGenerator) throws -> [(String, String)]
     {
         let users = [owner.id, outsider.id, accomplice.id]
@@ -110,7 +111,8 @@ private struct AbandonedRoom {
         }
     }
 
-    /// A body that is valid for most routes, with a random selection of fields that the rules trust.
+    /// Returns a body that is valid for most routes, with a random selection of fields that the
+    /// rules trust.
     private func body(
         _ user: String,
         _ membership: String,
@@ -131,6 +133,7 @@ private struct AbandonedRoom {
     }
 }
 
+/// Tests that a user who is not joined to a room cannot change it.
 @Suite("Users who are not joined to a room")
 struct NonMemberTests {
     /// Every route that can change something and that names a room, in its latest API version.
@@ -139,7 +142,7 @@ struct NonMemberTests {
     }
 
     @Test(
-        "No request changes anything in the room except the user's own membership",
+        "A non-member's requests change nothing in the room except the user's own membership",
         arguments: RoomVersion.allCases
     )
     func property(version: RoomVersion) async throws {

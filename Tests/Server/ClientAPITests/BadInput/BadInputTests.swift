@@ -6,8 +6,10 @@ import Platform
 import Synchronization
 import Testing
 
-/// Every route × every field × every bad value: never a 5xx, never a broken connection, always a
-/// JSON body with `errcode` and `error`, or a page where people read it.
+/// Tests that send every invalid value in every field of every route.
+///
+/// The server must never return a 5xx status or break the connection. Each error must be a JSON
+/// body with `errcode` and `error`, or an HTML page on routes for browsers.
 @Suite("Bad input")
 struct BadInputTests {
     struct Attempt: Sendable {
@@ -16,7 +18,7 @@ struct BadInputTests {
         var body: [UInt8]?
     }
 
-    @Test("No request, however bad, is the server's fault")
+    @Test("No malformed request causes a server error or a malformed error response")
     func everything() async throws {
         try await TestServer.run {
             $0.registration = .token("tea")
@@ -42,10 +44,11 @@ struct BadInputTests {
                 result.faults.isEmpty,
                 "\(result.faults.prefix(20).joined(separator: "\n"))"
             )
-            // A generator that is turned away at the door tests nothing.
+            // The test would prove nothing if most requests failed authentication or early
+            // validation.
             #expect(result.counts[200, default: 0] > 3_000)
             #expect(result.counts[401, default: 0] < 1_000)
-            // Whoever was not part of it notices nothing.
+            // Other users are not affected.
             try await bob.ask("GET", "/sync").expect(200)
         }
     }
@@ -60,16 +63,16 @@ struct BadInputTests {
                 "/"
                 + route.template.split(separator: "/").dropFirst(prefix)
                 .joined(separator: "/")
-            // Splitting loses a slash at the end.
+            // Splitting drops a trailing slash.
             let fields = bodies["\(route.method.name) \(short)"] ?? []
-            attempts += spoiltPaths(route, samples, fields)
-            attempts += spoiltQueries(route, samples)
-            attempts += spoiltBodies(route, samples, fields)
+            attempts += mutatedPaths(route, samples, fields)
+            attempts += mutatedQueries(route, samples)
+            attempts += mutatedBodies(route, samples, fields)
         }
         return attempts
     }
 
-    private func spoiltPaths(
+    private func mutatedPaths(
         _ route: (method: HTTPMethod, template: String),
         _ samples: SampleRequests,
         _ fields: [(field: String, json: String)]
@@ -81,7 +84,7 @@ struct BadInputTests {
                 guard let text = value.text else { continue }
                 let path = parts(route.template).enumerated().map { place, part in
                     if place == index { return text }
-                    return part.isPlace ? samples.place(part.text)[0] : part.text
+                    return part.isPlace ? samples.pathValues(part.text)[0] : part.text
                 }
                 attempts.append(
                     Attempt(
@@ -95,7 +98,7 @@ struct BadInputTests {
         return attempts
     }
 
-    private func spoiltQueries(
+    private func mutatedQueries(
         _ route: (method: HTTPMethod, template: String),
         _ samples: SampleRequests
     ) -> [Attempt] {
@@ -103,7 +106,7 @@ struct BadInputTests {
         let path = path(route.template, samples)
         return SampleRequests.queries.flatMap { name in
             BadValue.all.compactMap { value in
-                // A first sync without a time-out answers at once; so must these.
+                // An initial sync without a timeout returns at once, and these requests must too.
                 value.text.map {
                     Attempt(method: "GET", path: "\(path)?\(name)=\($0)", body: nil)
                 }
@@ -111,7 +114,7 @@ struct BadInputTests {
         }
     }
 
-    private func spoiltBodies(
+    private func mutatedBodies(
         _ route: (method: HTTPMethod, template: String),
         _ samples: SampleRequests,
         _ fields: [(field: String, json: String)]
@@ -129,18 +132,18 @@ struct BadInputTests {
                     Attempt(method: route.method.name, path: path, body: object(missing))
                 )
                 for value in BadValue.all {
-                    var spoilt = fields
-                    spoilt[index].json = value.json
+                    var mutated = fields
+                    mutated[index].json = value.json
                     attempts.append(
-                        Attempt(method: route.method.name, path: path, body: object(spoilt))
+                        Attempt(method: route.method.name, path: path, body: object(mutated))
                     )
                     attempts += inside(field, value).map { json in
-                        var spoilt = fields
-                        spoilt[index].json = json
+                        var mutated = fields
+                        mutated[index].json = json
                         return Attempt(
                             method: route.method.name,
                             path: path,
-                            body: object(spoilt)
+                            body: object(mutated)
                         )
                     }
                 }
@@ -154,7 +157,7 @@ struct BadInputTests {
         return attempts
     }
 
-    /// The same value at every place within a field that is an object or an array.
+    /// Returns variants of an object or array field, each with `value` at one position inside it.
     private func inside(_ field: (field: String, json: String), _ value: BadValue) -> [String] {
         guard let parsed = try? JSONValue(parsing: Array(field.json.utf8)) else { return [] }
         switch parsed {
@@ -194,13 +197,13 @@ struct BadInputTests {
 
     private func paths(_ template: String, _ samples: SampleRequests) -> [String] {
         parts(template).reduce([]) { (paths: [String], part) in
-            let texts = part.isPlace ? samples.place(part.text) : [part.text]
+            let texts = part.isPlace ? samples.pathValues(part.text) : [part.text]
             guard !paths.isEmpty else { return texts }
             return paths.flatMap { path in texts.map { path + "/" + $0 } }
         }
     }
 
-    // MARK: Attack
+    // MARK: =
 
     private func attack(
         _ server: TestServer,
@@ -245,28 +248,28 @@ private func run(
     let connection = TestConnection(port)
     var result = AttackResult()
     for attempt in attempts {
-        // These would end the caller's session, or lead everybody out of the room, when they work.
+        // If these requests succeeded, they would end the caller's session or leave the room.
         guard !attempt.path.contains("/logout"), !attempt.path.hasSuffix("/leave") else { continue }
         let text =
             "\(attempt.method) \(attempt.path) "
             + String(decoding: attempt.body?.prefix(300) ?? [], as: UTF8.self)
         do {
-            let answer = try connection.ask(
+            let response = try connection.ask(
                 attempt.method,
                 attempt.path,
                 attempt.body,
                 token: token
             )
-            result.counts[answer.status, default: 0] += 1
-            guard answer.status >= 400 else { continue }
-            let error = try? JSONValue(parsing: answer.body)
+            result.counts[response.status, default: 0] += 1
+            guard response.status >= 400 else { continue }
+            let error = try? JSONValue(parsing: response.body)
             let isPage =
                 ["/warbler/", "/login/sso/", "/fallback/"].contains { attempt.path.contains($0) }
-                && answer.body.starts(with: Array("<!doctype html>".utf8))
-            let isTold = error?["errcode"]?.string != nil && error?["error"]?.string != nil
-            if answer.status >= 500 || !isTold && !isPage {
+                && response.body.starts(with: Array("<!doctype html>".utf8))
+            let isMatrixError = error?["errcode"]?.string != nil && error?["error"]?.string != nil
+            if response.status >= 500 || !isMatrixError && !isPage {
                 result.faults.append(
-                    "\(answer.status) \(text): \(String(decoding: answer.body, as: UTF8.self))"
+                    "\(response.status) \(text): \(String(decoding: response.body, as: UTF8.self))"
                 )
             }
         } catch {

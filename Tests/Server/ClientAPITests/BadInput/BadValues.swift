@@ -1,5 +1,5 @@
-/// Values that no field expects, by name: as JSON text and, where it can be one, as text of a
-/// path or a query.
+/// A named value that no field expects, as JSON text and, where possible, as text for a path or a
+/// query.
 struct BadValue: Sendable {
     let name: String
     let json: String

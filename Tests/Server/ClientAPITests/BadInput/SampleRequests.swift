@@ -1,7 +1,9 @@
-/// A body that makes sense for an endpoint, to be spoilt field by field. Keys are endpoints as
-/// the router has them, below the API's prefix.
+/// A set of valid request bodies and path parameters, which `BadInputTests` mutates one field at a
+/// time.
+///
+/// Bodies are keyed by the method and the router's path template without the API prefix.
 struct SampleRequests {
-    /// Values that path places and bodies name.
+    /// The identifiers that path parameters and bodies refer to.
     let user: String
     let room: String
     let event: String
@@ -143,8 +145,8 @@ struct SampleRequests {
         ]
     }
 
-    /// What stands in the places of a path, sound.
-    func place(_ name: String) -> [String] {
+    /// Returns valid values for the path parameter `name`.
+    func pathValues(_ name: String) -> [String] {
         switch name {
         case "userId", "stateKey": [user]
         case "roomId", "roomIdOrAlias": [room]
@@ -164,7 +166,7 @@ struct SampleRequests {
         }
     }
 
-    /// Query items that some GET reads.
+    /// The query parameters that at least one GET endpoint reads.
     static let queries = [
         "from", "to", "dir", "limit", "filter", "since", "timeout", "full_state", "set_presence",
         "at", "membership", "not_membership", "format", "server", "access_token", "client_id",

@@ -5,10 +5,11 @@ import GatewayTestSupport
 import Homeserver
 import Keyspace
 import MatrixModel
-import Reading
+import Queries
 import Testing
 
-@Suite("Accounts")
+/// Tests of the registration, password, device, login token and profile endpoints.
+@Suite("Account endpoints")
 struct AccountEndpointTests {
     private func register(
         _ server: TestServer,
@@ -18,15 +19,17 @@ struct AccountEndpointTests {
         try await server.ask("POST", "/_matrix/client/v3/register\(query)", body)
     }
 
-    @Test("Registration asks first, and takes an answer with or without its session")
+    @Test(
+        "Registration requires interactive authentication and validates the session, username and password"
+    )
     func interactive() async throws {
         try await TestServer.run { server in
-            let asked = try await register(
+            let challenge = try await register(
                 server,
                 #"{"username":"alice","password":"long-enough"}"#
             ).expect(401)
-            #expect(asked["flows"] == [["stages": ["m.login.dummy"]]])
-            let session = try #require(asked["session"]?.string)
+            #expect(challenge["flows"] == [["stages": ["m.login.dummy"]]])
+            let session = try #require(challenge["session"]?.string)
             try await register(
                 server,
                 #"""
@@ -67,16 +70,18 @@ struct AccountEndpointTests {
         }
     }
 
-    @Test("Registration by token wants the token; closed registration wants nothing")
+    @Test(
+        "Token registration requires the correct token, and closed registration rejects every request"
+    )
     func tokenRegistration() async throws {
         try await TestServer.run {
             $0.registration = .token("tea")
         } _: { server in
-            let asked = try await register(
+            let challenge = try await register(
                 server,
                 #"{"username":"alice","password":"long-enough"}"#
             ).expect(401)
-            #expect(asked["flows"] == [["stages": ["m.login.registration_token"]]])
+            #expect(challenge["flows"] == [["stages": ["m.login.registration_token"]]])
             let auth = #"{"type":"m.login.registration_token","token":"#
             try await register(
                 server,
@@ -100,7 +105,7 @@ struct AccountEndpointTests {
         }
     }
 
-    @Test("A new password logs the other devices out")
+    @Test("Changing the password logs out the user's other devices")
     func changePassword() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -118,12 +123,12 @@ struct AccountEndpointTests {
             )
             try await alice.ask("POST", "/account/password", #"{"new_password":"password"}"#)
                 .expect(400, "M_WEAK_PASSWORD")
-            let asked = try await alice.ask(
+            let challenge = try await alice.ask(
                 "POST",
                 "/account/password",
                 #"{"new_password":"another-one"}"#
             ).expect(401)
-            let session = asked["session"]?.string ?? ""
+            let session = challenge["session"]?.string ?? ""
             func auth(_ password: String) -> String {
                 #"""
                 {"type":"m.login.password","session":"\#(session)","password":"\#(password)",
@@ -147,7 +152,7 @@ struct AccountEndpointTests {
     }
 
     @Test(
-        "A deactivated account is out of its rooms and cannot come back",
+        "A deactivated account leaves its rooms and cannot log in again",
         arguments: [true, false]
     )
     func deactivate(erase: Bool) async throws {
@@ -173,12 +178,12 @@ struct AccountEndpointTests {
             let member = try await alice.get("/rooms/\(room)/state/m.room.member/\(bob.id)")
             #expect(member["membership"] == "leave")
             let page = try await alice.get("/rooms/\(room)/messages?dir=b")
-            let said = page["chunk"]?.elements?.first { $0["type"]?.string == "m.room.message" }
-            #expect((said?["content"]?["body"] == nil) == erase)
+            let message = page["chunk"]?.elements?.first { $0["type"]?.string == "m.room.message" }
+            #expect((message?["content"]?["body"] == nil) == erase)
         }
     }
 
-    @Test("Devices are listed, renamed and deleted with the password")
+    @Test("Devices can be listed and renamed, and deleting one requires the password")
     func devices() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -191,9 +196,9 @@ struct AccountEndpointTests {
             try await alice.put("/devices/POT", #"{"display_name":"Kettle"}"#)
             #expect(try await alice.get("/devices/POT")["display_name"] == "Kettle")
             #expect(try await alice.get("/devices")["devices"]?.elements?.count == 2)
-            let asked = try await alice.ask("POST", "/delete_devices", #"{"devices":["POT"]}"#)
+            let challenge = try await alice.ask("POST", "/delete_devices", #"{"devices":["POT"]}"#)
                 .expect(401)
-            let session = asked["session"]?.string ?? ""
+            let session = challenge["session"]?.string ?? ""
             try await alice.post(
                 "/delete_devices",
                 #"""
@@ -207,25 +212,25 @@ struct AccountEndpointTests {
         }
     }
 
-    @Test("A login token logs in once")
+    @Test("A login token works only once")
     func loginToken() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             let path = "/_matrix/client/v1/login/get_token"
             try await server.ask("POST", path, token: alice.token).expect(401)
-            let answer = try await server.ask(
+            let response = try await server.ask(
                 "POST",
                 path,
                 #"{"auth":{"type":"m.login.password","user":"alice","password":"secret-alice"}}"#,
                 token: alice.token
             ).expect(200)
-            let token = try #require(answer["login_token"]?.string)
+            let token = try #require(response["login_token"]?.string)
             let login = #"{"type":"m.login.token","token":"\#(token)"}"#
             let first = try await server.ask("POST", "/_matrix/client/v3/login", login).expect(200)
             #expect(first["user_id"]?.string == alice.id)
             try await server.ask("POST", "/_matrix/client/v3/login", login)
                 .expect(403, "M_FORBIDDEN")
-            // One that was made before a new password is as good as none.
+            // A password reset invalidates tokens that were issued before it.
             let late = try await server.ask(
                 "POST",
                 path,
@@ -242,7 +247,7 @@ struct AccountEndpointTests {
         }
     }
 
-    @Test("A password that was hashed at another cost is hashed anew when it is used")
+    @Test("A password that was hashed with different cost parameters is rehashed at login")
     func staleHash() async throws {
         try await TestServer.run { server in
             let node = server.gateway.node
@@ -275,28 +280,28 @@ struct AccountEndpointTests {
         }
     }
 
-    @Test("Wrong passwords run out, and the answer says for how long")
+    @Test("Repeated wrong passwords are rate-limited, and the response includes the retry delay")
     func rateLimit() async throws {
         try await TestServer.run {
             $0.rates[.failedLogin] = GatewaySettings.Rate(perSecond: 0.001, burst: 3)
         } _: { server in
             _ = try await server.user("alice")
             for expected in [403, 403, 403, 429] {
-                let answer = try await server.ask(
+                let response = try await server.ask(
                     "POST",
                     "/_matrix/client/v3/login",
                     #"{"type":"m.login.password","user":"alice","password":"wrong"}"#
                 )
-                answer.expect(expected)
+                response.expect(expected)
                 guard expected == 429 else { continue }
-                #expect(answer.errorCode == "M_LIMIT_EXCEEDED")
-                #expect(answer.head.contains("Retry-After: "))
-                #expect(answer.json["retry_after_ms"]?.integer ?? 0 > 0)
+                #expect(response.errorCode == "M_LIMIT_EXCEEDED")
+                #expect(response.head.contains("Retry-After: "))
+                #expect(response.json["retry_after_ms"]?.integer ?? 0 > 0)
             }
         }
     }
 
-    @Test("A profile is shown, changed, and reaches the rooms")
+    @Test("A profile can be read and changed, and changes propagate to the user's rooms")
     func profile() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -314,7 +319,7 @@ struct AccountEndpointTests {
             let member = try await alice.get("/rooms/\(room)/state/m.room.member/\(alice.id)")
             #expect(member["displayname"] == "Al")
             try await alice.ask("GET", "/profile/@nobody:test.example").expect(404, "M_NOT_FOUND")
-            // Who is not logged in does not learn who is there.
+            // An unauthenticated client must not learn which users exist.
             for path in [alice.id, "@nobody:test.example", "\(alice.id)/displayname"] {
                 try await server.ask("GET", "/_matrix/client/v3/profile/\(path)")
                     .expect(401, "M_MISSING_TOKEN")

@@ -7,28 +7,29 @@ import MultiRaft
 import Partitions
 import Testing
 
-private let usual = "signed_curve25519"
+private let keyAlgorithm = "signed_curve25519"
 
-/// What clients that encrypt rest on, where each request goes to another node.
-@Suite("Encryption at several nodes")
+/// Tests of the guarantees that end-to-end encryption relies on when consecutive requests reach
+/// different nodes.
+@Suite("End-to-end encryption in a cluster")
 struct ClusterEncryptionTests {
-    /// The name of the key that somebody is handed; nil where the node answers none.
+    /// Claims a one-time key and returns its ID, or nil if the request fails or returns no key.
     private func claim(
         _ device: String,
         of alice: TestUser,
         by bob: TestUser
     ) async throws -> String? {
-        let answer = try await bob.ask(
+        let response = try await bob.ask(
             "POST",
             "/keys/claim",
-            #"{"one_time_keys":{"\#(alice.id)":{"\#(device)":"\#(usual)"}}}"#
+            #"{"one_time_keys":{"\#(alice.id)":{"\#(device)":"\#(keyAlgorithm)"}}}"#
         )
-        guard answer.status == 200 else { return nil }
-        return answer.json["one_time_keys"]?[alice.id]?[device]?.members?.first?.key
+        guard response.status == 200 else { return nil }
+        return response.json["one_time_keys"]?[alice.id]?[device]?.members?.first?.key
     }
 
     @Test(
-        "Each one-time key is handed out once, at whichever node, also while its leader is cut off"
+        "Each one-time key is claimed at most once across nodes, even while the leader is partitioned"
     )
     func claims() async throws {
         try await TestCluster.run({ $0.deadlineMilliseconds = 2_000 }) { cluster in
@@ -37,7 +38,7 @@ struct ClusterEncryptionTests {
             let bob = try await servers[1].user("bob")
             let device = try await alice.device
             let names = (0..<60).map { "\($0)" }
-            let fallback = #","fallback_keys":{"\#(usual):F":{"key":"f","fallback":true}}"#
+            let fallback = #","fallback_keys":{"\#(keyAlgorithm):F":{"key":"f","fallback":true}}"#
             try await alice.upload(names, more: fallback).expect(200)
             let partition = servers[0].node.map.partition(of: alice.id)
             let leader = servers.firstIndex { server in
@@ -50,31 +51,32 @@ struct ClusterEncryptionTests {
                     group.addTask { try await claim(device, of: alice, by: other) }
                 }
                 var claimed: [String] = []
-                var answers = 0
+                var responseCount = 0
                 for try await name in group {
-                    answers += 1
-                    if answers == 9 { cluster.cutOff(leader) }
+                    responseCount += 1
+                    if responseCount == 9 { cluster.cutOff(leader) }
                     if let name { claimed.append(name) }
                 }
                 return claimed
             }
             cluster.cutOff(nil)
-            // An answer that was lost may have cost a key. None comes again, and then there is the fallback key.
-            for turn in 0..<1_000 where claimed.last != "\(usual):F" {
+            // A lost response may have consumed a key. No key is returned twice, and the fallback
+            // key follows the last one.
+            for turn in 0..<1_000 where claimed.last != "\(keyAlgorithm):F" {
                 if let name = try await claim(device, of: alice, by: bob.at(servers[turn % 3])) {
                     claimed.append(name)
                 }
             }
-            #expect(claimed.last == "\(usual):F")
+            #expect(claimed.last == "\(keyAlgorithm):F")
             #expect(claimed.count > 1 && Set(claimed).count == claimed.count)
-            // Whoever never heard that their upload had come repeats it, at another node.
+            // A client that did not receive the response to its upload retries it on another node.
             try await alice.at(servers[2]).upload(names).expect(200)
-            #expect(try await claim(device, of: alice, by: bob) == "\(usual):F")
+            #expect(try await claim(device, of: alice, by: bob) == "\(keyAlgorithm):F")
         }
     }
 
     @Test(
-        "A message that is sent at two nodes comes once, and is gone for the node that was not asked"
+        "A to-device message sent through two nodes is delivered once and then deleted on every node"
     )
     func messages() async throws {
         try await TestCluster.run { cluster in
@@ -83,9 +85,9 @@ struct ClusterEncryptionTests {
             let bob = try await servers[1].user("bob")
             func sync(_ server: Int, _ since: String?) async throws -> ([String], String) {
                 let path = "/sync" + (since.map { "?since=\($0)" } ?? "")
-                let answer = try await bob.at(servers[server]).get(path)
-                let events = answer["to_device"]?["events"]?.elements ?? []
-                let next = try #require(answer["next_batch"]?.string)
+                let response = try await bob.at(servers[server]).get(path)
+                let events = response["to_device"]?["events"]?.elements ?? []
+                let next = try #require(response["next_batch"]?.string)
                 return (events.compactMap { $0["content"]?["text"]?.string }, next)
             }
             let start = try await sync(0, nil).1
@@ -103,15 +105,15 @@ struct ClusterEncryptionTests {
     }
 
     @Test(
-        "Two devices back up the same session at two nodes: the better key stays, and both see that"
+        "When two devices back up the same session on different nodes, every node keeps the better key"
     )
     func backups() async throws {
         try await TestCluster.run { cluster in
             let servers = cluster.servers
-            let desk = try await servers[0].user("alice")
-            let phone = try await desk.secondDevice().at(servers[1])
+            let desktop = try await servers[0].user("alice")
+            let phone = try await desktop.secondDevice().at(servers[1])
             let version = try #require(
-                try await desk.post(
+                try await desktop.post(
                     "/room_keys/version",
                     #"{"algorithm":"a","auth_data":{}}"#
                 )["version"]?.string
@@ -123,16 +125,16 @@ struct ClusterEncryptionTests {
                         + #""session_data":{"first":\#(first)}}"#
                 )
             }
-            async let late = put(desk, first: 7)
+            async let late = put(desktop, first: 7)
             async let early = put(phone, first: 2)
-            let tallies = try await [late, early]
-            #expect(tallies.map { $0["count"]?.integer } == [1, 1])
+            let results = try await [late, early]
+            #expect(results.map { $0["count"]?.integer } == [1, 1])
             for server in servers {
-                let user = desk.at(server)
+                let user = desktop.at(server)
                 let key = try await user.get("/room_keys/keys/!a:t/s?version=\(version)")
                 #expect(key["first_message_index"]?.integer == 2)
-                let told = try await user.get("/room_keys/version")
-                #expect(tallies.contains { $0["etag"] == told["etag"] })
+                let backupInfo = try await user.get("/room_keys/version")
+                #expect(results.contains { $0["etag"] == backupInfo["etag"] })
             }
         }
     }

@@ -3,12 +3,13 @@ import Glibc
 import HTTPService
 import Testing
 
-@Suite("Coverage")
+/// Tests that compare the Matrix coverage page with the router.
+@Suite("Matrix API coverage")
 struct CoverageTests {
-    /// A row of the page.
+    /// A row of a table on the coverage page.
     private struct Row {
         let method: String
-        /// Whole paths, one for each version.
+        /// The full path templates, one for each API version.
         let templates: [String]
         let state: String
 
@@ -25,7 +26,7 @@ struct CoverageTests {
         var names: [String] { templates.map { "\(method) \($0)" } }
     }
 
-    /// The rows of what is served, and of what is not.
+    /// Parses the page into the rows of the implemented and the unimplemented endpoints.
     private func rows() throws -> (served: [Row], missing: [Row]) {
         let page = try contents(
             of: #filePath.text(before: "/Tests/Server/") + "/Specs/Reference/MatrixCoverage.md"
@@ -52,7 +53,7 @@ struct CoverageTests {
         }
     }
 
-    @Test("What is not served is answered as unknown, also to somebody with a token")
+    @Test("Unimplemented endpoints return M_UNRECOGNIZED, even for an authenticated user")
     func missing() async throws {
         let missing = try rows().missing
         try await TestServer.run { server in
@@ -61,14 +62,14 @@ struct CoverageTests {
                 for template in row.templates {
                     let path = template.split(separator: "/").map { $0.hasPrefix("{") ? "x" : $0 }
                         .joined(separator: "/")
-                    let answer = try await server.ask(
+                    let response = try await server.ask(
                         row.method,
                         "/" + path,
                         row.method == "GET" ? nil : "{}",
                         token: alice.token
                     )
-                    #expect([404, 405].contains(answer.status), "\(row.method) \(template)")
-                    #expect(answer.errorCode == "M_UNRECOGNIZED", "\(row.method) \(template)")
+                    #expect([404, 405].contains(response.status), "\(row.method) \(template)")
+                    #expect(response.errorCode == "M_UNRECOGNIZED", "\(row.method) \(template)")
                 }
             }
         }

@@ -4,8 +4,8 @@ import MatrixModel
 import Primitives
 import Testing
 
-/// Cross-signing keys of a user, real ones.
-struct Vouching: Sendable {
+/// A test fixture that holds a user's cross-signing keys and creates valid signatures with them.
+struct CrossSigningFixture: Sendable {
     let user: TestUser
     private let keys: [String: SigningKey]
 
@@ -37,7 +37,7 @@ struct Vouching: Sendable {
         sign(object, by: key(usage), as: id(usage))
     }
 
-    /// The object with this signature and no other.
+    /// Returns the object as JSON text with this signature and no other.
     private func sign(_ object: JSONValue, by key: SigningKey, as name: String) -> String {
         var object = object
         guard let view = try? JSONDocument(parsing: object.serialized()).root,
@@ -64,7 +64,7 @@ struct Vouching: Sendable {
             #"{"master_key":\#(master),"self_signing_key":\#(own),"user_signing_key":\#(others)}"#
     }
 
-    /// A device of the user, vouched for.
+    /// Returns the keys of one of the user's devices, signed with the self-signing key.
     func signed(_ device: String) async throws -> String {
         sign(try await published(device), by: "self_signing")
     }
@@ -75,31 +75,38 @@ struct Vouching: Sendable {
         return try #require(known)
     }
 
-    /// A device, signed by a device.
+    /// Returns the keys of `device`, signed by the device `other`.
     func signed(_ device: String, by other: String, with key: SigningKey) async throws -> String {
         sign(try await published(device), by: key, as: other)
     }
 
-    /// The master key, signed by a device.
+    /// Returns the master key, signed by a device.
     func master(signedBy device: String, with key: SigningKey) -> String {
         sign(object("master"), by: key, as: device)
     }
 
-    /// Somebody else's master key, vouched for.
-    func signed(_ other: Vouching) -> String { sign(other.object("master"), by: "user_signing") }
+    /// Returns another user's master key, signed with the user-signing key.
+    func signed(_ other: CrossSigningFixture) -> String {
+        sign(other.object("master"), by: "user_signing")
+    }
 }
 
+/// Tests of the upload and the visibility of cross-signing keys and signatures.
 @Suite("Cross-signing")
 struct CrossSigningTests {
     private func query(_ user: TestUser, by reader: TestUser) async throws -> JSONValue {
         try await reader.post("/keys/query", #"{"device_keys":{"\#(user.id)":[]}}"#)
     }
 
-    @Test("The first keys need no password, nor the same again; others do")
+    @Test(
+        "Uploading the first or identical cross-signing keys needs no password, but replacing them does"
+    )
     func uploads() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
-            let (first, second) = (Vouching(of: alice), Vouching(of: alice, number: 2))
+            let (first, second) = (
+                CrossSigningFixture(of: alice), CrossSigningFixture(of: alice, number: 2)
+            )
             for _ in 0..<2 { try await alice.post("/keys/device_signing/upload", first.all) }
             let seen = try await query(alice, by: bob)
             #expect(seen["master_keys"]?[alice.id] != nil)
@@ -118,11 +125,13 @@ struct CrossSigningTests {
         }
     }
 
-    @Test("A key that the master key did not sign is refused")
+    @Test("A key that the master key did not sign is rejected")
     func unsigned() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
-            let (own, other) = (Vouching(of: alice), Vouching(of: alice, number: 2))
+            let (own, other) = (
+                CrossSigningFixture(of: alice), CrossSigningFixture(of: alice, number: 2)
+            )
             try await alice.post("/keys/device_signing/upload", #"{"master_key":\#(own.master)}"#)
             let foreign = try JSONValue(parsing: Array(other.all.utf8))["self_signing_key"]
             let text = String(decoding: (foreign ?? .null).serialized(), as: UTF8.self)
@@ -134,21 +143,21 @@ struct CrossSigningTests {
         }
     }
 
-    @Test("Who has a master key proves who they are before any key that is new")
+    @Test("A user who has a master key must authenticate before adding any new key")
     func added() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
-            let keys = Vouching(of: alice)
+            let keys = CrossSigningFixture(of: alice)
             try await alice.post("/keys/device_signing/upload", #"{"master_key":\#(keys.master)}"#)
             try await alice.ask("POST", "/keys/device_signing/upload", keys.all).expect(401)
         }
     }
 
-    @Test("Another master key leaves nothing that the one before had signed")
+    @Test("Replacing the master key removes the keys and signatures that depended on the old one")
     func masterAlone() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
-            let before = Vouching(of: alice)
+            let before = CrossSigningFixture(of: alice)
             try await alice.post("/keys/device_signing/upload", before.all)
             try await alice.publish().expect(200)
             let device = try await alice.device
@@ -156,7 +165,7 @@ struct CrossSigningTests {
                 "/keys/signatures/upload",
                 #"{"\#(alice.id)":{"\#(device)":\#(try await before.signed(device))}}"#
             )
-            let other = Vouching(of: alice, number: 2)
+            let other = CrossSigningFixture(of: alice, number: 2)
             let auth =
                 #"{"type":"m.login.password","user":"alice","password":"secret-alice"}"#
             try await alice.post(
@@ -172,7 +181,7 @@ struct CrossSigningTests {
         }
     }
 
-    /// A device of the user with a real key.
+    /// Publishes a valid signing key for the user's device, and returns the device ID and the key.
     private func publish(_ user: TestUser, seed: UInt8) async throws -> (id: String, SigningKey) {
         let key = try #require(
             SigningKey(version: "1", seed: [UInt8](repeating: seed, count: 32))
@@ -181,20 +190,20 @@ struct CrossSigningTests {
         return (try await user.device, key)
     }
 
-    @Test("A device vouches for its user's master key, and for no device")
+    @Test("A device can sign its user's master key but cannot sign a device")
     func devicesSign() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
-            let keys = Vouching(of: alice)
+            let keys = CrossSigningFixture(of: alice)
             try await alice.post("/keys/device_signing/upload", keys.all)
             let (device, key) = try await publish(alice, seed: 9)
             let itself = try await keys.signed(device, by: device, with: key)
             let master = keys.master(signedBy: device, with: key)
-            let answer = try await alice.post(
+            let response = try await alice.post(
                 "/keys/signatures/upload",
                 #"{"\#(alice.id)":{"\#(device)":\#(itself),"\#(keys.masterID)":\#(master)}}"#
             )
-            let failures = answer["failures"]?[alice.id]
+            let failures = response["failures"]?[alice.id]
             #expect(failures?.members?.map(\.key) == [device])
             #expect(failures?[device]?["errcode"] == "M_INVALID_SIGNATURE")
             func signers() async throws -> [String]? {
@@ -203,7 +212,7 @@ struct CrossSigningTests {
                 ]?.members?.map(\.key)
             }
             #expect(try await signers() == ["ed25519:" + device])
-            // Nobody can check it once the device is gone.
+            // The signature cannot be verified once the device is deleted.
             let other = try await alice.secondDevice()
             try await alice.post("/logout")
             let left = try await query(alice, by: other)["master_keys"]?[alice.id]
@@ -212,21 +221,21 @@ struct CrossSigningTests {
     }
 
     @Test(
-        "Who logs out takes along that they were vouched for: the same ID may come back with other keys"
+        "Logging out removes a device's signatures, because its ID may be reused with other keys"
     )
-    func comesBack() async throws {
+    func reusedDeviceID() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
-            let keys = Vouching(of: alice)
+            let keys = CrossSigningFixture(of: alice)
             try await alice.post("/keys/device_signing/upload", keys.all)
             func login() async throws -> TestUser {
-                let who = #""user":"alice","password":"secret-alice","device_id":"PHONE""#
-                let answer = try await server.ask(
+                let credentials = #""user":"alice","password":"secret-alice","device_id":"PHONE""#
+                let response = try await server.ask(
                     "POST",
                     "/_matrix/client/v3/login",
-                    #"{"type":"m.login.password",\#(who)}"#
+                    #"{"type":"m.login.password",\#(credentials)}"#
                 ).expect(200)
-                let token = try #require(answer["access_token"]?.string)
+                let token = try #require(response["access_token"]?.string)
                 return TestUser(server: server, id: alice.id, token: token)
             }
             func signatures() async throws -> Int {
@@ -247,17 +256,20 @@ struct CrossSigningTests {
         }
     }
 
-    @Test("No device goes by the ID of a key, and no key by that of a device")
+    @Test("A device ID and a cross-signing key ID cannot be the same")
     func names() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
-            let (first, second) = (Vouching(of: alice), Vouching(of: alice, number: 2))
+            let (first, second) = (
+                CrossSigningFixture(of: alice), CrossSigningFixture(of: alice, number: 2)
+            )
             func login(_ device: String) async throws -> TestResponse {
-                let who = #""user":"alice","password":"secret-alice","device_id":"\#(device)""#
+                let credentials =
+                    #""user":"alice","password":"secret-alice","device_id":"\#(device)""#
                 return try await server.ask(
                     "POST",
                     "/_matrix/client/v3/login",
-                    #"{"type":"m.login.password",\#(who)}"#
+                    #"{"type":"m.login.password",\#(credentials)}"#
                 )
             }
             try await login(first.masterID).expect(200)
@@ -268,22 +280,22 @@ struct CrossSigningTests {
         }
     }
 
-    @Test("Who vouches for a device is heard by all; who vouches for a person, by themselves")
+    @Test("A device signature is visible to all users, and a user signature only to the signer")
     func signatures() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
-            let (hers, his) = (Vouching(of: alice), Vouching(of: bob))
+            let (hers, his) = (CrossSigningFixture(of: alice), CrossSigningFixture(of: bob))
             try await alice.post("/keys/device_signing/upload", hers.all)
             try await bob.post("/keys/device_signing/upload", his.all)
             try await alice.publish().expect(200)
             let device = try await alice.device
             let signed = try await hers.signed(device)
-            let people = #"{"\#(his.masterID)":\#(hers.signed(his))}"#
-            let answer = try await alice.post(
+            let userSignatures = #"{"\#(his.masterID)":\#(hers.signed(his))}"#
+            let response = try await alice.post(
                 "/keys/signatures/upload",
-                #"{"\#(alice.id)":{"\#(device)":\#(signed)},"\#(bob.id)":\#(people)}"#
+                #"{"\#(alice.id)":{"\#(device)":\#(signed)},"\#(bob.id)":\#(userSignatures)}"#
             )
-            #expect(answer["failures"] == .object([]))
+            #expect(response["failures"] == .object([]))
             func signatures(_ keys: JSONValue?) -> Int {
                 keys?["signatures"]?[alice.id]?.members?.count ?? 0
             }
@@ -294,7 +306,7 @@ struct CrossSigningTests {
             )
             #expect(signatures(forHer["master_keys"]?[bob.id]) == 1)
             #expect(signatures(forHim["master_keys"]?[bob.id]) == 0)
-            // Nobody signs for somebody else.
+            // A user cannot sign another user's device.
             let forged = try await bob.post(
                 "/keys/signatures/upload",
                 #"{"\#(alice.id)":{"\#(device)":\#(signed.replacing("\"signatures\":{\"\(alice.id)", with: "\"signatures\":{\"\(bob.id)"))}}"#

@@ -6,7 +6,7 @@ import Testing
 private let path = "/_matrix/client/unstable/org.matrix.msc3814.v1/dehydrated_device"
 
 extension TestUser {
-    func asleep(
+    func dehydratedDeviceRequest(
         _ method: String,
         _ rest: String = "",
         _ body: String? = nil
@@ -15,19 +15,20 @@ extension TestUser {
     }
 
     func dehydrate(_ device: String) async throws {
-        let answer = try await asleep("PUT", "", dehydrated(device)).expect(200)
-        #expect(answer["device_id"]?.string == device)
+        let response = try await dehydratedDeviceRequest("PUT", "", dehydrated(device)).expect(200)
+        #expect(response["device_id"]?.string == device)
     }
 }
 
-@Suite("A device that nobody holds")
+/// Tests of dehydrated devices (MSC3814).
+@Suite("Dehydrated devices")
 struct DehydratedDeviceTests {
     @Test("A dehydrated device stores to-device messages while its user has no other device")
-    func asleep() async throws {
+    func dehydratedDeviceRequest() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
-            try await alice.asleep("GET").expect(404, "M_NOT_FOUND")
-            try await alice.asleep("DELETE").expect(404, "M_NOT_FOUND")
+            try await alice.dehydratedDeviceRequest("GET").expect(404, "M_NOT_FOUND")
+            try await alice.dehydratedDeviceRequest("DELETE").expect(404, "M_NOT_FOUND")
             try await alice.dehydrate("ASLEEP")
             try await alice.post("/logout")
             let query = #"{"device_keys":{"\#(alice.id)":[]}}"#
@@ -44,26 +45,37 @@ struct DehydratedDeviceTests {
                 )
             }
             let back = try await alice.secondDevice()
-            let found = try await back.asleep("GET").expect(200)
+            let found = try await back.dehydratedDeviceRequest("GET").expect(200)
             #expect(found["device_id"] == "ASLEEP" && found["device_data"]?["algorithm"] == "a")
-            // Twice, for whoever wakes it up may be cut off.
+            // The events can be read twice, because the rehydrating client may be interrupted.
             for _ in 0..<2 {
-                var (heard, next): ([Int64], JSONValue?) = ([], nil)
-                while heard.count < 105 {
+                var (received, next): ([Int64], JSONValue?) = ([], nil)
+                while received.count < 105 {
                     let body = next.map { #"{"next_batch":"\#($0.string ?? "")"}"# } ?? "{}"
-                    let answer = try await back.asleep("POST", "/ASLEEP/events", body).expect(200)
-                    let events = try #require(answer["events"]?.elements)
+                    let response = try await back.dehydratedDeviceRequest(
+                        "POST",
+                        "/ASLEEP/events",
+                        body
+                    ).expect(200)
+                    let events = try #require(response["events"]?.elements)
                     try #require(!events.isEmpty)
-                    heard += events.compactMap { $0["content"]?["text"]?.integer }
-                    next = answer["next_batch"]
+                    received += events.compactMap { $0["content"]?["text"]?.integer }
+                    next = response["next_batch"]
                 }
-                #expect(heard == Array(0..<105))
+                #expect(received == Array(0..<105))
                 let end = #"{"next_batch":"\#(next?.string ?? "")"}"#
-                let answer = try await back.asleep("POST", "/ASLEEP/events", end).expect(200)
-                #expect(answer["events"]?.elements?.isEmpty == true)
+                let response = try await back.dehydratedDeviceRequest("POST", "/ASLEEP/events", end)
+                    .expect(200)
+                #expect(response["events"]?.elements?.isEmpty == true)
             }
-            try await back.asleep("POST", "/OTHER/events", "{}").expect(403, "M_FORBIDDEN")
-            #expect(try await back.asleep("DELETE").expect(200)["device_id"] == "ASLEEP")
+            try await back.dehydratedDeviceRequest("POST", "/OTHER/events", "{}").expect(
+                403,
+                "M_FORBIDDEN"
+            )
+            #expect(
+                try await back.dehydratedDeviceRequest("DELETE").expect(200)["device_id"]
+                    == "ASLEEP"
+            )
             #expect(try await known()?["ASLEEP"] == nil)
         }
     }

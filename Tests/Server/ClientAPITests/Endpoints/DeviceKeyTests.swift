@@ -5,13 +5,15 @@ import Homeserver
 import MatrixModel
 import Testing
 
-private let usual = "signed_curve25519"
+private let keyAlgorithm = "signed_curve25519"
 
 extension TestUser {
-    /// Uploads one-time keys of these names, each with itself as its content.
+    /// Uploads one-time keys with the given names. The content of each key is its name.
     @discardableResult
     func upload(_ names: [String], more: String = "") async throws -> TestResponse {
-        let keys = names.map { #""\#(usual):\#($0)":{"key":"\#($0)"}"# }.joined(separator: ",")
+        let keys = names.map { #""\#(keyAlgorithm):\#($0)":{"key":"\#($0)"}"# }.joined(
+            separator: ","
+        )
         return try await ask("POST", "/keys/upload", #"{"one_time_keys":{\#(keys)}\#(more)}"#)
     }
 
@@ -28,71 +30,74 @@ extension TestUser {
         )
     }
 
-    /// The name of the key that somebody is handed of a device; nil for none.
+    /// Claims a one-time key of a device and returns its ID, or nil if there is none.
     func claim(_ device: String, of user: String) async throws -> String? {
-        let answer = try await post(
+        let response = try await post(
             "/keys/claim",
-            #"{"one_time_keys":{"\#(user)":{"\#(device)":"\#(usual)"}}}"#
+            #"{"one_time_keys":{"\#(user)":{"\#(device)":"\#(keyAlgorithm)"}}}"#
         )
-        return answer["one_time_keys"]?[user]?[device]?.members?.first?.key
+        return response["one_time_keys"]?[user]?[device]?.members?.first?.key
     }
 }
 
-@Suite("Keys of devices")
+/// Tests of the upload, query and claim of device keys and one-time keys.
+@Suite("Device keys")
 struct DeviceKeyTests {
-    @Test("One-time keys are handed out once each, in the order in which they came")
+    @Test("One-time keys are claimed once each, in upload order")
     func order() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
             let device = try await alice.device
             let counts = try await alice.upload(["Z", "A"]).expect(200)
-            #expect(counts["one_time_key_counts"]?[usual]?.integer == 2)
+            #expect(counts["one_time_key_counts"]?[keyAlgorithm]?.integer == 2)
             try await alice.upload(["M"])
             var claimed: [String?] = []
             for _ in 0..<4 { claimed.append(try await bob.claim(device, of: alice.id)) }
-            #expect(claimed == ["\(usual):Z", "\(usual):A", "\(usual):M", nil])
+            #expect(
+                claimed == ["\(keyAlgorithm):Z", "\(keyAlgorithm):A", "\(keyAlgorithm):M", nil]
+            )
             let left = try await alice.get("/sync")["device_one_time_keys_count"]
-            #expect(left?[usual]?.integer == 0)
+            #expect(left?[keyAlgorithm]?.integer == 0)
         }
     }
 
-    @Test("Many who ask at once get a key each, and the fallback key when there is none")
-    func atOnce() async throws {
+    @Test("Concurrent claims receive distinct one-time keys, and then the fallback key")
+    func concurrentClaims() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
             let device = try await alice.device
-            let fallback = #","fallback_keys":{"\#(usual):F":{"key":"f","fallback":true}}"#
+            let fallback = #","fallback_keys":{"\#(keyAlgorithm):F":{"key":"f","fallback":true}}"#
             try await alice.upload((0..<20).map { "\($0)" }, more: fallback)
             let unused = try await alice.get("/sync")["device_unused_fallback_key_types"]
-            #expect(unused == [.string(usual)])
+            #expect(unused == [.string(keyAlgorithm)])
             let claimed = try await withThrowingTaskGroup(of: String?.self) { group in
                 for _ in 0..<25 { group.addTask { try await bob.claim(device, of: alice.id) } }
                 return try await group.reduce(into: [String]()) { $0.append($1 ?? "none") }
             }
             #expect(Set(claimed).count == 21)
-            #expect(claimed.filter { $0 == "\(usual):F" }.count == 5)
+            #expect(claimed.filter { $0 == "\(keyAlgorithm):F" }.count == 5)
             #expect(try await alice.get("/sync")["device_unused_fallback_key_types"] == [])
-            // The next one takes its place.
+            // A new fallback key replaces the old one.
             try await alice.upload([], more: fallback.replacing(":F", with: ":G"))
-            #expect(try await bob.claim(device, of: alice.id) == "\(usual):G")
+            #expect(try await bob.claim(device, of: alice.id) == "\(keyAlgorithm):G")
         }
     }
 
-    @Test("An upload whose answer was lost is repeated, and nobody gets a key twice")
+    @Test("Retrying an upload does not restore a one-time key that was already claimed")
     func repeated() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
             let device = try await alice.device
             try await alice.upload(["A", "B"])
-            #expect(try await bob.claim(device, of: alice.id) == "\(usual):A")
+            #expect(try await bob.claim(device, of: alice.id) == "\(keyAlgorithm):A")
             let counts = try await alice.upload(["A", "B"]).expect(200)
-            #expect(counts["one_time_key_counts"]?[usual]?.integer == 1)
-            #expect(try await bob.claim(device, of: alice.id) == "\(usual):B")
+            #expect(counts["one_time_key_counts"]?[keyAlgorithm]?.integer == 1)
+            #expect(try await bob.claim(device, of: alice.id) == "\(keyAlgorithm):B")
             #expect(try await bob.claim(device, of: alice.id) == nil)
         }
     }
 
-    @Test("A sync that waited tells how many keys are left now, not when it began to wait")
+    @Test("A long-polling sync reports the one-time key count at the time of its response")
     func fresh() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
@@ -101,19 +106,19 @@ struct DeviceKeyTests {
             async let waiting = alice.get("/sync?since=\(since)&timeout=20000")
             while server.services.waitingSyncs == 0 { await Task.yield() }
             try await alice.upload(["A", "B"])
-            #expect(try await bob.claim(device, of: alice.id) == "\(usual):A")
+            #expect(try await bob.claim(device, of: alice.id) == "\(keyAlgorithm):A")
             try await bob.put(
                 "/sendToDevice/m.test/1",
                 #"{"messages":{"\#(alice.id)":{"*":{}}}}"#
             )
-            let told = try await waiting
-            #expect(told["to_device"]?["events"]?.elements?.count == 1)
-            #expect(told["device_one_time_keys_count"]?[usual]?.integer == 1)
+            let syncResponse = try await waiting
+            #expect(syncResponse["to_device"]?["events"]?.elements?.count == 1)
+            #expect(syncResponse["device_one_time_keys_count"]?[keyAlgorithm]?.integer == 1)
         }
     }
 
     @Test(
-        "Whoever publishes other keys again and again is asked to wait: all their rooms hear of it"
+        "Repeated changes of device keys are rate-limited, because each one notifies all the user's rooms"
     )
     func often() async throws {
         let rate = GatewaySettings.Rate(perSecond: 0.001, burst: 2)
@@ -130,25 +135,27 @@ struct DeviceKeyTests {
             }
             for signature in [1, 1, 1, 2] { try await publish(signature).expect(200) }
             try await publish(3).expect(429, "M_LIMIT_EXCEEDED")
-            // What nobody hears of is free.
+            // One-time key uploads notify no other user, so this limit does not apply to them.
             try await alice.upload(["A"]).expect(200)
         }
     }
 
-    @Test("Another key under a name that is taken is refused; those beside it are taken")
+    @Test(
+        "A different key under an existing ID is rejected, but the other keys in the upload are stored"
+    )
     func conflict() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             try await alice.upload(["A"])
-            let keys = #"{"\#(usual):A":{"key":"other"},"\#(usual):B":{"key":"b"}}"#
+            let keys = #"{"\#(keyAlgorithm):A":{"key":"other"},"\#(keyAlgorithm):B":{"key":"b"}}"#
             try await alice.ask("POST", "/keys/upload", #"{"one_time_keys":\#(keys)}"#)
                 .expect(400, "M_INVALID_PARAM")
             let counts = try await alice.upload(["C"]).expect(200)
-            #expect(counts["one_time_key_counts"]?[usual]?.integer == 3)
+            #expect(counts["one_time_key_counts"]?[keyAlgorithm]?.integer == 3)
         }
     }
 
-    @Test("Identity keys never change while a device is logged in, and go when it logs out")
+    @Test("Identity keys cannot change while a device is logged in, and are deleted at logout")
     func identity() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
@@ -158,12 +165,12 @@ struct DeviceKeyTests {
             try await alice.publish("another").expect(400, "M_INVALID_PARAM")
             try await other.publish().expect(200)
             func known() async throws -> [String] {
-                let answer = try await bob.post(
+                let response = try await bob.post(
                     "/keys/query",
                     #"{"device_keys":{"\#(alice.id)":[],"@nobody:test.example":[]}}"#
                 )
-                #expect(answer["failures"] == .object([]))
-                return answer["device_keys"]?[alice.id]?.members?.map(\.key) ?? []
+                #expect(response["failures"] == .object([]))
+                return response["device_keys"]?[alice.id]?.members?.map(\.key) ?? []
             }
             #expect(try await known() == [device, other.device].sorted())
             try await alice.upload(["A"])
@@ -173,7 +180,7 @@ struct DeviceKeyTests {
         }
     }
 
-    @Test("Keys of somebody else, or of no device, are refused")
+    @Test("Keys of another user or of an unknown device are rejected")
     func foreign() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -184,7 +191,8 @@ struct DeviceKeyTests {
                 try await alice.ask("POST", "/keys/upload", #"{"device_keys":\#(keys)}"#)
                     .expect(400, "M_INVALID_PARAM")
             }
-            // No other node would read a command with more of them than there can be.
+            // Other nodes could not decode a command with more than the maximum number of fallback
+            // keys.
             let many = (0...20).map { #""a\#($0):1":{}"# }.joined(separator: ",")
             try await alice.ask("POST", "/keys/upload", #"{"fallback_keys":{\#(many)}}"#)
                 .expect(413, "M_TOO_LARGE")

@@ -1,11 +1,12 @@
 import GatewayTestSupport
 import Homeserver
 import MatrixModel
-import Reading
+import Queries
 import Sync
 import Testing
 
-@Suite("Who has other devices")
+/// Tests of the device list changes that `/sync` and `/keys/changes` report.
+@Suite("Device list updates")
 struct DeviceListTests {
     private struct Lists: Equatable {
         var changed: [String] = []
@@ -15,15 +16,15 @@ struct DeviceListTests {
     private let encrypted =
         #""initial_state":[{"type":"m.room.encryption","state_key":"","content":{"algorithm":"m"}}]"#
 
-    /// What a sync tells of devices, and the token that follows.
+    /// Syncs once and returns the device list changes and the next token.
     private func sync(_ user: TestUser, _ since: String) async throws -> (Lists, String) {
-        let answer = try await user.get("/sync?since=\(since)")
+        let response = try await user.get("/sync?since=\(since)")
         func users(_ name: String) -> [String] {
-            answer["device_lists"]?[name]?.elements?.compactMap(\.string) ?? []
+            response["device_lists"]?[name]?.elements?.compactMap(\.string) ?? []
         }
         return (
             Lists(changed: users("changed"), left: users("left")),
-            try #require(answer["next_batch"]?.string)
+            try #require(response["next_batch"]?.string)
         )
     }
 
@@ -32,7 +33,8 @@ struct DeviceListTests {
         return try #require(try await user.get("/sync")["next_batch"]?.string)
     }
 
-    /// Rooms hear of it by messages between partitions.
+    /// Syncs until the user `changed` is reported. Changes reach rooms asynchronously, through
+    /// messages between partitions.
     private func wait(
         _ user: TestUser,
         _ since: inout String,
@@ -46,7 +48,8 @@ struct DeviceListTests {
         }
     }
 
-    /// A change may be told twice, to be sure; then there is silence, or clients would never stop asking.
+    /// Syncs until no change is reported. A change may be reported twice, but the reports must then
+    /// stop, or clients would query keys forever.
     private func settle(_ user: TestUser, _ since: inout String) async throws {
         while true {
             let (lists, next) = try await sync(user, since)
@@ -55,7 +58,9 @@ struct DeviceListTests {
         }
     }
 
-    @Test("Who is in an encrypted room hears of other devices there, and of their own")
+    @Test(
+        "A member of an encrypted room is notified of device changes of other members and of their own"
+    )
     func changes() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
@@ -73,7 +78,7 @@ struct DeviceListTests {
             #expect(try await wait(bob, &his, for: bob.id) == Lists(changed: [bob.id]))
             try await phone.post("/logout")
             #expect(try await wait(alice, &hers, for: bob.id) == Lists(changed: [bob.id]))
-            try await bob.post("/keys/device_signing/upload", Vouching(of: bob).all)
+            try await bob.post("/keys/device_signing/upload", CrossSigningFixture(of: bob).all)
             #expect(try await wait(alice, &hers, for: bob.id) == Lists(changed: [bob.id]))
             let between = try await alice.get("/keys/changes?from=\(first)&to=\(hers)")
             #expect(between["changed"] == [.string(bob.id)])
@@ -84,7 +89,8 @@ struct DeviceListTests {
                 (left, hers) = (lists.left, next)
             }
             #expect(left == [bob.id])
-            // What changes while nobody hears of him, they hear when he is back.
+            // Changes that Bob makes while he shares no room with Alice are reported when he
+            // rejoins.
             try await bob.secondDevice().publish().expect(200)
             try await settle(alice, &hers)
             try await bob.post("/join/\(room)")
@@ -92,7 +98,9 @@ struct DeviceListTests {
         }
     }
 
-    @Test("Who comes back with a token from before a restore looks at everybody again")
+    @Test(
+        "A sync token from before a restore reports every user in shared encrypted rooms as changed"
+    )
     func returning() async throws {
         try await TestServer.run(reading: { $0.incarnation = 2 }) { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
@@ -108,12 +116,14 @@ struct DeviceListTests {
             var (lists, next) = try await sync(bob, before.text)
             #expect(lists.changed == [alice.id, bob.id])
             try await settle(bob, &next)
-            // Who begins knows nobody yet, and asks by themselves.
+            // An initial sync has no device lists, because a new client queries all keys anyway.
             #expect(try await bob.get("/sync")["device_lists"] == nil)
         }
     }
 
-    @Test("Whoever is invited counts before they come; rooms without encryption do not")
+    @Test(
+        "Device changes of invited users are reported, but not those of users in unencrypted rooms"
+    )
     func invited() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))

@@ -4,9 +4,10 @@ import MatrixModel
 import MultiRaft
 import Testing
 
-@Suite("First conversation")
+/// Smoke tests of registration, login, messaging and sync.
+@Suite("Basic conversation")
 struct FirstConversationTests {
-    @Test("Two people register, meet in a room, talk, and page back to what was said")
+    @Test("Two users register, join a room, exchange messages and page back through them")
     func conversation() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -31,7 +32,7 @@ struct FirstConversationTests {
         }
     }
 
-    @Test("A waiting sync hears a message at once")
+    @Test("A long-polling sync returns a new message immediately")
     func longPoll() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -39,13 +40,13 @@ struct FirstConversationTests {
             let since = try #require(try await alice.get("/sync")["next_batch"]?.string)
             async let waiting = alice.get("/sync?since=\(since)&timeout=20000")
             let sent = try await alice.say("hello", in: room)
-            let heard = try await waiting
-            let events = heard["rooms"]?["join"]?[room]?["timeline"]?["events"]?.elements
+            let response = try await waiting
+            let events = response["rooms"]?["join"]?[room]?["timeline"]?["events"]?.elements
             #expect(events?.first?["event_id"]?.string == sent)
         }
     }
 
-    @Test("A login gives a token, a logout takes it")
+    @Test("Logging in issues an access token, and logging out revokes it")
     func loginAndLogout() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -77,8 +78,11 @@ struct FirstConversationTests {
         }
     }
 
-    @Test("A token that becomes void ends its waiting sync", arguments: VoidToken.allCases)
-    func revokedWhileWaiting(_ how: VoidToken) async throws {
+    @Test(
+        "Revoking an access token ends its pending sync with status 401",
+        arguments: TokenRevocationCause.allCases
+    )
+    func revokedWhileWaiting(_ cause: TokenRevocationCause) async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             let other = try await alice.secondDevice()
@@ -89,7 +93,7 @@ struct FirstConversationTests {
             let auth =
                 #""auth":{"type":"m.login.password","user":"alice","#
                 + #""password":"secret-alice"}"#
-            switch how {
+            switch cause {
             case .logout: try await alice.post("/logout")
             case .deletedDevice:
                 let device = try #require(
@@ -103,7 +107,7 @@ struct FirstConversationTests {
         }
     }
 
-    enum VoidToken: CaseIterable {
+    enum TokenRevocationCause: CaseIterable {
         case logout, deletedDevice, deactivation
     }
 }

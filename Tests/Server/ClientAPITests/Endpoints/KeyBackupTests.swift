@@ -7,7 +7,8 @@ import MultiRaft
 import Primitives
 import Testing
 
-@Suite("Backups of message keys")
+/// Tests of the server-side backup of room keys.
+@Suite("Room key backups")
 struct KeyBackupTests {
     private func key(_ text: String, first: Int = 0, isVerified: Bool = false) -> String {
         #"{"first_message_index":\#(first),"forwarded_count":0,"is_verified":\#(isVerified),"#
@@ -15,15 +16,15 @@ struct KeyBackupTests {
     }
 
     private func begin(_ user: TestUser) async throws -> String {
-        let answer = try await user.post(
+        let response = try await user.post(
             "/room_keys/version",
             #"{"algorithm":"a","auth_data":{"public_key":"p"}}"#
         )
-        return try #require(answer["version"]?.string)
+        return try #require(response["version"]?.string)
     }
 
-    @Test("Keys come back as they were, of one session, of a room, of all")
-    func back() async throws {
+    @Test("Backed-up keys are returned unchanged for one session, one room or all rooms")
+    func roundTrip() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             try await alice.ask("GET", "/room_keys/version").expect(404, "M_NOT_FOUND")
@@ -31,11 +32,11 @@ struct KeyBackupTests {
             let rooms =
                 #"{"!a:t":{"sessions":{"1":\#(key("a1")),"2":\#(key("a2"))}},"#
                 + #""!b:t":{"sessions":{"1":\#(key("b1"))}}}"#
-            let tally = try await alice.put(
+            let result = try await alice.put(
                 "/room_keys/keys?version=\(version)",
                 #"{"rooms":\#(rooms)}"#
             )
-            #expect(tally["count"]?.integer == 3)
+            #expect(result["count"]?.integer == 3)
             let all = try await alice.get("/room_keys/keys?version=\(version)")
             #expect(all["rooms"]?.members?.map(\.key) == ["!a:t", "!b:t"])
             let one = try await alice.get("/room_keys/keys/!a:t/2?version=\(version)")
@@ -44,13 +45,13 @@ struct KeyBackupTests {
             let left = try await alice.ask("DELETE", "/room_keys/keys/!a:t?version=\(version)")
                 .expect(200)
             #expect(left["count"]?.integer == 1)
-            #expect(left["etag"] != tally["etag"])
+            #expect(left["etag"] != result["etag"])
             let room = try await alice.get("/room_keys/keys/!a:t?version=\(version)")
             #expect(room["sessions"] == .object([]))
         }
     }
 
-    @Test("Of two keys for one session the better one stays, whichever came first")
+    @Test("Of two keys for one session, the better one is kept regardless of upload order")
     func better() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -68,7 +69,7 @@ struct KeyBackupTests {
         }
     }
 
-    @Test("Keys go into the newest backup only, and go with it")
+    @Test("Keys can be uploaded only to the newest backup version, and are deleted with it")
     func versions() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -80,7 +81,7 @@ struct KeyBackupTests {
                 key("x")
             ).expect(403, "M_WRONG_ROOM_KEYS_VERSION")
             #expect(refused["current_version"] == .string(new))
-            // Whatever is there may be taken out.
+            // Keys can still be deleted from an older version.
             try await alice.ask("DELETE", "/room_keys/keys/!a:t/s?version=\(old)").expect(200)
             try await alice.ask("DELETE", "/room_keys/keys/!a:t/s?version=1")
                 .expect(404, "M_NOT_FOUND")
@@ -92,7 +93,9 @@ struct KeyBackupTests {
         }
     }
 
-    @Test("A large backup goes in and out bit by bit, and costs its owner as many requests")
+    @Test(
+        "A large backup is written and read in batches, and each batch counts against the rate limit"
+    )
     func large() async throws {
         let rate = GatewaySettings.Rate(perSecond: 0.001, burst: 40)
         try await TestServer.run({ $0.rates[.other] = rate }) { server in
@@ -106,14 +109,15 @@ struct KeyBackupTests {
             try await server.settle()
             let before = server.node.applied(home).raw
             let path = "/room_keys/keys?version=\(version)"
-            let tally = try await alice.put(path, #"{"rooms":{\#(rooms.joined(separator: ","))}}"#)
-            #expect(tally["count"]?.integer == 303)
-            // No record keeps the host for long, nor those who follow.
+            let result = try await alice.put(path, #"{"rooms":{\#(rooms.joined(separator: ","))}}"#)
+            #expect(result["count"]?.integer == 303)
+            // The upload is split so that no log entry blocks the Raft scheduler or the followers
+            // for long.
             #expect(server.node.applied(home).raw - before == 4)
             let all = try #require(try await alice.get(path)["rooms"]?.members)
             #expect(all.map(\.key) == ["!0:t", "!1:t", "!2:t"])
-            for (room, told) in all.enumerated() {
-                let keys = try #require(told.value["sessions"]?.members)
+            for (room, entry) in all.enumerated() {
+                let keys = try #require(entry.value["sessions"]?.members)
                 #expect(keys.count == 100 * room + 1)
                 for one in keys {
                     let text = JSONValue.string("\(room) \(one.key.dropFirst())")
@@ -122,8 +126,8 @@ struct KeyBackupTests {
             }
             let last = try await alice.get("/room_keys/keys/!2:t?version=\(version)")
             #expect(last["sessions"] == all[2].value["sessions"])
-            // Of 40, four were asked for, and as many bits came after the first of their request. What takes a slow
-            // machine long counts, too.
+            // Of the burst of 40, four went to requests and four to additional batches. Slow
+            // requests on a slow machine are charged too.
             var left = 0
             while try await alice.ask("GET", "/room_keys/version").status == 200 { left += 1 }
             #expect(left <= 32)

@@ -4,17 +4,20 @@ import GatewayTestSupport
 import Homeserver
 import MatrixModel
 import MultiRaft
-import Reading
+import Queries
 import Testing
 
-/// Each limit at n − 1, n and n + 1.
-@Suite("Limits")
+/// Tests of each size limit at n − 1, n and n + 1.
+@Suite("Size limits")
 struct LimitTests {
     private func text(_ count: Int, _ character: Character = "a") -> String {
         String(repeating: character, count: count)
     }
 
-    @Test("Types, state keys and transaction IDs have 255 bytes", arguments: [254, 255, 256])
+    @Test(
+        "Event types, state keys and transaction IDs are limited to 255 bytes",
+        arguments: [254, 255, 256]
+    )
     func keys(count: Int) async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -32,7 +35,7 @@ struct LimitTests {
         }
     }
 
-    @Test("An event has 65,536 bytes with everything the server adds, and no more")
+    @Test("An event is limited to 65,536 bytes, including the fields that the server adds")
     func eventSize() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -44,7 +47,7 @@ struct LimitTests {
                     #"{"body":"\#(text(count))"}"#
                 ).status
             }
-            // What the server adds differs with the IDs: look for the edge.
+            // The size of the added fields depends on the IDs, so a binary search finds the limit.
             var (fits, tooLarge) = (60_000, 66_000)
             while tooLarge - fits > 1 {
                 let middle = (fits + tooLarge) / 2
@@ -59,7 +62,7 @@ struct LimitTests {
         }
     }
 
-    @Test("Bodies have their sizes: 1 MiB, 64 KiB for filters and account data")
+    @Test("Request bodies are limited to 1 MiB, and filters and account data to 64 KiB")
     func bodies() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -81,7 +84,7 @@ struct LimitTests {
         }
     }
 
-    @Test("A new room takes 100 invitations and 50 events of initial state")
+    @Test("createRoom accepts at most 100 invitations and 50 initial state events")
     func newRooms() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -103,7 +106,7 @@ struct LimitTests {
         }
     }
 
-    @Test("JSON nests 64 deep")
+    @Test("JSON nesting is limited to 64 levels")
     func depth() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -116,7 +119,9 @@ struct LimitTests {
         }
     }
 
-    @Test("A page holds as many events as is set, however many are asked for")
+    @Test(
+        "A page contains at most the configured number of events, whatever limit the client requests"
+    )
     func pages() async throws {
         try await TestServer.run(reading: { $0.pageEventsMax = 12 }) { server in
             let alice = try await server.user("alice")
@@ -124,14 +129,14 @@ struct LimitTests {
             for number in 0..<20 {
                 try await alice.ask("PUT", "/rooms/\(room)/send/x/\(number)", "{}").expect(200)
             }
-            for asked in [11, 12, 13, 100_000] {
-                let page = try await alice.get("/rooms/\(room)/messages?dir=b&limit=\(asked)")
-                #expect(page["chunk"]?.elements?.count == min(asked, 12), "\(asked)")
+            for requested in [11, 12, 13, 100_000] {
+                let page = try await alice.get("/rooms/\(room)/messages?dir=b&limit=\(requested)")
+                #expect(page["chunk"]?.elements?.count == min(requested, 12), "\(requested)")
             }
         }
     }
 
-    @Test("Devices, filters, push rules and their patterns have the limits that are set")
+    @Test("The configured limits on devices, filters, push rules and pattern length are enforced")
     func configured() async throws {
         var accounts = AccountLimits()
         (accounts.devices, accounts.filters) = (3, 2)
@@ -145,7 +150,8 @@ struct LimitTests {
             let alice = try await server.user("alice")
             let phone = try await alice.secondDevice()
             _ = try await alice.secondDevice()
-            // The oldest, and in use.
+            // This request marks the oldest device as recently used, so the next login evicts
+            // another one.
             try await alice.get("/account/whoami")
             _ = try await alice.secondDevice()
             try await phone.ask("GET", "/account/whoami").expect(401, "M_UNKNOWN_TOKEN")
@@ -167,13 +173,13 @@ struct LimitTests {
             try await rule("a", 301).expect(400, "M_BAD_JSON")
             for name in ["a", "b"] { try await rule(name, 300).expect(200) }
             try await rule("c", 1).expect(403, "M_USER_LIMIT_EXCEEDED")
-            // A longer pattern than the default's is read back, too.
+            // A pattern that exceeds the default limit can also be read back.
             let kept = try await alice.get("/pushrules/global/content/a")["pattern"]?.string
             #expect(kept?.count == 300)
         }
     }
 
-    @Test("A device waits as often at once as the limit says, then its oldest poll is answered")
+    @Test("When a device exceeds its limit of concurrent long polls, its oldest poll returns")
     func longPolls() async throws {
         try await TestServer.run {
             $0.longPolls.perDevice = 1

@@ -9,7 +9,8 @@ import Primitives
 import TestLiterals
 import Testing
 
-@Suite("Uploaded files")
+/// Tests of media uploads, downloads, quotas and retention.
+@Suite("Media repository")
 struct MediaTests {
     private static func content(_ count: Int) -> [UInt8] {
         (0..<count).map { UInt8(truncatingIfNeeded: $0 &* 7 &+ $0 >> 9) }
@@ -29,44 +30,44 @@ struct MediaTests {
         )
     }
 
-    /// `SERVER/ID` of what was uploaded, or is to be.
-    private func place(_ answer: TestResponse) throws -> String {
-        let uri = try #require(answer.expect(200)["content_uri"]?.string)
+    /// Returns the `SERVER/ID` part of the content URI in an upload or create response.
+    private func mediaPath(_ response: TestResponse) throws -> String {
+        let uri = try #require(response.expect(200)["content_uri"]?.string)
         #expect(uri.hasPrefix("mxc://\(TestServer.name)/"))
         return String(uri.dropFirst(6))
     }
 
     private func get(
         _ user: TestUser,
-        _ place: String,
+        _ mediaPath: String,
         below prefix: String = "/_matrix/client/v1/media/download/",
         _ fields: [String] = []
     ) async throws -> TestResponse {
-        try await user.server.ask("GET", prefix + place, token: user.token, fields: fields)
+        try await user.server.ask("GET", prefix + mediaPath, token: user.token, fields: fields)
     }
 
     @Test(
-        "What one uploads another downloads, by the new paths and the old ones, and nobody without a token"
+        "Another user can download an upload through the current and legacy paths, but only with a token"
     )
-    func thereAndBack() async throws {
+    func roundTrip() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
             for count in [0, 1, 3_000_000] {
                 let content = Self.content(count)
-                let place = try place(try await upload(alice, content, name: "a%20b.png"))
+                let mediaPath = try mediaPath(try await upload(alice, content, name: "a%20b.png"))
                 for version in ["client/v1/media", "media/v3", "media/r0"] {
                     let path = "/_matrix/\(version)/download/"
-                    let answer = try await get(bob, place, below: path)
-                    #expect(answer.status == 200)
-                    #expect(answer.body == content)
-                    let stranger = try await server.ask("GET", path + place)
-                    #expect(stranger.status == 401)
+                    let response = try await get(bob, mediaPath, below: path)
+                    #expect(response.status == 200)
+                    #expect(response.body == content)
+                    let anonymous = try await server.ask("GET", path + mediaPath)
+                    #expect(anonymous.status == 401)
                 }
             }
         }
     }
 
-    @Test("A browser is told to take no file for a page of the server")
+    @Test("Download headers prevent a browser from treating a file as a page of the server")
     func headers() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -75,8 +76,8 @@ struct MediaTests {
                 _ name: String,
                 as other: String = ""
             ) async throws -> String {
-                let place = try place(try await upload(alice, [1], type: type, name: name))
-                return try await get(alice, place + other).head
+                let mediaPath = try mediaPath(try await upload(alice, [1], type: type, name: name))
+                return try await get(alice, mediaPath + other).head
             }
             let picture = try await headers("image/png", "a%20b.png")
             for line in [
@@ -97,36 +98,38 @@ struct MediaTests {
         }
     }
 
-    @Test("A part of a file is had by itself")
+    @Test("Range requests and conditional requests return the requested part of a file")
     func ranges() async throws {
         try await TestServer.run { server in
             let (alice, content) = (try await server.user("alice"), Self.content(400_000))
-            let place = try place(try await upload(alice, content))
+            let mediaPath = try mediaPath(try await upload(alice, content))
             let cases: [(String, Range<Int>)] = [
                 ("0-0", 0..<1), ("65530-65540", 65_530..<65_541), ("399999-", 399_999..<400_000),
                 ("100000-999999999", 100_000..<400_000), ("-5", 399_995..<400_000),
             ]
             for (range, expected) in cases {
-                let answer = try await get(alice, place, ["Range: bytes=\(range)"])
-                #expect(answer.status == 206, "\(range)")
-                #expect(answer.body == Array(content[expected]), "\(range)")
+                let response = try await get(alice, mediaPath, ["Range: bytes=\(range)"])
+                #expect(response.status == 206, "\(range)")
+                #expect(response.body == Array(content[expected]), "\(range)")
                 let text = "bytes \(expected.lowerBound)-\(expected.upperBound - 1)/400000"
-                #expect(answer.head.contains("\r\nContent-Range: \(text)\r\n"), "\(range)")
+                #expect(response.head.contains("\r\nContent-Range: \(text)\r\n"), "\(range)")
             }
             for odd in ["5-3", "x-3", "0-1,3-4", "-"] {
-                #expect(try await get(alice, place, ["Range: bytes=\(odd)"]).body == content)
+                #expect(try await get(alice, mediaPath, ["Range: bytes=\(odd)"]).body == content)
             }
-            let behind = try await get(alice, place, ["Range: bytes=400000-"])
+            let behind = try await get(alice, mediaPath, ["Range: bytes=400000-"])
             #expect(behind.status == 416)
             #expect(behind.head.contains("\r\nContent-Range: bytes */400000\r\n"))
-            let tag = "\"\(place.split(separator: "/")[1])\""
-            #expect(try await get(alice, place, ["If-None-Match: \(tag)"]).status == 304)
-            let other = try await get(alice, place, ["Range: bytes=0-0", "If-Range: \"x\""])
+            let tag = "\"\(mediaPath.split(separator: "/")[1])\""
+            #expect(try await get(alice, mediaPath, ["If-None-Match: \(tag)"]).status == 304)
+            let other = try await get(alice, mediaPath, ["Range: bytes=0-0", "If-Range: \"x\""])
             #expect(other.body == content)
         }
     }
 
-    @Test("A file may have its ID first: who asks too early waits for it")
+    @Test(
+        "A media ID can be reserved before the upload, and an early download waits for the content"
+    )
     func later() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
@@ -135,25 +138,27 @@ struct MediaTests {
                 "/_matrix/media/v1/create",
                 token: alice.token
             )
-            let place = try place(created)
+            let mediaPath = try mediaPath(created)
             #expect(created.json["unused_expires_at"]?.integer ?? 0 > 1_700_000_000_000)
-            #expect(try await get(bob, place + "?timeout_ms=10").status == 504)
-            #expect(try await get(bob, place + "?timeout_ms=10").errorCode == "M_NOT_YET_UPLOADED")
-            func put(_ user: TestUser, _ place: String) async throws -> TestResponse {
+            #expect(try await get(bob, mediaPath + "?timeout_ms=10").status == 504)
+            #expect(
+                try await get(bob, mediaPath + "?timeout_ms=10").errorCode == "M_NOT_YET_UPLOADED"
+            )
+            func put(_ user: TestUser, _ mediaPath: String) async throws -> TestResponse {
                 try await server.ask(
                     "PUT",
-                    "/_matrix/media/v3/upload/" + place,
+                    "/_matrix/media/v3/upload/" + mediaPath,
                     token: user.token,
                     file: TestFile(type: "image/png", bytes: [1, 2, 3])
                 )
             }
-            #expect(try await put(bob, place).errorCode == "M_FORBIDDEN")
-            async let early = get(bob, place)
-            #expect(try await put(alice, place).status == 200)
+            #expect(try await put(bob, mediaPath).errorCode == "M_FORBIDDEN")
+            async let early = get(bob, mediaPath)
+            #expect(try await put(alice, mediaPath).status == 200)
             #expect(try await early.body == [1, 2, 3])
-            #expect(try await put(alice, place).errorCode == "M_CANNOT_OVERWRITE_MEDIA")
-            #expect(try await put(alice, place).status == 409)
-            let unknown = String(place.dropLast(8)) + "AAAAAAAA"
+            #expect(try await put(alice, mediaPath).errorCode == "M_CANNOT_OVERWRITE_MEDIA")
+            #expect(try await put(alice, mediaPath).status == 409)
+            let unknown = String(mediaPath.dropLast(8)) + "AAAAAAAA"
             for strange in [
                 unknown, "\(TestServer.name)/x", "elsewhere/x", "\(TestServer.name)/..%2Fx",
             ] {
@@ -163,7 +168,7 @@ struct MediaTests {
         }
     }
 
-    @Test("Nobody has more IDs that wait for a file than they should")
+    @Test("The number of reserved media IDs per user is limited")
     func awaitedMax() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -177,7 +182,7 @@ struct MediaTests {
         }
     }
 
-    @Test("One file, and all files of one user, have a size that they may reach and not pass")
+    @Test("The limits on the size of one upload and on a user's total storage are enforced")
     func limits() async throws {
         var accounts = AccountLimits()
         accounts.mediaBytes = 250
@@ -208,19 +213,19 @@ struct MediaTests {
         }
     }
 
-    @Test("Who is erased is erased with their files")
+    @Test("Erasing a user also erases their uploads")
     func erased() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
-            let place = try place(try await upload(alice, [1, 2, 3]))
+            let mediaPath = try mediaPath(try await upload(alice, [1, 2, 3]))
             let login = #"{"type":"m.login.password","user":"alice","password":"secret-alice"}"#
             try await alice.post("/account/deactivate", #"{"erase":true,"auth":\#(login)}"#)
             try await server.settle()
-            #expect(try await get(bob, place).status == 404)
+            #expect(try await get(bob, mediaPath).status == 404)
         }
     }
 
-    @Test("What is refused once it is here takes no place")
+    @Test("An upload that is rejected after it was received uses no storage")
     func refusedLeavesNothing() async throws {
         var accounts = AccountLimits()
         accounts.mediaBytes = 250
@@ -228,35 +233,36 @@ struct MediaTests {
             let alice = try await server.user("alice")
             #expect(try await upload(alice, Self.content(200)).status == 200)
             #expect(try await upload(alice, Self.content(100)).errorCode == "M_USER_LIMIT_EXCEEDED")
-            // It is removed beside the answer.
+            // The file is deleted concurrently with the response.
             while server.storedFiles.count > 1 { await Task.yield() }
             #expect(try await upload(alice, Self.content(50)).status == 200)
             #expect(server.storedFiles.count == 2)
         }
     }
 
-    @Test("What somebody is just uploading takes of their space, and nobody else's")
-    func underWay() {
-        let uploads = AmountsUnderWay()
-        #expect(uploads.take(60, for: "a", of: 100))
-        #expect(!uploads.take(41, for: "a", of: 100))
-        #expect(uploads.take(41, for: "b", of: 100))
-        #expect(uploads.take(40, for: "a", of: 100))
-        // Another node recorded some meanwhile.
-        #expect(!uploads.take(0, for: "a", of: 50))
-        uploads.giveBack(60, of: "a")
-        #expect(uploads.take(60, for: "a", of: 100))
+    @Test("Uploads in progress count against their own user's quota only")
+    func uploadsInProgress() {
+        let uploads = InFlightCounters()
+        #expect(uploads.reserve(60, for: "a", of: 100))
+        #expect(!uploads.reserve(41, for: "a", of: 100))
+        #expect(uploads.reserve(41, for: "b", of: 100))
+        #expect(uploads.reserve(40, for: "a", of: 100))
+        // Another node has committed uploads in the meantime, so less quota is available.
+        #expect(!uploads.reserve(0, for: "a", of: 50))
+        uploads.release(60, of: "a")
+        #expect(uploads.reserve(60, for: "a", of: 100))
     }
 
     @Test(
-        "An age limit spares the faces of people and rooms, also where who uploaded them has left"
+        "Media retention keeps user and room avatars, even if the uploader has left the room"
     )
-    func faces() async throws {
+    func avatars() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
-            let (own, face, old) = (
-                try place(try await upload(alice, [1])), try place(try await upload(alice, [2])),
-                try place(try await upload(alice, [3]))
+            let (own, roomAvatar, old) = (
+                try mediaPath(try await upload(alice, [1])),
+                try mediaPath(try await upload(alice, [2])),
+                try mediaPath(try await upload(alice, [3]))
             )
             try await alice.put(
                 "/profile/\(alice.id)/avatar_url",
@@ -264,16 +270,19 @@ struct MediaTests {
             )
             let room = try await alice.createRoom(#"{"preset":"public_chat"}"#)
             try await bob.post("/rooms/\(room)/join")
-            try await alice.put("/rooms/\(room)/state/m.room.avatar", #"{"url":"mxc://\#(face)"}"#)
+            try await alice.put(
+                "/rooms/\(room)/state/m.room.avatar",
+                #"{"url":"mxc://\#(roomAvatar)"}"#
+            )
             try await alice.post("/rooms/\(room)/leave")
-            let faces = try await server.gateway.picturesOfRooms()
+            let avatars = try await server.gateway.roomAvatars()
             try await server.gateway.removeExpiredMedia(
                 in: server.node.map.partition(of: alice.id),
                 before: .distantFuture,
-                sparing: faces
+                sparing: avatars
             )
             #expect(try await get(bob, own).status == 200)
-            #expect(try await get(bob, face).status == 200)
+            #expect(try await get(bob, roomAvatar).status == 200)
             #expect(try await get(bob, old).status == 404)
         }
     }

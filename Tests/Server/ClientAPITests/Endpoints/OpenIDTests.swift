@@ -8,17 +8,18 @@ import MultiRaft
 import Platform
 import Primitives
 import Projections
-import Reading
+import Queries
 import Testing
 
+/// Tests of the issue, verification and expiry of Matrix OpenID tokens.
 @Suite("OpenID tokens")
 struct OpenIDTests {
     private func request(_ user: TestUser) async throws -> String {
-        let answer = try await user.post("/user/\(user.id)/openid/request_token", "{}")
-        #expect(answer["token_type"]?.string == "Bearer")
-        #expect(answer["matrix_server_name"]?.string == TestServer.name)
-        #expect(answer["expires_in"]?.integer == 3_600)
-        return try #require(answer["access_token"]?.string)
+        let response = try await user.post("/user/\(user.id)/openid/request_token", "{}")
+        #expect(response["token_type"]?.string == "Bearer")
+        #expect(response["matrix_server_name"]?.string == TestServer.name)
+        #expect(response["expires_in"]?.integer == 3_600)
+        return try #require(response["access_token"]?.string)
     }
 
     private func ask(
@@ -48,8 +49,8 @@ struct OpenIDTests {
         )
     }
 
-    @Test("A service learns from a token whose it is, and nobody can do anything else with it")
-    func whose() async throws {
+    @Test("An OpenID token identifies its user and grants no other access")
+    func identifiesUser() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             let bob = try await server.user("bob")
@@ -70,14 +71,16 @@ struct OpenIDTests {
         }
     }
 
-    @Test("A token is kept as a MAC, and ends with its hour or its account")
+    @Test(
+        "An OpenID token is stored as a MAC, and becomes invalid after an hour or on deactivation"
+    )
     func ends() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             let token = try await request(alice)
-            let kept = try #require(try tokens(of: alice.id, on: server).first)
-            #expect(kept.name == AccessToken.mac(token, key: server.gateway.node.tokenKey))
-            let left = kept.expiresAt.milliseconds(since: .now)
+            let stored = try #require(try tokens(of: alice.id, on: server).first)
+            #expect(stored.name == AccessToken.mac(token, key: server.gateway.node.tokenKey))
+            let left = stored.expiresAt.milliseconds(since: .now)
             #expect((3_500_000...3_600_000).contains(left))
 
             let other = token.prefix { $0 != "." } + ".another"

@@ -3,9 +3,12 @@ import GatewayTestSupport
 import MatrixModel
 import Testing
 
+/// Tests of the presence endpoints and of presence in `/sync`.
 @Suite("Presence over HTTP")
 struct PresenceTests {
-    @Test("A long poll ends when somebody comes who shares a room, and others may not even ask")
+    @Test(
+        "A presence change wakes the syncs of users who share a room, and other users cannot read it"
+    )
     func longPoll() async throws {
         try await TestServer.run(hasPresence: true) { server in
             let alice = try await server.user("alice")
@@ -13,7 +16,7 @@ struct PresenceTests {
             let carl = try await server.user("carl")
             let room = try await alice.createRoom(#"{"preset":"public_chat"}"#)
             try await bob.post("/join/\(room)")
-            // His own client is not to be woken by what he says himself.
+            // Bob's sync must not be woken by his own activity.
             let filter = "%7B%22room%22:%7B%22rooms%22:%5B%5D%7D%7D"
             func sync(_ user: TestUser, _ rest: String) async throws -> JSONValue {
                 try await user.get("/sync?set_presence=offline&filter=\(filter)\(rest)")
@@ -24,12 +27,12 @@ struct PresenceTests {
                 "/presence/\(alice.id)/status",
                 #"{"presence":"online","status_msg":"tea?"}"#
             )
-            let told = try await poll
-            let event = told["presence"]?["events"]?.elements?.first
+            let response = try await poll
+            let event = response["presence"]?["events"]?.elements?.first
             #expect(event?["sender"]?.string == alice.id)
             #expect(event?["content"]?["presence"] == "online")
             #expect(event?["content"]?["status_msg"] == "tea?")
-            let next = try #require(told["next_batch"]?.string)
+            let next = try #require(response["next_batch"]?.string)
             #expect(try await sync(bob, "&since=\(next)")["presence"] == nil)
 
             let path = "/presence/\(alice.id)/status"
@@ -47,7 +50,7 @@ struct PresenceTests {
         }
     }
 
-    @Test("Where it is off, everything is answered and nobody is told")
+    @Test("With presence disabled, requests succeed and no presence is reported")
     func off() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")

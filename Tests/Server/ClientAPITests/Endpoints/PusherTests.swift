@@ -5,148 +5,161 @@ import HTTPService
 import Homeserver
 import MatrixModel
 import MultiRaft
-import Pushing
+import PushDelivery
 import Testing
 
+/// Tests of pushers, the delivery of push notifications and the `/notifications` endpoint.
 @Suite("Pushers", .timeLimit(.minutes(2)))
 struct PusherTests {
-    private struct World {
+    private struct PusherFixture {
         let server: TestServer
-        let outside: PushGateway
+        let pushGateway: PushGateway
         let alice: TestUser
         let bob: TestUser
         let room: String
     }
 
-    /// alice has an app with a pusher, and talks with bob.
-    private func run(_ body: (World) async throws -> Void) async throws {
+    /// Runs `body` with a room that Alice and Bob share, and a pusher for Alice.
+    private func run(_ body: (PusherFixture) async throws -> Void) async throws {
         try await TestServer.run { settings in
-            settings.hasGatewaysInside = true
+            settings.allowsPrivatePushGateways = true
         } _: { server in
-            let outside = try await PushGateway()
+            let pushGateway = try await PushGateway()
             let alice = try await server.user("alice")
             let bob = try await server.user("bob")
             let room = try await alice.createRoom(#"{"preset":"public_chat"}"#)
             try await bob.post("/join/\(room)")
-            try await alice.post("/pushers/set", outside.pusher())
-            let world = World(server: server, outside: outside, alice: alice, bob: bob, room: room)
+            try await alice.post("/pushers/set", pushGateway.pusher())
+            let fixture = PusherFixture(
+                server: server,
+                pushGateway: pushGateway,
+                alice: alice,
+                bob: bob,
+                room: room
+            )
             let result: Result<Void, any Error>
             do {
-                try await body(world)
+                try await body(fixture)
                 result = .success(())
             } catch { result = .failure(error) }
-            await outside.stop()
+            await pushGateway.stop()
             try result.get()
         }
     }
 
-    @Test("An app is told that something happened, not what; reading takes the number back")
-    func story() async throws {
-        try await run { world in
-            let pushing = world.server.pushing()
+    @Test("A push contains the event ID but no content, and a read receipt resets the unread count")
+    func eventIDOnly() async throws {
+        try await run { fixture in
+            let pushing = fixture.server.pushing()
             defer { pushing.stop() }
-            let event = try await world.bob.say("a secret", in: world.room)
-            let told = await world.outside.next()
-            #expect(told["event_id"]?.string == event)
-            #expect(told["room_id"]?.string == world.room)
-            #expect(told["counts"]?["unread"] == 1)
-            let device = told["devices"]?.elements?.first
+            let event = try await fixture.bob.say("a secret", in: fixture.room)
+            let notification = await fixture.pushGateway.next()
+            #expect(notification["event_id"]?.string == event)
+            #expect(notification["room_id"]?.string == fixture.room)
+            #expect(notification["counts"]?["unread"] == 1)
+            let device = notification["devices"]?.elements?.first
             #expect(device?["pushkey"] == "key" && device?["app_id"] == "app")
             #expect(device?["data"] == ["format": "event_id_only", "x": 1])
-            for name in ["content", "sender", "type", "room_name"] { #expect(told[name] == nil) }
+            for name in ["content", "sender", "type", "room_name"] {
+                #expect(notification[name] == nil)
+            }
 
-            try await world.alice.post("/rooms/\(world.room)/receipt/m.read/\(event)", "{}")
-            let read = await world.outside.next()
+            try await fixture.alice.post("/rooms/\(fixture.room)/receipt/m.read/\(event)", "{}")
+            let read = await fixture.pushGateway.next()
             #expect(read["event_id"] == nil && read["counts"]?["unread"] == 0)
 
-            // Nobody is told of what they said themselves.
-            try await world.alice.say("mine", in: world.room, transaction: "a")
-            let other = try await world.alice.createRoom(#"{"preset":"public_chat"}"#)
-            let invited = try await world.bob.createRoom(#"{"invite":["\#(world.alice.id)"]}"#)
-            let invitation = await world.outside.next()
+            // A user's own messages cause no push.
+            try await fixture.alice.say("mine", in: fixture.room, transaction: "a")
+            let other = try await fixture.alice.createRoom(#"{"preset":"public_chat"}"#)
+            let invited = try await fixture.bob.createRoom(#"{"invite":["\#(fixture.alice.id)"]}"#)
+            let invitation = await fixture.pushGateway.next()
             #expect(invitation["room_id"]?.string == invited && other != invited)
             #expect(invitation["counts"]?["unread"] == 1)
         }
     }
 
-    @Test("What no gateway took is told again, unless it was read meanwhile")
+    @Test("A failed push is retried unless the event was read in the meantime")
     func retries() async throws {
-        try await run { world in
-            let pushing = world.server.pushing()
+        try await run { fixture in
+            let pushing = fixture.server.pushing()
             defer { pushing.stop() }
             let refusal = HTTPResponse(status: 502, json: Array("{}".utf8))
-            world.outside.waitWithAnswer()
-            let first = try await world.bob.say("one", in: world.room, transaction: "1")
-            #expect(await world.outside.next()["event_id"]?.string == first)
-            try await world.alice.post("/rooms/\(world.room)/receipt/m.read/\(first)", "{}")
-            let second = try await world.bob.say("two", in: world.room, transaction: "2")
-            world.outside.answer(refusal)
-            world.outside.answerLast(refusal)
+            fixture.pushGateway.holdNextResponse()
+            let first = try await fixture.bob.say("one", in: fixture.room, transaction: "1")
+            #expect(await fixture.pushGateway.next()["event_id"]?.string == first)
+            try await fixture.alice.post("/rooms/\(fixture.room)/receipt/m.read/\(first)", "{}")
+            let second = try await fixture.bob.say("two", in: fixture.room, transaction: "2")
+            fixture.pushGateway.reply(refusal)
+            fixture.pushGateway.releaseResponse(refusal)
             for _ in 0..<2 {
-                #expect(await world.outside.next()["event_id"]?.string == second)
+                #expect(await fixture.pushGateway.next()["event_id"]?.string == second)
             }
             #expect(pushing.failures == 2 && pushing.requests >= 3)
         }
     }
 
-    @Test("Whoever pushes next goes on where the one before was answered")
+    @Test("A new push sender resumes after the last push that the gateway acknowledged")
     func successor() async throws {
-        try await run { world in
-            let first = world.server.pushing()
-            let one = try await world.bob.say("one", in: world.room, transaction: "1")
-            #expect(await world.outside.next()["event_id"]?.string == one)
-            // The next is sent once the answer to this one is recorded.
-            let two = try await world.bob.say("two", in: world.room, transaction: "2")
-            #expect(await world.outside.next()["event_id"]?.string == two)
-            let three = try await world.bob.say("three", in: world.room, transaction: "3")
-            #expect(await world.outside.next()["event_id"]?.string == three)
+        try await run { fixture in
+            let first = fixture.server.pushing()
+            let one = try await fixture.bob.say("one", in: fixture.room, transaction: "1")
+            #expect(await fixture.pushGateway.next()["event_id"]?.string == one)
+            // The next push is sent only after the response to the previous one is recorded.
+            let two = try await fixture.bob.say("two", in: fixture.room, transaction: "2")
+            #expect(await fixture.pushGateway.next()["event_id"]?.string == two)
+            let three = try await fixture.bob.say("three", in: fixture.room, transaction: "3")
+            #expect(await fixture.pushGateway.next()["event_id"]?.string == three)
             first.stop()
-            let missed = try await world.bob.say("four", in: world.room, transaction: "4")
-            let second = world.server.pushing()
+            let missed = try await fixture.bob.say("four", in: fixture.room, transaction: "4")
+            let second = fixture.server.pushing()
             defer { second.stop() }
-            var told = await world.outside.next()["event_id"]?.string
-            // At most the last, whose record may have been under way.
-            if told == three { told = await world.outside.next()["event_id"]?.string }
-            #expect(told == missed)
+            var notification = await fixture.pushGateway.next()["event_id"]?.string
+            // Only the last push may be repeated, because its progress may not have been committed.
+            if notification == three {
+                notification = await fixture.pushGateway.next()["event_id"]?.string
+            }
+            #expect(notification == missed)
         }
     }
 
-    @Test("A push key that its gateway rejects is forgotten, and so is one that changes hands")
+    @Test(
+        "A pusher is removed when its gateway rejects the push key or another user registers the key"
+    )
     func rejected() async throws {
-        try await run { world in
-            let pushing = world.server.pushing()
+        try await run { fixture in
+            let pushing = fixture.server.pushing()
             defer { pushing.stop() }
             func count(_ user: TestUser) async throws -> Int? {
                 try await user.get("/pushers")["pushers"]?.elements?.count
             }
-            try await world.alice.post("/pushers/set", world.outside.pusher(key: "other"))
-            #expect(try await count(world.alice) == 2)
-            try await world.bob.post("/pushers/set", world.outside.pusher(key: "other"))
-            #expect(try await count(world.alice) == 1)
-            #expect(try await count(world.bob) == 1)
-            try await world.alice.post(
+            try await fixture.alice.post("/pushers/set", fixture.pushGateway.pusher(key: "other"))
+            #expect(try await count(fixture.alice) == 2)
+            try await fixture.bob.post("/pushers/set", fixture.pushGateway.pusher(key: "other"))
+            #expect(try await count(fixture.alice) == 1)
+            #expect(try await count(fixture.bob) == 1)
+            try await fixture.alice.post(
                 "/pushers/set",
-                world.outside.pusher(key: "other", append: true)
+                fixture.pushGateway.pusher(key: "other", append: true)
             )
-            #expect(try await count(world.bob) == 1)
-            try await world.alice.post(
+            #expect(try await count(fixture.bob) == 1)
+            try await fixture.alice.post(
                 "/pushers/set",
                 #"{"kind":null,"app_id":"app","pushkey":"other"}"#
             )
-            #expect(try await count(world.alice) == 1)
+            #expect(try await count(fixture.alice) == 1)
 
             let (changes, changed) = AsyncStream.makeStream(of: Void.self)
-            let alice = UserID(trusted: world.alice.id)
-            world.server.feed.hearAll {
+            let alice = UserID(trusted: fixture.alice.id)
+            fixture.server.feed.observeAll {
                 for case .user(let user, .pushers) in $0 where user == alice { changed.yield() }
             }
-            // The app of who speaks is told as well that nothing is unread.
+            // The sender's pusher also receives a push, with an unread count of zero.
             let rejection = HTTPResponse(json: Array(#"{"rejected":["key"]}"#.utf8))
-            world.outside.answer(rejection, rejection)
-            try await world.bob.say("hello", in: world.room, transaction: "1")
+            fixture.pushGateway.reply(rejection, rejection)
+            try await fixture.bob.say("hello", in: fixture.room, transaction: "1")
             for await _ in changes { break }
-            #expect(try await count(world.alice) == 0)
-            #expect(try await count(world.bob) == 1)
+            #expect(try await count(fixture.alice) == 0)
+            #expect(try await count(fixture.bob) == 1)
         }
     }
 
@@ -164,51 +177,51 @@ struct PusherTests {
                 : "\"x" + String(repeating: "\u{301}", count: 30 + excess) + "\""
             return HTTPResponse(json: Array(#"{"rejected":["key"],"x":\#(padding)}"#.utf8))
         }
-        try await run { world in
-            let pushing = world.server.pushing()
+        try await run { fixture in
+            let pushing = fixture.server.pushing()
             defer { pushing.stop() }
-            let (alice, outside) = (world.alice, world.outside)
+            let (alice, pushGateway) = (fixture.alice, fixture.pushGateway)
             let (events, event) = AsyncStream.makeStream(of: String.self)
-            world.server.feed.hearAll {
+            fixture.server.feed.observeAll {
                 for case .user(UserID(trusted: alice.id), .pushers) in $0 {
                     event.yield("pusher removed")
                 }
             }
             var iterator = events.makeAsyncIterator()
-            outside.waitWithAnswer()
-            try await world.bob.say("one", in: world.room, transaction: "1")
-            _ = await outside.next()
-            try await world.bob.say("two", in: world.room, transaction: "2")
+            pushGateway.holdNextResponse()
+            try await fixture.bob.say("one", in: fixture.room, transaction: "1")
+            _ = await pushGateway.next()
+            try await fixture.bob.say("two", in: fixture.room, transaction: "2")
 
-            outside.waitWithAnswer()
-            outside.answerLast(rejection(excess: 1))
+            pushGateway.holdNextResponse()
+            pushGateway.releaseResponse(rejection(excess: 1))
             Task {
-                _ = await outside.next()
+                _ = await pushGateway.next()
                 event.yield("second push")
             }
             let first = await iterator.next()
             try #require(first == "second push")
 
-            outside.answerLast(rejection(excess: 0))
+            pushGateway.releaseResponse(rejection(excess: 0))
             let second = await iterator.next()
             #expect(second == "pusher removed")
             #expect(try await alice.get("/pushers")["pushers"] == [])
         }
     }
 
-    @Test("A device that is logged out is silent")
+    @Test("Logging out a device removes its pushers")
     func loggedOut() async throws {
-        try await run { world in
-            let phone = try await world.alice.secondDevice()
-            try await phone.post("/pushers/set", world.outside.pusher(key: "phone"))
-            #expect(try await world.alice.get("/pushers")["pushers"]?.elements?.count == 2)
+        try await run { fixture in
+            let phone = try await fixture.alice.secondDevice()
+            try await phone.post("/pushers/set", fixture.pushGateway.pusher(key: "phone"))
+            #expect(try await fixture.alice.get("/pushers")["pushers"]?.elements?.count == 2)
             try await phone.post("/logout", "{}")
-            #expect(try await world.alice.get("/pushers")["pushers"]?.elements?.count == 1)
+            #expect(try await fixture.alice.get("/pushers")["pushers"]?.elements?.count == 1)
         }
     }
 
     @Test(
-        "A pusher that makes no sense is refused",
+        "An invalid pusher is rejected",
         arguments: [
             (#""kind":"email""#, "M_INVALID_PARAM"), (#""kind":"http""#, "M_MISSING_PARAM"),
             (
@@ -236,7 +249,7 @@ struct PusherTests {
         }
     }
 
-    @Test("Notifications are listed over all rooms, the latest first, in pages")
+    @Test("/notifications pages through the notifications of all rooms, newest first")
     func notifications() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -251,7 +264,7 @@ struct PusherTests {
                 let room = rooms[number % 2]
                 events.insert(try await bob.say("x", in: room, transaction: "\(number)"), at: 0)
                 try await alice.say("y", in: rooms[0], transaction: "\(number)")
-                // Events of one millisecond come on one page.
+                // Events with the same millisecond timestamp would be returned on the same page.
                 try await Task.sleep(for: .milliseconds(2))
             }
             try await alice.post("/rooms/\(rooms[1])/receipt/m.read/\(events[0])", "{}")

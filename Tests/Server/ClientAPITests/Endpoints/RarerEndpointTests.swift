@@ -2,9 +2,10 @@ import GatewayTestSupport
 import MatrixModel
 import Testing
 
-@Suite("What clients ask for now and then")
+/// Tests of endpoints that clients call only occasionally.
+@Suite("Less common endpoints")
 struct RarerEndpointTests {
-    @Test("Clients are told of the logins that there are")
+    @Test("GET /login lists the supported login flows")
     func logins() async throws {
         try await TestServer.run { server in
             let flows = try await server.ask("GET", "/_matrix/client/v3/login").expect(200)["flows"]
@@ -16,7 +17,7 @@ struct RarerEndpointTests {
         }
     }
 
-    @Test("Answers that hold a token or a password are never packed")
+    @Test("Routes that return a token or a password are excluded from compression")
     func secrets() {
         let secret = TestServer.routes.filter(\.answersSecret).map(\.template)
         for path in [
@@ -29,7 +30,7 @@ struct RarerEndpointTests {
         #expect(!secret.contains { $0.hasSuffix("/sync") || $0.hasSuffix("/keys/query") })
     }
 
-    @Test("A room is listed and no longer listed by those who run it, and by nobody else")
+    @Test("Only a room's moderators can publish it in the room directory or remove it")
     func listing() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
@@ -52,19 +53,19 @@ struct RarerEndpointTests {
         }
     }
 
-    @Test("A key backup is described by its version, and keeps its algorithm when it changes")
+    @Test("A key backup version can be read and updated, but its algorithm cannot change")
     func backup() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             func about(_ signature: String) -> String {
                 #"{"algorithm":"a","auth_data":{"public_key":"p","signature":"\#(signature)"}}"#
             }
-            let answer = try await alice.post("/room_keys/version", about("first"))
-            let version = try #require(answer["version"]?.string)
+            let response = try await alice.post("/room_keys/version", about("first"))
+            let version = try #require(response["version"]?.string)
             try await alice.put("/room_keys/version/\(version)", about("second"))
-            let told = try await alice.get("/room_keys/version/\(version)")
-            #expect(told["auth_data"]?["signature"] == "second")
-            #expect(told["version"] == .string(version) && told["count"]?.integer == 0)
+            let backupInfo = try await alice.get("/room_keys/version/\(version)")
+            #expect(backupInfo["auth_data"]?["signature"] == "second")
+            #expect(backupInfo["version"] == .string(version) && backupInfo["count"]?.integer == 0)
             try await alice.ask(
                 "PUT",
                 "/room_keys/version/\(version)",
@@ -74,13 +75,13 @@ struct RarerEndpointTests {
         }
     }
 
-    @Test("The keys of one room are backed up together, and all keys go at once")
+    @Test("The keys of a room can be backed up in one request, and all keys deleted in one request")
     func keys() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             let about = #"{"algorithm":"a","auth_data":{}}"#
-            let answer = try await alice.post("/room_keys/version", about)
-            let version = "?version=" + (try #require(answer["version"]?.string))
+            let response = try await alice.post("/room_keys/version", about)
+            let version = "?version=" + (try #require(response["version"]?.string))
             let key =
                 #"{"first_message_index":0,"forwarded_count":0,"is_verified":true,"#
                 + #""session_data":{}}"#
@@ -98,17 +99,17 @@ struct RarerEndpointTests {
         }
     }
 
-    @Test("Only a picture is made small, and only for who says how small")
+    @Test("A thumbnail request requires an image and a valid size and method")
     func thumbnails() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
-            let answer = try await server.ask(
+            let response = try await server.ask(
                 "POST",
                 "/_matrix/media/v3/upload",
                 token: alice.token,
                 file: TestFile(type: "image/png", bytes: Array("no picture".utf8))
             ).expect(200)
-            let id = try #require(answer["content_uri"]?.string?.split(separator: "/").last)
+            let id = try #require(response["content_uri"]?.string?.split(separator: "/").last)
             for (size, code) in [
                 ("width=32&height=32", "M_UNKNOWN"), ("width=32", "M_MISSING_PARAM"),
                 ("width=32&height=0", "M_INVALID_PARAM"),

@@ -9,18 +9,18 @@ import MatrixModel
 import MultiRaft
 import Platform
 import Primitives
-import Reading
+import Queries
 import TestLiterals
 import Testing
 
-/// What somebody was given who asked for a refresh token.
-private struct Given: Sendable {
+/// The access token and refresh token that a login or a refresh returned.
+private struct TokenPair: Sendable {
     let user: TestUser
     let refresh: String
     let milliseconds: Int64
 
-    /// At whichever server it is asked.
-    func renew(at server: TestServer? = nil) async throws -> TestResponse {
+    /// Sends a refresh request to `server`, or by default to the user's server.
+    func sendRefresh(at server: TestServer? = nil) async throws -> TestResponse {
         try await (server ?? user.server).ask(
             "POST",
             "/_matrix/client/v3/refresh",
@@ -28,50 +28,50 @@ private struct Given: Sendable {
         )
     }
 
-    func renewed(at server: TestServer? = nil) async throws -> Given {
-        Given(try await renew(at: server).expect(200), of: user)
+    func refreshed(at server: TestServer? = nil) async throws -> TokenPair {
+        TokenPair(try await sendRefresh(at: server).expect(200), of: user)
     }
 
-    var isIn: Bool {
+    var isLoggedIn: Bool {
         get async throws { try await user.ask("GET", "/account/whoami").status == 200 }
     }
 
-    init(_ answer: JSONValue, of user: TestUser) {
+    init(_ response: JSONValue, of user: TestUser) {
         self.user = TestUser(
             server: user.server,
             id: user.id,
-            token: answer["access_token"]?.string ?? ""
+            token: response["access_token"]?.string ?? ""
         )
-        refresh = answer["refresh_token"]?.string ?? ""
-        milliseconds = answer["expires_in_ms"]?.integer ?? 0
+        refresh = response["refresh_token"]?.string ?? ""
+        milliseconds = response["expires_in_ms"]?.integer ?? 0
     }
 
-    /// The same as it will be when its access token has ended.
-    var afterItsEnd: Given {
-        let tokens = RenewableTokens(key: user.server.gateway.node.tokenKey)
-        guard let token = tokens.read(user.token, .ending) else { return self }
-        return renumbered(token.renewal, endsAt: WallTime.now)
+    /// The same tokens, but with an access token that has expired.
+    var expired: TokenPair {
+        let tokens = RefreshTokens(key: user.server.gateway.node.tokenKey)
+        guard let token = tokens.read(user.token, .expiring) else { return self }
+        return renumbered(token.generation, endsAt: WallTime.now)
     }
 
-    /// As if it had been renewed so often.
-    func renumbered(_ renewal: UInt64, endsAt: WallTime) -> Given {
-        let tokens = RenewableTokens(key: user.server.gateway.node.tokenKey)
-        guard let token = tokens.read(user.token, .ending) else { return self }
+    /// Returns the tokens as they would be at the given refresh generation.
+    func renumbered(_ renewal: UInt64, endsAt: WallTime) -> TokenPair {
+        let tokens = RefreshTokens(key: user.server.gateway.node.tokenKey)
+        guard let token = tokens.read(user.token, .expiring) else { return self }
         func mint(_ kind: AccessToken.Kind, _ endsAt: WallTime) -> JSONValue {
             .string(
                 tokens.mint(
                     kind,
                     token.partition,
                     secret: token.secret,
-                    renewal: renewal,
-                    endsAt: endsAt
+                    generation: renewal,
+                    expiresAt: endsAt
                 )
             )
         }
-        let answer: JSONValue = [
-            "access_token": mint(.ending, endsAt), "refresh_token": mint(.refresh, 0),
+        let response: JSONValue = [
+            "access_token": mint(.expiring, endsAt), "refresh_token": mint(.refresh, 0),
         ]
-        return Given(answer, of: user)
+        return TokenPair(response, of: user)
     }
 }
 
@@ -91,16 +91,17 @@ extension TestUser {
         ).expect(200)
     }
 
-    fileprivate func renewing(device: String) async throws -> Given {
-        Given(try await login(device: device, more: #","refresh_token":true"#), of: self)
+    fileprivate func logInWithRefreshToken(device: String) async throws -> TokenPair {
+        TokenPair(try await login(device: device, more: #","refresh_token":true"#), of: self)
     }
 }
 
+/// Tests of the issue, rotation, expiry and revocation of refresh tokens.
 @Suite("Refresh tokens")
 struct RefreshTests {
     private let soft = JSONValue.bool(true)
 
-    @Test("Who asks for a refresh token gets one, and an access token that ends; nobody else does")
+    @Test("Only a login that requests a refresh token receives one, with an expiring access token")
     func asked() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -109,25 +110,25 @@ struct RefreshTests {
                 #expect(plain["refresh_token"] == nil)
                 #expect(plain["expires_in_ms"] == nil)
             }
-            let given = try await alice.renewing(device: "POT")
-            #expect(given.milliseconds == 3_600_000)
-            #expect(try await given.isIn)
-            #expect(try await given.user.device == "POT")
+            let issued = try await alice.logInWithRefreshToken(device: "POT")
+            #expect(issued.milliseconds == 3_600_000)
+            #expect(try await issued.isLoggedIn)
+            #expect(try await issued.user.device == "POT")
 
             let path = "/_matrix/client/v1/login/get_token"
             let body = #"{"auth":\#(alice.auth())}"#
-            let token = try await server.ask("POST", path, body, token: given.user.token)
+            let token = try await server.ask("POST", path, body, token: issued.user.token)
                 .expect(200)["login_token"]?.string
             let byToken = try await server.ask(
                 "POST",
                 "/_matrix/client/v3/login",
                 #"{"type":"m.login.token","token":"\#(token ?? "")","refresh_token":true}"#
             ).expect(200)
-            #expect(try await Given(byToken, of: alice).renewed().isIn)
+            #expect(try await TokenPair(byToken, of: alice).refreshed().isLoggedIn)
         }
     }
 
-    @Test("Whoever registers may ask for one as well, in the first request or the last")
+    @Test("A registration can request a refresh token, and a retry returns the same one")
     func registered() async throws {
         try await TestServer.run { server in
             func register(_ body: String) async throws -> TestResponse {
@@ -137,82 +138,82 @@ struct RefreshTests {
             let asked = try await register("{\(wanted)}").expect(401)
             let session = asked["session"]?.string ?? ""
             let last = #"{"auth":{"type":"m.login.dummy","session":"\#(session)"}}"#
-            let answers = [
+            let responses = [
                 try await register(last).expect(200), try await register(last).expect(200),
             ]
-            let nobody = TestUser(server: server, id: "@alice:test.example", token: "")
-            let given = answers.map { Given($0, of: nobody) }
-            #expect(!given[0].refresh.isEmpty)
-            #expect(given[0].refresh == given[1].refresh)
-            for one in given { #expect(try await one.isIn) }
-            #expect(try await given[1].renewed().isIn)
+            let userWithoutToken = TestUser(server: server, id: "@alice:test.example", token: "")
+            let issued = responses.map { TokenPair($0, of: userWithoutToken) }
+            #expect(!issued[0].refresh.isEmpty)
+            #expect(issued[0].refresh == issued[1].refresh)
+            for one in issued { #expect(try await one.isLoggedIn) }
+            #expect(try await issued[1].refreshed().isLoggedIn)
         }
     }
 
     @Test(
-        "A refresh token holds until the next but one is used, one token or the other; then it ends the login",
+        "A refresh token is valid until the generation after next is used, and reusing it then ends the session",
         arguments: 0..<3
     )
-    func void(place: Int) async throws {
+    func rotation(place: Int) async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             for isAccessTokenUsed in [true, false] {
-                let first = try await alice.renewing(device: "POT")
-                // The answer was lost, twice.
-                let lost = [try await first.renewed(), try await first.renewed()]
-                let second = try await first.renewed()
+                let first = try await alice.logInWithRefreshToken(device: "POT")
+                // The first two responses were lost.
+                let lost = [try await first.refreshed(), try await first.refreshed()]
+                let second = try await first.refreshed()
                 #expect(Set((lost + [second]).map(\.refresh)).count == 3)
                 if isAccessTokenUsed {
-                    #expect(try await second.isIn)
+                    #expect(try await second.isLoggedIn)
                 } else {
-                    _ = try await second.renewed()
+                    _ = try await second.refreshed()
                 }
-                // An app and its notifications renew each for itself, and both go on.
-                let other = try await first.renewed()
-                #expect(try await other.isIn)
-                let last = try await second.renewed()
-                #expect(try await last.isIn)
-                _ = try await other.renewed()
+                // An app and its notification process refresh independently, and both keep working.
+                let other = try await first.refreshed()
+                #expect(try await other.isLoggedIn)
+                let last = try await second.refreshed()
+                #expect(try await last.isLoggedIn)
+                _ = try await other.refreshed()
                 let old = [first, lost[0], second][place]
-                // Requests under way come through.
-                #expect(try await old.isIn)
-                #expect(try await last.renewed().isIn)
-                // Only a copy of the login can bring it.
-                let refused = try await old.renew().expect(401, "M_UNKNOWN_TOKEN")
+                // Requests that are in flight with the old access token still succeed.
+                #expect(try await old.isLoggedIn)
+                #expect(try await last.refreshed().isLoggedIn)
+                // Only a stolen copy of the session could present this refresh token.
+                let refused = try await old.sendRefresh().expect(401, "M_UNKNOWN_TOKEN")
                 #expect(refused["soft_logout"] == nil)
-                for one in [old, last] { #expect(try await !one.isIn) }
+                for one in [old, last] { #expect(try await !one.isLoggedIn) }
             }
         }
     }
 
     @Test(
-        "When an access token has ended, the device keeps keys and messages, and goes on with both"
+        "A device whose access token has expired keeps its keys and to-device messages for its next login"
     )
     func ended() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
-            let given = try await alice.renewing(device: "POT")
-            try await given.user.upload(["A", "B"]).expect(200)
-            let since = try await given.user.get("/sync")["next_batch"]?.string ?? ""
+            let issued = try await alice.logInWithRefreshToken(device: "POT")
+            try await issued.user.upload(["A", "B"]).expect(200)
+            let since = try await issued.user.get("/sync")["next_batch"]?.string ?? ""
             try await bob.put(
                 "/sendToDevice/m.test/t",
                 #"{"messages":{"\#(alice.id)":{"POT":{"text":"wait"}}}}"#
             )
-            let ended = given.afterItsEnd
+            let ended = issued.expired
             for _ in 0..<2 {
                 let refused = try await ended.user.ask("GET", "/sync?since=\(since)")
                     .expect(401, "M_UNKNOWN_TOKEN")
                 #expect(refused["soft_logout"] == soft)
             }
             for more in ["", #","refresh_token":true"#] {
-                let again = Given(try await alice.login(device: "POT", more: more), of: alice)
-                let answer = try await again.user.get("/sync?since=\(since)")
-                let events = answer["to_device"]?["events"]?.elements ?? []
+                let again = TokenPair(try await alice.login(device: "POT", more: more), of: alice)
+                let response = try await again.user.get("/sync?since=\(since)")
+                let events = response["to_device"]?["events"]?.elements ?? []
                 #expect(events.map { $0["content"]?["text"] } == ["wait"])
-                #expect(answer["device_one_time_keys_count"]?["signed_curve25519"] == 2)
+                #expect(response["device_one_time_keys_count"]?["signed_curve25519"] == 2)
             }
-            // Those from before that login are nobody's.
-            for token in [given, ended] {
+            // Tokens from before that login are unknown, so they cause no soft logout.
+            for token in [issued, ended] {
                 let refused = try await token.user.ask("GET", "/sync")
                     .expect(401, "M_UNKNOWN_TOKEN")
                 #expect(refused["soft_logout"] == nil)
@@ -221,7 +222,7 @@ struct RefreshTests {
     }
 
     @Test(
-        "Who logs out, deletes a device, has another password or no account has no refresh token either",
+        "Logout, device deletion, password change and deactivation revoke the refresh token",
         arguments: [
             "/logout", "/logout/all", "/delete_devices", "/account/password", "/account/deactivate",
         ]
@@ -229,87 +230,87 @@ struct RefreshTests {
     func revoked(by path: String) async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
-            let given = try await alice.renewing(device: "POT")
-            let next = try await given.renewed()
+            let issued = try await alice.logInWithRefreshToken(device: "POT")
+            let next = try await issued.refreshed()
             let auth = #""auth":\#(alice.auth())"#
-            let who = path == "/logout" ? given.user : alice
+            let caller = path == "/logout" ? issued.user : alice
             let body = #"{"devices":["POT"],"new_password":"another-one",\#(auth)}"#
-            try await who.post(path, path.hasPrefix("/logout") ? "{}" : body)
-            for one in [given, next] {
-                let refused = try await one.renew().expect(401, "M_UNKNOWN_TOKEN")
+            try await caller.post(path, path.hasPrefix("/logout") ? "{}" : body)
+            for one in [issued, next] {
+                let refused = try await one.sendRefresh().expect(401, "M_UNKNOWN_TOKEN")
                 #expect(refused["soft_logout"] == nil)
-                let ended = try await one.afterItsEnd.user.ask("GET", "/sync")
+                let ended = try await one.expired.user.ask("GET", "/sync")
                 #expect(ended.expect(401, "M_UNKNOWN_TOKEN")["soft_logout"] == nil)
-                #expect(try await !one.isIn)
+                #expect(try await !one.isLoggedIn)
             }
         }
     }
 
-    @Test("Whoever has another password elsewhere and stays logged in keeps renewing")
+    @Test("The device that changes the password can still refresh its tokens")
     func kept() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
-            let given = try await alice.renewing(device: "POT")
-            try await given.user.post(
+            let issued = try await alice.logInWithRefreshToken(device: "POT")
+            try await issued.user.post(
                 "/account/password",
                 #"{"new_password":"another-one","auth":\#(alice.auth())}"#
             )
-            #expect(try await given.renewed().isIn)
+            #expect(try await issued.refreshed().isLoggedIn)
         }
     }
 
-    @Test("Tokens are renewed at any node, and void at all of them")
+    @Test("Tokens can be refreshed on any node, and revocation applies on every node")
     func nodes() async throws {
         try await TestCluster.run { cluster in
             let alice = try await cluster.servers[0].user("alice")
-            var given = try await alice.renewing(device: "POT")
+            var issued = try await alice.logInWithRefreshToken(device: "POT")
             for number in 1...9 {
                 let (here, there) = (cluster.servers[number % 3], cluster.servers[(number + 1) % 3])
-                let next = try await given.renewed(at: here)
+                let next = try await issued.refreshed(at: here)
                 try await next.user.at(there).get("/account/whoami")
-                let afterNext = try await next.renewed(at: there)
+                let afterNext = try await next.refreshed(at: there)
                 try await afterNext.user.at(here).get("/account/whoami")
                 for server in cluster.servers {
                     try await next.user.at(server).get("/account/whoami")
                 }
                 if number == 9 {
                     for server in cluster.servers {
-                        try await given.renew(at: server).expect(401, "M_UNKNOWN_TOKEN")
-                        try await afterNext.renew(at: server).expect(401, "M_UNKNOWN_TOKEN")
+                        try await issued.sendRefresh(at: server).expect(401, "M_UNKNOWN_TOKEN")
+                        try await afterNext.sendRefresh(at: server).expect(401, "M_UNKNOWN_TOKEN")
                     }
                 }
-                given = afterNext
+                issued = afterNext
             }
         }
     }
 
-    @Test("A cluster that came back from a backup knows tokens that were given out after it")
+    @Test("A cluster restored from a backup accepts tokens that were refreshed after the backup")
     func restored() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
-            let given = try await alice.renewing(device: "POT")
-            let later = given.renumbered(7, endsAt: .distantFuture)
-            #expect(try await later.isIn)
-            #expect(try await later.renewed().isIn)
-            let latest = given.renumbered(12, endsAt: .distantFuture)
-            #expect(try await latest.renewed().isIn)
-            try await later.renew().expect(401, "M_UNKNOWN_TOKEN")
+            let issued = try await alice.logInWithRefreshToken(device: "POT")
+            let later = issued.renumbered(7, endsAt: .distantFuture)
+            #expect(try await later.isLoggedIn)
+            #expect(try await later.refreshed().isLoggedIn)
+            let latest = issued.renumbered(12, endsAt: .distantFuture)
+            #expect(try await latest.refreshed().isLoggedIn)
+            try await later.sendRefresh().expect(401, "M_UNKNOWN_TOKEN")
         }
     }
 
-    @Test("Of tokens only a MAC is kept, and their number where it says what is void")
+    @Test("Only a token's MAC and refresh generation are stored, never its secret")
     func stored() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
-            let given = try await alice.renewing(device: "POT").renewed()
-            #expect(try await given.isIn)
-            let tokens = RenewableTokens(key: server.gateway.node.tokenKey)
-            let token = try #require(tokens.read(given.refresh, .refresh))
+            let issued = try await alice.logInWithRefreshToken(device: "POT").refreshed()
+            #expect(try await issued.isLoggedIn)
+            let tokens = RefreshTokens(key: server.gateway.node.tokenKey)
+            let token = try #require(tokens.read(issued.refresh, .refresh))
             let rows = server.node.view().reader(token.partition)
             let row = try rows.token(token.mac)
             #expect(row?.deviceID == "POT")
-            #expect(row?.renewal == token.renewal)
-            #expect(UInt32(truncatingIfNeeded: token.renewal) == 1)
+            #expect(row?.refreshGeneration == token.generation)
+            #expect(UInt32(truncatingIfNeeded: token.generation) == 1)
             for (key, value) in try server.rows() {
                 #expect(key.ranges(of: token.secret).isEmpty)
                 #expect(value.ranges(of: token.secret).isEmpty)
@@ -317,7 +318,7 @@ struct RefreshTests {
         }
     }
 
-    @Test("Renewals are counted by account, and nobody else can use them up")
+    @Test("Refreshes are rate-limited per account, and other clients cannot exhaust the limit")
     func limits() async throws {
         let slow = GatewaySettings.Rate(perSecond: 0.001, burst: 4)
         try await TestServer.run {
@@ -325,22 +326,23 @@ struct RefreshTests {
             $0.rates[.loginPerAccount] = slow
         } _: { server in
             let alice = try await server.user("alice")
-            let given = try await alice.renewing(device: "POT")
-            // Neighbours who guess passwords, also hers.
+            let issued = try await alice.logInWithRefreshToken(device: "POT")
+            // Other clients at the same address guess passwords, including Alice's.
             for _ in 0..<6 {
                 let guess = #"{"type":"m.login.password","user":"alice","password":"no"}"#
                 _ = try await server.ask("POST", "/_matrix/client/v3/login", guess)
             }
-            var answers: [Int] = []
-            for _ in 0..<5 { answers.append(try await given.renew().status) }
-            // No 429: some clients take that for a logout, and delete their keys.
-            #expect(answers == [200, 200, 200, 200, 503])
-            answers = []
+            var responses: [Int] = []
+            for _ in 0..<5 { responses.append(try await issued.sendRefresh().status) }
+            // The server avoids status 429, because some clients treat it as a logout and delete
+            // their keys.
+            #expect(responses == [200, 200, 200, 200, 503])
+            responses = []
             for _ in 0..<4 {
-                let wrong = Given(["refresh_token": .string(given.user.token)], of: alice)
-                answers.append(try await wrong.renew().status)
+                let wrong = TokenPair(["refresh_token": .string(issued.user.token)], of: alice)
+                responses.append(try await wrong.sendRefresh().status)
             }
-            #expect(answers == [401, 401, 401, 401])
+            #expect(responses == [401, 401, 401, 401])
         }
     }
 }

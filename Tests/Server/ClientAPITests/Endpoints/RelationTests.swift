@@ -2,7 +2,8 @@ import GatewayTestSupport
 import MatrixModel
 import Testing
 
-@Suite("Relations of events")
+/// Tests of edits, reactions and threads.
+@Suite("Event relations")
 struct RelationTests {
     private func relate(
         _ user: TestUser,
@@ -21,8 +22,10 @@ struct RelationTests {
         )
     }
 
-    @Test("Edits, reactions and threads are kept apart, counted once, and found again")
-    func story() async throws {
+    @Test(
+        "Edits, reactions and threads are aggregated separately, deduplicated and listed by /relations"
+    )
+    func aggregation() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             let bob = try await server.user("bob")
@@ -42,7 +45,8 @@ struct RelationTests {
                 type: "m.reaction"
             )
             .expect(200)
-            // The same request again is answered alike; the same reaction again is refused.
+            // A retry of the same transaction returns the same response, but a second identical
+            // reaction is rejected.
             let again = try await relate(bob, room, "m.annotation", root, "r", type: "m.reaction")
                 .expect(200)
             #expect(again == reaction)
@@ -52,10 +56,12 @@ struct RelationTests {
                 .expect(200)
             try await relate(bob, room, "m.thread", reply, "u").expect(400, "M_UNKNOWN")
 
-            let told = try await bob.get("/rooms/\(room)/event/\(root)")["unsigned"]?["m.relations"]
-            #expect(told?["m.replace"]?["event_id"] == edit["event_id"])
-            #expect(told?["m.thread"]?["latest_event"]?["event_id"]?.string == reply)
-            #expect(told?["m.thread"]?["current_user_participated"] == true)
+            let relations = try await bob.get("/rooms/\(room)/event/\(root)")["unsigned"]?[
+                "m.relations"
+            ]
+            #expect(relations?["m.replace"]?["event_id"] == edit["event_id"])
+            #expect(relations?["m.thread"]?["latest_event"]?["event_id"]?.string == reply)
+            #expect(relations?["m.thread"]?["current_user_participated"] == true)
 
             func first(_ path: String) async throws -> TestResponse {
                 let path = "/_matrix/client/v1/rooms/\(room)/" + path

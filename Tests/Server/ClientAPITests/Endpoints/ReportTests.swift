@@ -8,10 +8,11 @@ import MatrixModel
 import MultiRaft
 import Primitives
 import Projections
-import Reading
+import Queries
 import Testing
 
-@Suite("Reports")
+/// Tests of reports about events, rooms and users.
+@Suite("Content reports")
 struct ReportTests {
     private func reports(of room: String, on server: TestServer) throws -> [OpenReport] {
         try server.node.view().reader(server.node.map.partition(of: room)).reports(
@@ -31,7 +32,7 @@ struct ReportTests {
         return String(decoding: bytes, as: UTF8.self)
     }
 
-    @Test("A report waits, what was written sealed, until somebody closes it")
+    @Test("A report is stored with an encrypted reason until it is closed")
     func openAndClosed() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -67,8 +68,8 @@ struct ReportTests {
         }
     }
 
-    @Test("People are reported like rooms, whether one shares a room with them or not")
-    func people() async throws {
+    @Test("A user can be reported whether or not the reporter shares a room with them")
+    func userReports() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             let bob = try await server.user("bob")
@@ -100,7 +101,7 @@ struct ReportTests {
         }
     }
 
-    @Test("Only what one can know of is reported")
+    @Test("A report about an unknown or invisible event or room is rejected")
     func unknown() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -121,26 +122,28 @@ struct ReportTests {
         }
     }
 
-    @Test("Reports have a limit of their own, for all rooms together: a person reads them")
+    @Test(
+        "Reports have their own rate limit across all rooms, because a moderator must read each one"
+    )
     func rate() async throws {
         try await TestServer.run {
             $0.rates[.report] = GatewaySettings.Rate(perSecond: 0.001, burst: 2)
         } _: { server in
             let alice = try await server.user("alice")
-            var answers: [Int] = []
+            var statuses: [Int] = []
             for _ in 0..<3 {
                 let room = try await alice.createRoom()
-                answers.append(
+                statuses.append(
                     try await alice.ask("POST", "/rooms/\(room)/report", "{}").status
                 )
             }
-            #expect(answers == [200, 200, 429])
+            #expect(statuses == [200, 200, 429])
             try await alice.ask("POST", "/users/\(alice.id)/report", "{}")
                 .expect(429, "M_LIMIT_EXCEEDED")
         }
     }
 
-    @Test("One user fills no room's list of reports alone")
+    @Test("The number of open reports per user in a room is limited")
     func limits() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")

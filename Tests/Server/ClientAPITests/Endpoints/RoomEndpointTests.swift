@@ -3,10 +3,11 @@ import GatewayTestSupport
 import MatrixModel
 import Testing
 
-@Suite("Rooms")
+/// Tests of the endpoints for room creation, membership, state and aliases.
+@Suite("Room endpoints")
 struct RoomEndpointTests {
     @Test(
-        "createRoom takes every option at once",
+        "createRoom applies all its options in one request",
         arguments: RoomVersion.allCases.map(\.identifier)
     )
     func createRoomOptions(version: String) async throws {
@@ -63,7 +64,7 @@ struct RoomEndpointTests {
     }
 
     @Test(
-        "Power levels in the initial state take the place of the preset's",
+        "Power levels in initial_state replace those of the preset",
         arguments: ["11", "12"]
     )
     func initialPowerLevels(version: String) async throws {
@@ -92,7 +93,7 @@ struct RoomEndpointTests {
         }
     }
 
-    @Test("Rooms are encrypted where the server's settings say so, and clients are told")
+    @Test("New rooms are encrypted according to the server's policy, which /versions advertises")
     func encrypted() async throws {
         for (policy, forced) in [
             (NewRoomEncryption.off, []), (.dm, ["trusted_private"]),
@@ -120,7 +121,7 @@ struct RoomEndpointTests {
     }
 
     @Test(
-        "createRoom refuses what makes no sense",
+        "createRoom rejects invalid requests and creates no room",
         arguments: [
             (#"{"room_version":"99"}"#, 400, "M_UNSUPPORTED_ROOM_VERSION"),
             (#"{"room_version":"2"}"#, 400, "M_UNSUPPORTED_ROOM_VERSION"),
@@ -153,39 +154,48 @@ struct RoomEndpointTests {
         }
     }
 
-    @Test("Members come and go: invite, kick, ban, unban, knock, leave, forget")
+    @Test("Invite, kick, ban, unban, knock, leave and forget change the membership as specified")
     func memberships() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             let bob = try await server.user("bob")
             let room = try await alice.createRoom(#"{"preset":"private_chat"}"#)
-            func isBob(_ word: String) async throws {
+            func isBob(_ membership: String) async throws {
                 let content = try await alice.get("/rooms/\(room)/state/m.room.member/\(bob.id)")
-                #expect(content["membership"]?.string == word)
+                #expect(content["membership"]?.string == membership)
             }
-            let him = #"{"user_id":"\#(bob.id)","reason":"tea"}"#
+            let targetBody = #"{"user_id":"\#(bob.id)","reason":"tea"}"#
             try await bob.ask("POST", "/rooms/\(room)/join").expect(403, "M_FORBIDDEN")
             try await bob.ask("POST", "/join/!nowhere:test.example").expect(404, "M_NOT_FOUND")
-            try await alice.ask("POST", "/rooms/\(room)/kick", him).expect(403, "M_FORBIDDEN")
-            try await alice.post("/rooms/\(room)/invite", him)
+            try await alice.ask("POST", "/rooms/\(room)/kick", targetBody).expect(
+                403,
+                "M_FORBIDDEN"
+            )
+            try await alice.post("/rooms/\(room)/invite", targetBody)
             try await isBob("invite")
             try await bob.post("/rooms/\(room)/join", #"{"reason":"why not"}"#)
             try await isBob("join")
             try await bob.post("/rooms/\(room)/join")
-            try await alice.ask("POST", "/rooms/\(room)/invite", him).expect(403, "M_FORBIDDEN")
-            try await alice.post("/rooms/\(room)/kick", him)
+            try await alice.ask("POST", "/rooms/\(room)/invite", targetBody).expect(
+                403,
+                "M_FORBIDDEN"
+            )
+            try await alice.post("/rooms/\(room)/kick", targetBody)
             try await isBob("leave")
             try await bob.ask("PUT", "/rooms/\(room)/send/m.room.message/1", "{}")
                 .expect(403, "M_FORBIDDEN")
-            try await alice.post("/rooms/\(room)/ban", him)
+            try await alice.post("/rooms/\(room)/ban", targetBody)
             try await isBob("ban")
             try await bob.ask("POST", "/rooms/\(room)/join").expect(403)
-            try await alice.post("/rooms/\(room)/unban", him)
-            try await alice.ask("POST", "/rooms/\(room)/unban", him).expect(403, "M_FORBIDDEN")
+            try await alice.post("/rooms/\(room)/unban", targetBody)
+            try await alice.ask("POST", "/rooms/\(room)/unban", targetBody).expect(
+                403,
+                "M_FORBIDDEN"
+            )
             try await alice.put("/rooms/\(room)/state/m.room.join_rules", #"{"join_rule":"knock"}"#)
             try await bob.post("/knock/\(room)", #"{"reason":"please"}"#)
             try await isBob("knock")
-            try await alice.post("/rooms/\(room)/invite", him)
+            try await alice.post("/rooms/\(room)/invite", targetBody)
             try await bob.post("/rooms/\(room)/leave")
             try await bob.post("/rooms/\(room)/forget")
             try await alice.ask("POST", "/rooms/\(room)/forget").expect(400, "M_UNKNOWN")
@@ -197,7 +207,7 @@ struct RoomEndpointTests {
         }
     }
 
-    @Test("A restricted room opens to the members of another")
+    @Test("A member of an allowed room can join a restricted room")
     func restricted() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -218,7 +228,9 @@ struct RoomEndpointTests {
         }
     }
 
-    @Test("State is set and read, with and without a key, and aliases are checked")
+    @Test(
+        "State can be set and read with and without a state key, and canonical aliases are validated"
+    )
     func state() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -256,7 +268,7 @@ struct RoomEndpointTests {
         }
     }
 
-    @Test("A room does not go on calling itself by an alias that was deleted")
+    @Test("Deleting an alias removes it from the room's canonical alias event")
     func deletedAlias() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -278,7 +290,7 @@ struct RoomEndpointTests {
                 "alt_aliases":["#pot:test.example","#cup:test.example"]}
                 """##
             )
-            // It is his, but what the room calls itself is not.
+            // Bob owns the alias, but he may not change the room's canonical alias event.
             try await bob.ask("DELETE", path("cup")).expect(200)
             #expect(try await own()["alt_aliases"]?.elements?.count == 2)
             try await alice.ask("DELETE", path("tea")).expect(200)
@@ -303,7 +315,7 @@ struct RoomEndpointTests {
         }
     }
 
-    @Test("Members, joined members, context and the directory search answer")
+    @Test("The member, context, room search, presence and push rule endpoints return their data")
     func reads() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -331,26 +343,26 @@ struct RoomEndpointTests {
         }
     }
 
-    @Test("The list of public rooms is for who is logged in, and for all where the settings say so")
+    @Test("The public room directory requires a login unless the settings make it public")
     func openDirectory() async throws {
         for isOpen in [false, true] {
             try await TestServer.run({ $0.isDirectoryOpen = isOpen }) { server in
                 let alice = try await server.user("alice")
                 let room = try await alice.createRoom(#"{"visibility":"public"}"#)
                 let path = "/_matrix/client/v3/publicRooms"
-                let answer = try await server.ask("GET", path)
+                let response = try await server.ask("GET", path)
                 if isOpen {
-                    let listed = answer.expect(200)["chunk"]?.elements
+                    let listed = response.expect(200)["chunk"]?.elements
                     #expect(listed?.first?["room_id"]?.string == room)
                 } else {
-                    answer.expect(401, "M_MISSING_TOKEN")
+                    response.expect(401, "M_MISSING_TOKEN")
                 }
                 try await server.ask("POST", path, "{}").expect(401, "M_MISSING_TOKEN")
             }
         }
     }
 
-    @Test("A room that could not be made leaves its alias free")
+    @Test("A failed room creation leaves its alias available")
     func aliasAfterFailure() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -365,7 +377,7 @@ struct RoomEndpointTests {
         }
     }
 
-    @Test("A room lists its own aliases, and takes a hundred")
+    @Test("A room lists only its own aliases and can have at most 100")
     func aliasLists() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -388,7 +400,7 @@ struct RoomEndpointTests {
         }
     }
 
-    @Test("Any member lets others into a restricted room where the default level does")
+    @Test("Any member can authorise a restricted join if the default power level allows inviting")
     func restrictedByAnyone() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -422,7 +434,9 @@ struct RoomEndpointTests {
         }
     }
 
-    @Test("Who went or was banned reads no aliases but those of a room that is open to all")
+    @Test(
+        "A non-member or banned user can list a room's aliases only if the room is world-readable"
+    )
     func formerMembers() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")

@@ -6,20 +6,21 @@ import MatrixModel
 import Testing
 import WebUI
 
+/// Tests of the route table, of unknown paths and of where access tokens are accepted.
 @Suite("Routing")
 struct RoutingTests {
-    @Test("No two endpoints claim the same path, and all have r0 and v3 or v1")
+    @Test("No two endpoints register the same path")
     func table() async throws {
         try await TestServer.run { server in
             var router = Router<HTTPRoute>()
-            // Adding a path twice stops the program.
+            // Registering a path twice terminates the process.
             server.services.addRoutes(to: &router)
             WebRoutes.add(to: &router, accounts: server.accounts)
             #expect(router.count > 130)
         }
     }
 
-    @Test("Unknown paths are 404, known paths with another method 405, tokens are asked for")
+    @Test("An unknown path returns 404, a wrong method 405, and a missing or invalid token 401")
     func unknown() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -47,7 +48,7 @@ struct RoutingTests {
         }
     }
 
-    /// As clients know them, each with an endpoint that they call where it is true.
+    /// The unstable feature flags, each with an endpoint that clients call if the flag is true.
     private static let features = [
         "org.matrix.msc3440.stable": "/_matrix/client/v1/rooms/{roomId}/threads",
         "org.matrix.msc3981": "/_matrix/client/v1/rooms/{roomId}/relations/{eventId}",
@@ -60,24 +61,27 @@ struct RoutingTests {
             "/_matrix/client/unstable/org.matrix.msc3814.v1/dehydrated_device",
     ]
 
-    @Test("Clients are told of a feature exactly where its endpoint is served")
+    @Test("/versions advertises a feature if and only if its endpoint is implemented")
     func features() async throws {
         try await TestServer.run { server in
-            let told = try await server.ask("GET", "/_matrix/client/versions").expect(200)
+            let versions = try await server.ask("GET", "/_matrix/client/versions").expect(200)
             let routes = TestServer.routes
             for (name, template) in Self.features {
                 let isServed = routes.contains {
-                    // A profile's fields can be read without being set.
+                    // Profile fields can be readable without being writable, so this feature
+                    // requires the PUT route.
                     $0.template == template
                         && (name != "uk.tcpip.msc4133.stable" || $0.method == .put)
                 }
-                #expect(told["unstable_features"]?[name] == .bool(isServed), "\(name)")
+                #expect(versions["unstable_features"]?[name] == .bool(isServed), "\(name)")
             }
-            #expect(told["unstable_features"]?["org.matrix.msc3440.stable"] == true)
+            #expect(versions["unstable_features"]?["org.matrix.msc3440.stable"] == true)
         }
     }
 
-    @Test("Where it is allowed, a token may stand in the URL, and anybody may see a profile")
+    @Test(
+        "The settings can allow access tokens in the query string and unauthenticated profile reads"
+    )
     func allowed() async throws {
         try await TestServer.run {
             $0.isTokenInQueryAccepted = true

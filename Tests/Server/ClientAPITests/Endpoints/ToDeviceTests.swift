@@ -6,7 +6,8 @@ import MatrixModel
 import MultiRaft
 import Testing
 
-@Suite("Messages to devices")
+/// Tests of the delivery, acknowledgement and limits of to-device messages.
+@Suite("To-device messages")
 struct ToDeviceTests {
     private func send(
         _ text: String,
@@ -24,11 +25,11 @@ struct ToDeviceTests {
         _ user: TestUser,
         _ since: String? = nil
     ) async throws -> (texts: [String], next: String) {
-        let answer = try await user.get("/sync" + (since.map { "?since=\($0)" } ?? ""))
-        let events = answer["to_device"]?["events"]?.elements ?? []
+        let response = try await user.get("/sync" + (since.map { "?since=\($0)" } ?? ""))
+        let events = response["to_device"]?["events"]?.elements ?? []
         return (
             events.compactMap { $0["content"]?["text"]?.string },
-            try #require(answer["next_batch"]?.string)
+            try #require(response["next_batch"]?.string)
         )
     }
 
@@ -36,16 +37,16 @@ struct ToDeviceTests {
         let node = user.server.node
         let rows = node.view().reader(node.map.partition(of: user.id))
         let device = DeviceID(trusted: try await user.device)
-        return try rows.deviceTally(UserID(trusted: user.id), device).waiting
+        return try rows.deviceCounts(UserID(trusted: user.id), device).waiting
     }
 
-    @Test("A message stays until its device comes back with the token behind it")
-    func kept() async throws {
+    @Test("A to-device message is stored until the device syncs with a later token")
+    func storedUntilAcknowledged() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
             let start = try await sync(bob).next
             try await send("a", by: alice, to: bob)
-            // The same transaction is the same message.
+            // A repeated transaction ID does not create a second message.
             try await send("a", by: alice, to: bob)
             try await send("b", by: alice, to: bob, device: try await bob.device)
             try await send("c", by: alice, to: bob, device: "NOBODY")
@@ -55,35 +56,36 @@ struct ToDeviceTests {
             #expect(try await waiting(for: bob) == 2)
             let second = try await sync(bob, first.next)
             #expect(second.texts == [])
-            // Asked for by a command that nobody waits for; the next one stands behind it.
+            // The sync deletes the messages with an asynchronous command. The next send is ordered
+            // after that command.
             try await send("d", by: alice, to: bob)
             #expect(try await sync(bob, second.next).texts == ["d"])
             #expect(try await waiting(for: bob) == 1)
         }
     }
 
-    @Test("More than an answer holds come one answer after the other, in order")
+    @Test("Messages that exceed one response are delivered in order over several responses")
     func many() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
             var since = try await sync(bob).next
             let texts = (0..<205).map { "\($0)" }
             for text in texts { try await send(text, by: alice, to: bob) }
-            var heard: [[String]] = []
+            var received: [[String]] = []
             for _ in 0..<4 {
-                // Long enough to be noticed where it is not answered at once.
-                let answer = try await bob.get("/sync?since=\(since)&timeout=1")
-                let events = answer["to_device"]?["events"]?.elements ?? []
-                heard.append(events.compactMap { $0["content"]?["text"]?.string })
-                since = try #require(answer["next_batch"]?.string)
+                // The timeout would be noticeable if the response were not immediate.
+                let response = try await bob.get("/sync?since=\(since)&timeout=1")
+                let events = response["to_device"]?["events"]?.elements ?? []
+                received.append(events.compactMap { $0["content"]?["text"]?.string })
+                since = try #require(response["next_batch"]?.string)
             }
-            #expect(heard.map(\.count) == [100, 100, 5, 0])
-            #expect(heard.flatMap { $0 } == texts)
+            #expect(received.map(\.count) == [100, 100, 5, 0])
+            #expect(received.flatMap { $0 } == texts)
         }
     }
 
     @Test(
-        "A message has 65,536 bytes at most, and its sender is told; an answer holds about a megabyte"
+        "A message over 65,536 bytes is rejected, and one response contains about 1 MiB of messages"
     )
     func large() async throws {
         try await TestServer.run { server in
@@ -109,8 +111,10 @@ struct ToDeviceTests {
         }
     }
 
-    @Test("A device that waits hears a message at once, and one that is new hears what came since")
-    func atOnce() async throws {
+    @Test(
+        "A long poll returns a message immediately, and a new device receives only later messages"
+    )
+    func longPoll() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
             let since = try await sync(bob).next

@@ -2,9 +2,10 @@ import GatewayTestSupport
 import MatrixModel
 import Testing
 
+/// Tests of account data, tags, filters, push rules, receipts and read markers.
 @Suite("User data")
 struct UserDataTests {
-    @Test("Account data is kept per user and per room")
+    @Test("Account data is stored per user and per room")
     func accountData() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -27,7 +28,7 @@ struct UserDataTests {
         }
     }
 
-    @Test("Account data comes back in the next sync exactly as written: clients wait for that")
+    @Test("The next sync returns account data byte for byte, because clients wait for that echo")
     func accountDataEcho() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -40,7 +41,7 @@ struct UserDataTests {
         }
     }
 
-    @Test("Tags are added, listed and removed one by one")
+    @Test("Tags can be added, listed and removed individually")
     func tags() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -60,7 +61,7 @@ struct UserDataTests {
         }
     }
 
-    @Test("Of edits that devices make at the same time none is lost")
+    @Test("Concurrent edits of tags and profile fields are all preserved")
     func editsTogether() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -91,7 +92,7 @@ struct UserDataTests {
         }
     }
 
-    @Test("A filter is stored once and read back")
+    @Test("An identical filter is stored once and can be read back")
     func filters() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -107,7 +108,7 @@ struct UserDataTests {
     }
 
     @Test(
-        "A filter names users and rooms by their IDs",
+        "A filter with a malformed user ID or room ID is rejected",
         arguments: [
             #"{"room":{"rooms":["room"]}}"#, #"{"room":{"not_rooms":["!"]}}"#,
             #"{"room":{"timeline":{"not_senders":["bob"]}}}"#,
@@ -128,7 +129,7 @@ struct UserDataTests {
         }
     }
 
-    @Test("Push rules are edited and come with the first sync")
+    @Test("Push rules can be edited and are included in the initial sync")
     func pushRules() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -155,7 +156,7 @@ struct UserDataTests {
         }
     }
 
-    @Test("Receipts, markers and typing reach the other side")
+    @Test("Public receipts and typing reach other members, and private receipts and markers do not")
     func receipts() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -188,7 +189,7 @@ struct UserDataTests {
         }
     }
 
-    @Test("The fully read marker stands at an event of its room, and goes forward only")
+    @Test("The fully read marker must refer to an event of its room and only moves forward")
     func fullyRead() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -203,21 +204,21 @@ struct UserDataTests {
                     #"{"m.fully_read":"\#(event)"}"#
                 )
             }
-            func marked() async throws -> String? {
+            func fullyReadEvent() async throws -> String? {
                 try await alice.get("/user/\(alice.id)/rooms/\(room)/account_data/m.fully_read")[
                     "event_id"
                 ]?.string
             }
             for event in [first, second, first] { try await set(event).expect(200) }
-            #expect(try await marked() == second)
+            #expect(try await fullyReadEvent() == second)
             for event in [elsewhere, "$unknown"] {
                 try await set(event).expect(404, "M_NOT_FOUND")
             }
-            #expect(try await marked() == second)
+            #expect(try await fullyReadEvent() == second)
         }
     }
 
-    @Test("A thread's receipt is for an event of the room that is its root")
+    @Test("A threaded receipt must name the root of the thread that contains the event")
     func threadReceipts() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -249,7 +250,7 @@ struct UserDataTests {
         }
     }
 
-    @Test("A device that only syncs or sends is seen too")
+    @Test("Syncing or sending updates a device's last-seen time")
     func lastSeen() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")

@@ -3,67 +3,71 @@ import GatewayTestSupport
 import MatrixModel
 import Testing
 
-/// Setting × membership then × membership now × endpoint, through HTTP.
-@Suite("Who may read what")
+/// Tests, over HTTP, every combination of history visibility, membership at the event, current
+/// membership and endpoint.
+@Suite("History visibility over HTTP")
 struct HistoryVisibilityTests {
     typealias Row = VisibilityTable.Row
 
-    /// The people of all rows, and a room for each.
-    private struct House: Sendable {
+    /// The users that all rows share. Each row has its own room.
+    private struct Participants: Sendable {
         let alice: TestUser
         let bob: TestUser
         let carol: TestUser
     }
 
-    /// A room as one row describes it, at its end.
+    /// A room after all the steps of one row.
     private struct Room: Sendable {
         let id: String
         let event: String
         let last: String
     }
 
-    private func house(_ server: TestServer) async throws -> House {
-        try await House(
+    private func participants(_ server: TestServer) async throws -> Participants {
+        try await Participants(
             alice: server.user("alice"),
             bob: server.user("bob"),
             carol: server.user("carol")
         )
     }
 
-    private func take(_ steps: [VisibilityTable.Step], _ room: String, _ house: House) async throws
-    {
-        let him = #"{"user_id":"\#(house.bob.id)"}"#
+    private func take(
+        _ steps: [VisibilityTable.Step],
+        _ room: String,
+        _ participants: Participants
+    ) async throws {
+        let targetBody = #"{"user_id":"\#(participants.bob.id)"}"#
         for step in steps {
             switch step {
-            case .invite: try await house.alice.post("/rooms/\(room)/invite", him)
-            case .join: try await house.bob.post("/rooms/\(room)/join")
-            case .leave: try await house.bob.post("/rooms/\(room)/leave")
-            case .kick: try await house.alice.post("/rooms/\(room)/kick", him)
-            case .ban: try await house.alice.post("/rooms/\(room)/ban", him)
-            case .unban: try await house.alice.post("/rooms/\(room)/unban", him)
+            case .invite: try await participants.alice.post("/rooms/\(room)/invite", targetBody)
+            case .join: try await participants.bob.post("/rooms/\(room)/join")
+            case .leave: try await participants.bob.post("/rooms/\(room)/leave")
+            case .kick: try await participants.alice.post("/rooms/\(room)/kick", targetBody)
+            case .ban: try await participants.alice.post("/rooms/\(room)/ban", targetBody)
+            case .unban: try await participants.alice.post("/rooms/\(room)/unban", targetBody)
             }
         }
     }
 
-    private func play(_ row: Row, _ house: House) async throws -> Room {
-        let id = try await house.alice.createRoom(
+    private func play(_ row: Row, _ participants: Participants) async throws -> Room {
+        let id = try await participants.alice.createRoom(
             #"""
             {"preset":"public_chat","topic":"0","initial_state":[{"type":"m.room.history_visibility",
             "state_key":"","content":{"history_visibility":"\#(row.setting)"}}]}
             """#
         )
-        try await take(row.before, id, house)
-        let event = try await house.alice.say("then", in: id, transaction: "then")
-        try await house.alice.put("/rooms/\(id)/state/m.room.topic", #"{"topic":"1"}"#)
-        try await take(row.after, id, house)
-        try await house.alice.put("/rooms/\(id)/state/m.room.topic", #"{"topic":"2"}"#)
-        try await house.carol.post("/rooms/\(id)/join")
-        let last = try await house.alice.say("last", in: id, transaction: "last")
+        try await take(row.before, id, participants)
+        let event = try await participants.alice.say("then", in: id, transaction: "then")
+        try await participants.alice.put("/rooms/\(id)/state/m.room.topic", #"{"topic":"1"}"#)
+        try await take(row.after, id, participants)
+        try await participants.alice.put("/rooms/\(id)/state/m.room.topic", #"{"topic":"2"}"#)
+        try await participants.carol.post("/rooms/\(id)/join")
+        let last = try await participants.alice.say("last", in: id, transaction: "last")
         return Room(id: id, event: event, last: last)
     }
 
     @Test(
-        "Every endpoint shows what the table says and no more",
+        "Every endpoint returns exactly what the visibility table allows",
         arguments: VisibilityTable.settings
     )
     func table(setting: String) async throws {
@@ -72,18 +76,18 @@ struct HistoryVisibilityTests {
         try await TestServer.run { settings in
             settings.deadlineMilliseconds = 10_000
         } _: { server in
-            let house = try await house(server)
+            let participants = try await participants(server)
             for row in rows {
-                let room = try await play(row, house)
-                try await checkEvents(row, room, house.bob)
-                try await checkPages(row, room, house.bob)
-                try await checkState(row, room, house)
-                try await checkSync(row, room, house.bob)
+                let room = try await play(row, participants)
+                try await checkEvents(row, room, participants.bob)
+                try await checkPages(row, room, participants.bob)
+                try await checkState(row, room, participants)
+                try await checkSync(row, room, participants.bob)
             }
         }
     }
 
-    // MARK: Endpoints
+    // MARK: =
 
     private func checkEvents(_ row: Row, _ room: Room, _ bob: TestUser) async throws {
         for (id, isShown) in [(room.event, row.showsEvent), (room.last, row.showsLast)] {
@@ -114,7 +118,7 @@ struct HistoryVisibilityTests {
             let ids = events.compactMap { $0["event_id"]?.string }
             #expect(ids.contains(room.event) == row.showsEvent, "\(row): messages")
             #expect(ids.contains(room.last) == row.showsLast, "\(row): messages")
-            // Whoever is out sees how they went, and nothing after it.
+            // A former member sees the event that removed them, and nothing after it.
             guard direction == "b", !row.isIn, !row.showsLast, row.setting != "world_readable",
                 row.steps.suffix(2).first?.then == .joined
             else { continue }
@@ -122,15 +126,15 @@ struct HistoryVisibilityTests {
         }
     }
 
-    private func checkState(_ row: Row, _ room: Room, _ house: House) async throws {
-        let bob = house.bob
+    private func checkState(_ row: Row, _ room: Room, _ participants: Participants) async throws {
+        let bob = participants.bob
         let whole = try await bob.ask("GET", "/rooms/\(room.id)/state")
         #expect(whole.status == (row.mayAsk ? 200 : 403), "\(row): state, \(whole.text)")
         let topic = try await bob.ask("GET", "/rooms/\(room.id)/state/m.room.topic")
         #expect(topic.status == (row.mayAsk ? 200 : 403), "\(row): topic, \(topic.text)")
         let keyed = try await bob.ask(
             "GET",
-            "/rooms/\(room.id)/state/m.room.member/\(house.carol.id)"
+            "/rooms/\(room.id)/state/m.room.member/\(participants.carol.id)"
         )
         let members = try await bob.ask("GET", "/rooms/\(room.id)/members")
         #expect(members.status == (row.mayAsk ? 200 : 403), "\(row): members, \(members.text)")
@@ -139,7 +143,7 @@ struct HistoryVisibilityTests {
             #expect(seen?["content"]?["topic"]?.string == "\(row.topic)", "\(row): state")
             #expect(topic.json["topic"]?.string == "\(row.topic)", "\(row): topic")
             let names = members.json["chunk"]?.elements?.compactMap { $0["state_key"]?.string }
-            #expect(names?.contains(house.carol.id) == (row.topic == 2), "\(row): members")
+            #expect(names?.contains(participants.carol.id) == (row.topic == 2), "\(row): members")
             #expect(keyed.status == (row.topic == 2 ? 200 : 404), "\(row): a member")
         } else {
             #expect(keyed.status == 403, "\(row): a member")
@@ -169,62 +173,67 @@ struct HistoryVisibilityTests {
         #expect(ids.contains(room.last) == row.isIn, "\(row): sync")
     }
 
-    // MARK: What the table leaves out
+    // MARK: Cases that the table does not cover
 
-    @Test("An event is judged by the setting it was sent under")
-    func judgedAtTheEvent() async throws {
+    @Test("An event's visibility depends on the setting at the time it was sent")
+    func settingAtEventApplies() async throws {
         try await TestServer.run { server in
-            let house = try await house(server)
-            let room = try await house.alice.createRoom(#"{"preset":"public_chat"}"#)
+            let participants = try await participants(server)
+            let room = try await participants.alice.createRoom(#"{"preset":"public_chat"}"#)
             var shown: [String] = []
             var topics: [String] = []
             for setting in ["joined", "shared", "invited", "world_readable", "joined"] {
-                try await house.alice.put(
+                try await participants.alice.put(
                     "/rooms/\(room)/state/m.room.history_visibility",
                     #"{"history_visibility":"\#(setting)"}"#
                 )
-                let event = try await house.alice.say(
+                let event = try await participants.alice.say(
                     setting,
                     in: room,
                     transaction: "t\(shown.count) \(setting)".replacing(" ", with: "-")
                 )
                 if VisibilityTable.shows(setting, .never, joinsLater: true) { shown.append(event) }
-                let topic = try await house.alice.put(
+                let topic = try await participants.alice.put(
                     "/rooms/\(room)/state/m.room.topic",
                     #"{"topic":"\#(setting)"}"#
                 )
                 topics.append(topic["event_id"]?.string ?? "")
             }
-            try await house.bob.post("/rooms/\(room)/join")
-            let page = try await house.bob.get("/rooms/\(room)/messages?dir=f&limit=100")
+            try await participants.bob.post("/rooms/\(room)/join")
+            let page = try await participants.bob.get("/rooms/\(room)/messages?dir=f&limit=100")
             let seen = page["chunk"]?.elements?.filter { $0["type"]?.string == "m.room.message" }
             #expect(seen?.compactMap { $0["event_id"]?.string } == shown)
-            // A world-readable moment is readable for who never came in, even afterwards.
+            // An event sent while the room was world-readable stays readable for users who never
+            // joined.
             let open = try #require(shown.last)
             #expect(
-                try await house.carol.ask("GET", "/rooms/\(room)/event/\(open)").status == 200
+                try await participants.carol.ask("GET", "/rooms/\(room)/event/\(open)").status
+                    == 200
             )
-            try await house.carol.ask("GET", "/rooms/\(room)/messages").expect(403, "M_FORBIDDEN")
-            // What it replaced was said to the invited only.
-            let topic = try await house.carol.get("/rooms/\(room)/event/\(topics[3])")
+            try await participants.carol.ask("GET", "/rooms/\(room)/messages").expect(
+                403,
+                "M_FORBIDDEN"
+            )
+            // The previous content was visible only to invited users.
+            let topic = try await participants.carol.get("/rooms/\(room)/event/\(topics[3])")
             #expect(topic["content"]?["topic"] == "world_readable")
             #expect(topic["unsigned"]?["prev_content"] == nil)
             #expect(topic["unsigned"]?["replaces_state"] == nil)
         }
     }
 
-    @Test("Nobody reads without an account, and guests get none")
+    @Test("Reading a world-readable room requires an account, and guest registration is refused")
     func guests() async throws {
         try await TestServer.run { server in
-            let house = try await house(server)
-            let room = try await house.alice.createRoom(
+            let participants = try await participants(server)
+            let room = try await participants.alice.createRoom(
                 #"""
                 {"preset":"public_chat","initial_state":[{"type":"m.room.history_visibility",
                 "state_key":"","content":{"history_visibility":"world_readable"}},
                 {"type":"m.room.guest_access","state_key":"","content":{"guest_access":"can_join"}}]}
                 """#
             )
-            let event = try await house.alice.say("open", in: room)
+            let event = try await participants.alice.say("open", in: room)
             let paths = [
                 "event/\(event)", "context/\(event)", "messages", "state", "state/m.room.topic",
                 "members", "joined_members",

@@ -2,10 +2,11 @@ import GatewayTestSupport
 import MatrixModel
 import Testing
 
-@Suite("Rooms of every version")
+/// Tests of the behaviour that differs between room versions.
+@Suite("Room versions")
 struct RoomVersionTests {
     @Test(
-        "A room is made, joined, written to, redacted and read",
+        "A room of each version can be created, joined, written to, redacted and read",
         arguments: RoomVersion.allCases
     )
     func conversation(version: RoomVersion) async throws {
@@ -20,29 +21,35 @@ struct RoomVersionTests {
             #expect(create["room_version"]?.string == version.identifier)
             #expect(create["creator"]?.string == (version.createNamesCreator ? alice.id : nil))
 
-            // In version 3, every second event has an ID that must be escaped in a path.
-            var said = ""
+            // In version 3, about half of all event IDs must be escaped in a path.
+            var sent = ""
             for count in 1...64 {
-                said = try await alice.say("tea", in: room, transaction: "t\(count)")
-                if version.eventIDsAreURLSafe || said.contains("/") { break }
+                sent = try await alice.say("tea", in: room, transaction: "t\(count)")
+                if version.eventIDsAreURLSafe || sent.contains("/") { break }
             }
-            #expect(said.contains("/") == !version.eventIDsAreURLSafe)
-            let path = said.split(separator: "/", omittingEmptySubsequences: false)
+            #expect(sent.contains("/") == !version.eventIDsAreURLSafe)
+            let path = sent.split(separator: "/", omittingEmptySubsequences: false)
                 .joined(separator: "%2F")
             #expect(try await bob.get("/rooms/\(room)/event/\(path)")["content"]?["body"] == "tea")
-            let answer = try await alice.put("/rooms/\(room)/redact/\(path)/r1", #"{"reason":"x"}"#)
+            let response = try await alice.put(
+                "/rooms/\(room)/redact/\(path)/r1",
+                #"{"reason":"x"}"#
+            )
             #expect(try await bob.get("/rooms/\(room)/event/\(path)")["content"] == [:])
 
-            // Clients of any age find the target where they look.
+            // The target is in both locations, so that old and new clients find it.
             let page = try await bob.get("/rooms/\(room)/messages?dir=b&limit=1")
             let redaction = try #require(page["chunk"]?.elements?.first)
-            #expect(redaction["event_id"] == answer["event_id"])
-            #expect(redaction["redacts"]?.string == said)
-            #expect(redaction["content"]?["redacts"]?.string == said)
+            #expect(redaction["event_id"] == response["event_id"])
+            #expect(redaction["redacts"]?.string == sent)
+            #expect(redaction["content"]?["redacts"]?.string == sent)
         }
     }
 
-    @Test("Knocking came with version 7", arguments: [(RoomVersion.v6, 403), (.v7, 200)])
+    @Test(
+        "Knocking is allowed from room version 7",
+        arguments: [(RoomVersion.v6, 403), (.v7, 200)]
+    )
     func knocking(version: RoomVersion, status: Int) async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -53,7 +60,10 @@ struct RoomVersionTests {
         }
     }
 
-    @Test("Any number may stand in an event until version 6", arguments: [RoomVersion.v5, .v6])
+    @Test(
+        "Events may contain non-canonical numbers only before room version 6",
+        arguments: [RoomVersion.v5, .v6]
+    )
     func numbers(version: RoomVersion) async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -66,31 +76,31 @@ struct RoomVersionTests {
                 )
             }
             let room = try #require(try await create("").expect(200)["room_id"]?.string)
-            let answers = [
+            let responses = [
                 try await alice.ask("PUT", "/rooms/\(room)/send/x.pin/1", pin),
                 try await alice.ask("PUT", "/rooms/\(room)/state/x.pin", pin),
                 try await create(#","initial_state":[{"type":"x.pin","content":\#(pin)}]"#),
             ]
-            for answer in answers {
+            for response in responses {
                 guard version.enforcesCanonicalJSON else {
-                    answer.expect(200)
+                    response.expect(200)
                     continue
                 }
-                answer.expect(400, "M_BAD_JSON")
+                response.expect(400, "M_BAD_JSON")
             }
             guard !version.enforcesCanonicalJSON else { return }
             let page = try await alice.get("/rooms/\(room)/messages?dir=b&limit=2")
             for event in page["chunk"]?.elements ?? [] {
                 #expect(event["content"]?["place"] == [.double(52.5), .double(1e300)])
             }
-            // What is no JSON stays none.
+            // A body that is not a JSON object is still rejected.
             try await alice.ask("PUT", "/rooms/\(room)/send/x.pin/2", "[1.5]")
                 .expect(400, "M_BAD_JSON")
         }
     }
 
     @Test(
-        "What the rules of old versions would let in is refused to clients",
+        "Clients cannot send events that only the lax rules of old room versions would allow",
         arguments: [RoomVersion.v3, .v9, .v11]
     )
     func precautions(version: RoomVersion) async throws {
@@ -112,7 +122,7 @@ struct RoomVersionTests {
     }
 
     @Test(
-        "What kind of room it is outlives redactions, and whoever made it",
+        "The room version survives a redaction of the create event and the erasure of the creator",
         arguments: [RoomVersion.v10, .v11]
     )
     func createEventStays(version: RoomVersion) async throws {
@@ -126,7 +136,7 @@ struct RoomVersionTests {
             let state = try await alice.get("/rooms/\(room)/state").elements ?? []
             let create = try #require(state.first { $0["type"] == "m.room.create" })
             let id = try #require(create["event_id"]?.string)
-            // Up to version 10 a redaction would leave the creator only.
+            // Up to version 10, a redaction would preserve only the `creator` field.
             try await alice.ask("PUT", "/rooms/\(room)/redact/\(id)/r1", "{}")
                 .expect(version.redactionSparesCreate ? 200 : 403)
             try await alice.post(
@@ -142,13 +152,13 @@ struct RoomVersionTests {
         }
     }
 
-    @Test("Clients are told of all versions, and which one is the default")
+    @Test("/capabilities lists all room versions and the default version")
     func capabilities() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
-            let told = try await alice.get("/capabilities")["capabilities"]?["m.room_versions"]
-            #expect(told?["default"] == "11")
-            #expect(told?["available"]?.members?.map(\.key) == (3...12).map(String.init))
+            let versions = try await alice.get("/capabilities")["capabilities"]?["m.room_versions"]
+            #expect(versions?["default"] == "11")
+            #expect(versions?["available"]?.members?.map(\.key) == (3...12).map(String.init))
         }
     }
 }

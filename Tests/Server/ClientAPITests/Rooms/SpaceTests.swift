@@ -2,7 +2,8 @@ import GatewayTestSupport
 import MatrixModel
 import Testing
 
-@Suite("Spaces, and rooms seen from outside")
+/// Tests of the space hierarchy, room summary and timestamp-to-event endpoints.
+@Suite("Spaces and room summaries")
 struct SpaceTests {
     private func makeSpace(_ user: TestUser, _ name: String) async throws -> String {
         try await user.createRoom(
@@ -19,11 +20,13 @@ struct SpaceTests {
         try await user.put("/rooms/\(space)/state/m.space.child/\(child)", content)
     }
 
-    private func names(_ answer: JSONValue) -> [String?] {
-        (answer["rooms"]?.elements ?? []).map { $0["name"]?.string }
+    private func names(_ response: JSONValue) -> [String?] {
+        (response["rooms"]?.elements ?? []).map { $0["name"]?.string }
     }
 
-    @Test("A space tells of the rooms in it, each once and before its own, as its order says")
+    @Test(
+        "The hierarchy lists each visible room once, depth first, in the order that the space defines"
+    )
     func order() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -44,7 +47,7 @@ struct SpaceTests {
             try await add(closed, to: top, by: alice, #"{"via":["test.example"],"order":"a"}"#)
             try await add(gone, to: top, by: alice, "{}")
             try await add(open, to: inner, by: alice)
-            // A circle ends where it began.
+            // The traversal must terminate on a cycle.
             try await add(top, to: inner, by: alice)
             let path = "/_matrix/client/v1/rooms/\(top)/hierarchy"
             func walk(_ user: TestUser, _ query: String = "") async throws -> JSONValue {
@@ -86,7 +89,7 @@ struct SpaceTests {
         }
     }
 
-    @Test("Who may come in learns what a room is about; who may not, that there is none")
+    @Test("A room summary is returned to users who may join, and other users receive 404")
     func summary() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
@@ -119,8 +122,8 @@ struct SpaceTests {
         }
     }
 
-    @Test("The event nearest to a moment is found, of those that one may see")
-    func moments() async throws {
+    @Test("/timestamp_to_event returns the nearest event that the user may see")
+    func timestampToEvent() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             let bob = try await server.user("bob")
@@ -130,11 +133,11 @@ struct SpaceTests {
                 "content":{"history_visibility":"joined"}}]}
                 """#
             )
-            var said: [(id: String, time: Int64)] = []
+            var sent: [(id: String, time: Int64)] = []
             for number in 0..<20 {
                 let id = try await alice.say("\(number)", in: room)
                 let event = try await alice.get("/rooms/\(room)/event/\(id)")
-                said.append((id, try #require(event["origin_server_ts"]?.integer)))
+                sent.append((id, try #require(event["origin_server_ts"]?.integer)))
             }
             func ask(_ user: TestUser, _ query: String) async throws -> TestResponse {
                 try await server.ask(
@@ -143,9 +146,9 @@ struct SpaceTests {
                     token: user.token
                 )
             }
-            for (_, time) in said {
-                // Several may have been sent in one millisecond.
-                let same = said.filter { $0.time == time }.map(\.id)
+            for (_, time) in sent {
+                // Several events may have the same millisecond timestamp.
+                let same = sent.filter { $0.time == time }.map(\.id)
                 #expect(
                     try await ask(alice, "ts=\(time)&dir=f").json["event_id"]?.string == same.first
                 )
@@ -153,7 +156,7 @@ struct SpaceTests {
                     try await ask(alice, "ts=\(time)&dir=b").json["event_id"]?.string == same.last
                 )
             }
-            let last = try #require(said.last)
+            let last = try #require(sent.last)
             #expect(
                 try await ask(alice, "ts=\(last.time + 9)&dir=b").json["event_id"]?.string
                     == last.id
@@ -163,10 +166,10 @@ struct SpaceTests {
             try await ask(bob, "ts=1&dir=f").expect(403, "M_FORBIDDEN")
             try await bob.post("/join/\(room)")
             let own = try await ask(bob, "ts=1&dir=f").expect(200)["event_id"]?.string
-            #expect(own != nil && !said.map(\.id).contains(own), "he was not there for the others")
+            #expect(own != nil && !sent.map(\.id).contains(own), "he was not there for the others")
             for wrong in ["dir=f", "ts=x", "ts=-1", "ts=1&dir=x"] {
-                let answer = try await ask(alice, wrong)
-                #expect(answer.status == 400)
+                let response = try await ask(alice, wrong)
+                #expect(response.status == 400)
             }
         }
     }

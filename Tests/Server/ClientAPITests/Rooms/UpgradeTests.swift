@@ -2,7 +2,8 @@ import GatewayTestSupport
 import MatrixModel
 import Testing
 
-@Suite("Upgrading a room")
+/// Tests of `POST /rooms/{roomId}/upgrade`.
+@Suite("Room upgrades")
 struct UpgradeTests {
     private func upgrade(
         _ room: String,
@@ -10,15 +11,15 @@ struct UpgradeTests {
         to version: String,
         on server: TestServer
     ) async throws -> String {
-        let answer = try await user.post(
+        let response = try await user.post(
             "/rooms/\(room)/upgrade",
             #"{"new_version":"\#(version)"}"#
         )
-        return try #require(answer["replacement_room"]?.string)
+        return try #require(response["replacement_room"]?.string)
     }
 
     @Test(
-        "All that people know a room by moves on, and the old one points there",
+        "An upgrade transfers state, aliases, bans and the directory entry, and tombstones the old room",
         arguments: ["11", "12"]
     )
     func moves(version: String) async throws {
@@ -75,7 +76,7 @@ struct UpgradeTests {
     }
 
     @Test(
-        "Who may not close a room cannot replace it, and no room gets a version that there is none of"
+        "An upgrade is rejected without permission to send a tombstone or with invalid parameters"
     )
     func refusals() async throws {
         try await TestServer.run { server in
@@ -94,7 +95,9 @@ struct UpgradeTests {
         }
     }
 
-    @Test("Who stood above all levels keeps the most power where these end")
+    @Test(
+        "The creator of a version 12 room has at least power level 100 after an upgrade to version 11"
+    )
     func fromCreators() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")

@@ -1,25 +1,26 @@
-/// What the specification says of who may read, as tables: nothing here asks the code.
+/// A test oracle for the history visibility rules. Its tables come from the specification and do
+/// not depend on the code under test.
 enum VisibilityTable {
     static let settings = ["world_readable", "shared", "invited", "joined"]
 
     /// A reader's membership when the event was sent.
-    enum Then: String, CaseIterable, Sendable {
+    enum MembershipAtEvent: String, CaseIterable, Sendable {
         case never, invited, joined, left, banned
     }
 
-    /// What became of the reader after the event.
-    enum Now: String, CaseIterable, Sendable {
+    /// The change of the reader's membership after the event.
+    enum LaterChange: String, CaseIterable, Sendable {
         case same, invited, joined, left, kicked, banned
-        /// Invited and declined, or banned without having come in.
+        /// The reader declined an invitation, or was banned without having joined.
         case declined, shutOut
     }
 
-    /// What happens to the reader, one event each.
+    /// A change of the reader's membership, which takes one event.
     enum Step: Sendable {
         case invite, join, leave, kick, ban, unban
 
-        /// The membership after it.
-        var then: Then {
+        /// The membership after this step.
+        var then: MembershipAtEvent {
             switch self {
             case .invite: .invited
             case .join: .joined
@@ -31,20 +32,20 @@ enum VisibilityTable {
 
     struct Row: Sendable, CustomStringConvertible {
         let setting: String
-        let then: Then
-        let now: Now
-        /// From the start to `then`.
+        let then: MembershipAtEvent
+        let now: LaterChange
+        /// The steps from the start to `then`.
         let before: [Step]
-        /// From `then` to `now`.
+        /// The steps from `then` to `now`.
         let after: [Step]
 
         var description: String { "\(setting), \(then) then, \(now) now" }
     }
 
-    /// Every setting with every way from one membership to another that the rules allow.
+    /// Returns a row for every membership transition that the rules allow under `setting`.
     static func rows(_ setting: String) -> [Row] {
-        Then.allCases.flatMap { then in
-            Now.allCases.compactMap { now in
+        MembershipAtEvent.allCases.flatMap { then in
+            LaterChange.allCases.compactMap { now in
                 steps(from: then, to: now).map {
                     Row(setting: setting, then: then, now: now, before: steps(to: then), after: $0)
                 }
@@ -52,7 +53,7 @@ enum VisibilityTable {
         }
     }
 
-    private static func steps(to then: Then) -> [Step] {
+    private static func steps(to then: MembershipAtEvent) -> [Step] {
         switch then {
         case .never: []
         case .invited: [.invite]
@@ -62,7 +63,7 @@ enum VisibilityTable {
         }
     }
 
-    private static func steps(from then: Then, to now: Now) -> [Step]? {
+    private static func steps(from then: MembershipAtEvent, to now: LaterChange) -> [Step]? {
         let back: [Step] = then == .banned ? [.unban] : []
         let comesIn: [Step] = then == .joined ? [] : back + [.join]
         switch now {
@@ -79,16 +80,19 @@ enum VisibilityTable {
         }
     }
 
-    /// Client-Server API, "Room History Visibility", server behaviour, rules 1 to 5. For each
-    /// membership at the event: `-` hidden, `+` shown, `j` shown to who joined at any later time.
-    private static let rules: [String: [Then: Character]] = [
+    /// Rules 1 to 5 of the Client-Server API, "Room History Visibility", server behaviour.
+    ///
+    /// For each membership at the event, `-` means hidden, `+` means visible, and `j` means visible
+    /// to a user who joined at any later time.
+    private static let rules: [String: [MembershipAtEvent: Character]] = [
         "world_readable": [.never: "+", .invited: "+", .joined: "+", .left: "+", .banned: "+"],
         "shared": [.never: "j", .invited: "j", .joined: "+", .left: "j", .banned: "j"],
         "invited": [.never: "-", .invited: "+", .joined: "+", .left: "-", .banned: "-"],
         "joined": [.never: "-", .invited: "-", .joined: "+", .left: "-", .banned: "-"],
     ]
 
-    static func shows(_ setting: String, _ membership: Then, joinsLater: Bool) -> Bool {
+    static func shows(_ setting: String, _ membership: MembershipAtEvent, joinsLater: Bool) -> Bool
+    {
         switch rules[setting]?[membership] {
         case "+": true
         case "j": joinsLater
@@ -99,14 +103,15 @@ enum VisibilityTable {
 
 extension VisibilityTable.Row {
     var steps: [VisibilityTable.Step] { before + after }
-    var membership: VisibilityTable.Then { steps.last?.then ?? .never }
+    var membership: VisibilityTable.MembershipAtEvent { steps.last?.then ?? .never }
     var isIn: Bool { membership == .joined }
-    /// "A member of the room, or previously a member of the room" (`/state`, `/members`).
+    /// Whether the reader is "a member of the room, or previously a member of the room" (`/state`,
+    /// `/members`).
     var wasEverIn: Bool {
         steps.contains { $0.then == .joined }
     }
 
-    /// The event between `before` and `after`.
+    /// Whether the reader may see the event that was sent between `before` and `after`.
     var showsEvent: Bool {
         VisibilityTable.shows(
             setting,
@@ -115,15 +120,15 @@ extension VisibilityTable.Row {
         )
     }
 
-    /// An event sent when all was done.
+    /// Whether the reader may see an event that was sent after all steps.
     var showsLast: Bool { VisibilityTable.shows(setting, membership, joinsLater: false) }
 
-    /// 403 "You aren't a member of the room" otherwise (`/messages`, `/state`, `/members`); whoever
-    /// may see a world-readable room may look at it from outside.
+    /// Whether the reader may call `/messages`, `/state` and `/members`, which otherwise return
+    /// 403. Non-members may read a world-readable room.
     var mayAsk: Bool { wasEverIn || setting == "world_readable" }
 
-    /// The room's topic when the reader looks: 0 before the event, 1 after it, 2 at the end. Who
-    /// left sees the state as it was then.
+    /// The topic that the reader sees: 0 before the event, 1 after it, 2 at the end. A user who
+    /// left sees the state at the time of leaving.
     var topic: Int {
         guard wasEverIn, !isIn else { return 2 }
         let out = steps.indices.last { index in
@@ -132,6 +137,6 @@ extension VisibilityTable.Row {
         return (out ?? 0) < before.count ? 0 : 1
     }
 
-    /// Whether the event came before the reader was out for the last time.
+    /// Whether the event was sent before the reader left for the last time.
     var leavesAfterEvent: Bool { topic > 0 }
 }

@@ -5,12 +5,12 @@ import NIOPosix
 import NIOSSL
 import Synchronization
 
-/// A client over TLS that writes and reads single HTTP/2 frames.
+/// A TLS client that writes and reads individual HTTP/2 frames.
 final class HTTP2Client: Sendable {
     private let channel: any Channel
     private let log: Log
 
-    /// What came, and who waits for more of it.
+    /// The frames received so far and the tasks that wait for more.
     private final class Log: Sendable {
         struct Contents {
             var frames: [HTTP2Frame] = []
@@ -29,7 +29,7 @@ final class HTTP2Client: Sendable {
             for continuation in woken { continuation.resume() }
         }
 
-        /// Waits until `found` finds something, or the connection is closed.
+        /// Waits until `found` returns a value. Returns `nil` if the connection closes first.
         func first<Found: Sendable>(
             _ found: @Sendable ([HTTP2Frame]) -> Found?
         ) async -> Found? {
@@ -102,8 +102,10 @@ final class HTTP2Client: Sendable {
         channel.writeAndFlush(HTTP2Frame(streamID: id, payload: payload), promise: nil)
     }
 
-    /// - Parameter fields: beside the four pseudo fields.
-    func ask(
+    /// Sends a request on the stream `id`.
+    ///
+    /// - Parameter fields: The header fields to send in addition to the four pseudo-header fields.
+    func request(
         _ method: String,
         _ path: String,
         _ id: HTTP2StreamID,
@@ -125,28 +127,28 @@ final class HTTP2Client: Sendable {
 
     func close() { channel.close(promise: nil) }
 
-    struct Answer: Sendable {
+    struct Response: Sendable {
         var status: String
         var headers: HPACKHeaders
         var body: [UInt8] = []
         var text: String { String(decoding: body, as: UTF8.self) }
     }
 
-    /// The whole answer of a stream; nil when the connection ends instead.
-    func answer(_ id: HTTP2StreamID) async -> Answer? {
+    /// Waits for the complete response on a stream. Returns `nil` if the connection closes first.
+    func response(_ id: HTTP2StreamID) async -> Response? {
         await log.first { frames in
-            var answer: Answer?
+            var response: Response?
             for frame in frames where frame.streamID == id {
                 switch frame.payload {
                 case .headers(let headers):
                     let status = headers.headers.first(name: ":status") ?? ""
-                    answer = Answer(status: status, headers: headers.headers)
-                    if headers.endStream { return answer }
+                    response = Response(status: status, headers: headers.headers)
+                    if headers.endStream { return response }
                 case .data(let data):
                     if case .byteBuffer(let buffer) = data.data {
-                        answer?.body += buffer.readableBytesView
+                        response?.body += buffer.readableBytesView
                     }
-                    if data.endStream { return answer }
+                    if data.endStream { return response }
                 default:
                     break
                 }
@@ -155,7 +157,7 @@ final class HTTP2Client: Sendable {
         }
     }
 
-    /// Waits for a GOAWAY; its last stream and its code.
+    /// Waits for a GOAWAY frame and returns its last stream ID and error code.
     func goAway() async -> (HTTP2StreamID, HTTP2ErrorCode)? {
         await log.first { frames in
             for case .goAway(let last, let code, _) in frames.map(\.payload) { return (last, code) }
@@ -163,7 +165,7 @@ final class HTTP2Client: Sendable {
         }
     }
 
-    /// Waits for the reset of a stream.
+    /// Waits for a stream to be reset and returns the error code.
     func reset(_ id: HTTP2StreamID) async -> HTTP2ErrorCode? {
         await log.first { frames in
             for frame in frames where frame.streamID == id {
@@ -173,12 +175,12 @@ final class HTTP2Client: Sendable {
         }
     }
 
-    /// Waits for the end of the connection.
+    /// Waits until the connection is closed.
     func closed() async {
         _ = await log.first { _ in Optional<Bool>.none }
     }
 
-    /// The window of the connection is what frames to the root stream widened it to.
+    /// Enlarges the connection's flow control window with a WINDOW_UPDATE frame on the root stream.
     func widenConnection(by bytes: Int) {
         write(.windowUpdate(windowSizeIncrement: bytes), .rootStream)
     }

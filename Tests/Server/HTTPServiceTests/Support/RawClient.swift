@@ -1,13 +1,16 @@
 import Glibc
 import NIOCore
 
-/// A client that sends exactly the bytes it is told to, over a blocking loopback socket.
+/// A client that sends exactly the given bytes over a blocking loopback socket.
 final class RawClient {
     private let descriptor: Int32
     private var buffered: [UInt8] = []
     private(set) var isAtEnd = false
 
-    /// - Parameter receiveBufferBytes: small values make a client that cannot take much.
+    /// Connects to a loopback port.
+    ///
+    /// - Parameter receiveBufferBytes: The size of the socket's receive buffer. A small value
+    ///   simulates a slow reader.
     init(port: Int, from source: String = "127.0.0.1", receiveBufferBytes: Int32? = nil) throws {
         descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
         var timeout = timeval(tv_sec: 10, tv_usec: 0)
@@ -47,10 +50,10 @@ final class RawClient {
         }
     }
 
-    /// Ends the sending side only.
+    /// Closes only the sending side of the connection.
     func shutdownSending() { shutdown(descriptor, Int32(SHUT_WR)) }
 
-    /// Ends everything with a reset.
+    /// Aborts the connection with a TCP reset.
     func reset() {
         var linger = linger(l_onoff: 1, l_linger: 0)
         setsockopt(
@@ -60,13 +63,15 @@ final class RawClient {
             &linger,
             socklen_t(MemoryLayout.size(ofValue: linger))
         )
-        // At once, however long this object lives on.
-        var nobody = sockaddr()
-        nobody.sa_family = sa_family_t(AF_UNSPEC)
-        connect(descriptor, &nobody, socklen_t(MemoryLayout.size(ofValue: nobody)))
+        // Connecting to `AF_UNSPEC` resets the connection immediately, even if this object stays
+        // alive.
+        var unspecified = sockaddr()
+        unspecified.sa_family = sa_family_t(AF_UNSPEC)
+        connect(descriptor, &unspecified, socklen_t(MemoryLayout.size(ofValue: unspecified)))
     }
 
-    /// Reads more; false at the end or after ten silent seconds.
+    /// Reads more bytes into the buffer. Returns `false` at the end of the stream, and throws after
+    /// ten seconds without data.
     private func fill() throws -> Bool {
         var chunk = [UInt8](repeating: 0, count: 64 * 1024)
         let count = recv(descriptor, &chunk, chunk.count, 0)
@@ -82,7 +87,7 @@ final class RawClient {
         return count > 0
     }
 
-    struct Answer {
+    struct Response {
         let status: Int
         let head: String
         let body: [UInt8]
@@ -98,8 +103,8 @@ final class RawClient {
         }
     }
 
-    /// The next answer; nil when the server closed instead.
-    func answer(hasBody: Bool = true) throws -> Answer? {
+    /// Reads the next response. Returns `nil` if the server closes the connection first.
+    func response(hasBody: Bool = true) throws -> Response? {
         var end = headEnd()
         while end == nil {
             guard try fill() else { return nil }
@@ -109,14 +114,14 @@ final class RawClient {
         let head = String(decoding: buffered[..<end], as: UTF8.self)
         buffered.removeFirst(end)
         let status = Int(head.dropFirst(9).prefix(3)) ?? 0
-        var answer = Answer(status: status, head: head, body: [])
-        guard hasBody, let length = answer.header("content-length").flatMap({ Int($0) }) else {
-            return answer
+        var response = Response(status: status, head: head, body: [])
+        guard hasBody, let length = response.header("content-length").flatMap({ Int($0) }) else {
+            return response
         }
         while buffered.count < length { guard try fill() else { return nil } }
-        answer = Answer(status: status, head: head, body: Array(buffered[..<length]))
+        response = Response(status: status, head: head, body: Array(buffered[..<length]))
         buffered.removeFirst(length)
-        return answer
+        return response
     }
 
     private func headEnd() -> Int? {
@@ -126,7 +131,8 @@ final class RawClient {
         return nil
     }
 
-    /// Whether the server closes within ten seconds, with nothing more to say.
+    /// Returns whether the server closes the connection within ten seconds without sending more
+    /// data.
     func closes() throws -> Bool {
         while !isAtEnd { guard try fill() else { break } }
         return isAtEnd && buffered.isEmpty

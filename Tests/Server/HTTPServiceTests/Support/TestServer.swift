@@ -5,15 +5,16 @@ import Synchronization
 
 import HTTPService
 
-/// A service with a few routes on a free loopback port.
+/// An HTTP server with a few test routes on a free loopback port.
 final class TestServer: Sendable {
     let server: HTTPServer
     let port: Int
     let tlsPort: Int?
-    let desk: Desk
+    let recorder: Recorder
 
-    /// What the handlers of a test remember and wait for.
-    final class Desk: Sendable {
+    /// The state that the handlers share with a test: parked responders, streamed bodies and access
+    /// log records.
+    final class Recorder: Sendable {
         private struct Contents {
             var parked: [Responder] = []
             var waiting: [(count: Int, continuation: CheckedContinuation<Void, Never>)] = []
@@ -34,7 +35,7 @@ final class TestServer: Sendable {
             for waiter in woken { waiter.continuation.resume() }
         }
 
-        /// Waits until that many requests are parked.
+        /// Waits until at least `count` requests are parked.
         func parked(_ count: Int) async -> [Responder] {
             await withCheckedContinuation { continuation in
                 let isThere = contents.withLock { contents in
@@ -69,36 +70,38 @@ final class TestServer: Sendable {
         var settings = HTTPSettings()
         settings.tickMilliseconds = 20
         adjust(&settings)
-        let desk = Desk()
+        let recorder = Recorder()
         var listeners = [HTTPListener(host: "127.0.0.1", port: 0)]
         if tls != nil { listeners.append(HTTPListener(host: "127.0.0.1", port: 0, isTLS: true)) }
         server = try HTTPServer(
             listeners: listeners,
             settings: settings,
             tls: tls,
-            router: Self.routes(desk),
-            accessLog: { desk.log($0) },
+            router: Self.routes(recorder),
+            accessLog: { recorder.log($0) },
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() })
         )
         let addresses = try await server.start()
         port = addresses[0].port
         tlsPort = addresses.count > 1 ? addresses[1].port : nil
-        self.desk = desk
+        self.recorder = recorder
     }
 
     func client(from source: String = "127.0.0.1") throws -> RawClient {
         try RawClient(port: port, from: source)
     }
 
-    /// Runs a story and stops the server whatever its end.
+    /// Runs a test with a new server and stops the server afterwards, even if the test throws.
     static func with(
         tls: TLSSettings? = nil,
         _ adjust: (inout HTTPSettings) -> Void = { _ in },
-        _ story: (TestServer) async throws -> Void
+        _ body: (TestServer) async throws -> Void
     ) async throws {
         let test = try await TestServer(tls: tls, adjust)
         do {
-            try await withTaskExecutorPreference(OwnThreads.shared) { try await story(test) }
+            try await withTaskExecutorPreference(BlockingTestExecutor.shared) {
+                try await body(test)
+            }
         } catch {
             await test.server.stop(withinMilliseconds: 0)
             throw error
@@ -110,7 +113,7 @@ final class TestServer: Sendable {
         HTTPResponse(json: Array(text.utf8))
     }
 
-    private static func routes(_ desk: Desk) -> Router<HTTPRoute> {
+    private static func routes(_ recorder: Recorder) -> Router<HTTPRoute> {
         var router = Router<HTTPRoute>()
         router.add(.get, "/hello", HTTPRoute { _, responder in responder.respond(ok("hello")) })
         router.add(
@@ -132,7 +135,7 @@ final class TestServer: Sendable {
                 $1.respond(ok("in"))
             }
         )
-        router.add(.get, "/park", HTTPRoute { _, responder in desk.park(responder) })
+        router.add(.get, "/park", HTTPRoute { _, responder in recorder.park(responder) })
         router.add(.get, "/drop", HTTPRoute { _, _ in })
         router.add(
             .get,
@@ -141,7 +144,7 @@ final class TestServer: Sendable {
                 responder.onDeadline(afterMilliseconds: 100) { responder.respond(ok("waited")) }
             }
         )
-        // Made once: the event loop is for answers.
+        // The pattern is built once so that the handler does not occupy the event loop with it.
         let pattern = (0..<1 << 16).map { UInt8(truncatingIfNeeded: $0 &* 31 &+ $0 >> 8) }
         router.add(
             .get,
@@ -172,14 +175,14 @@ final class TestServer: Sendable {
                 responder.respond(response)
             }
         )
-        // JSON of so many bytes, from the loop or from a thread that made it.
-        for (place, isOnLoop) in [("/json/{bytes}", false), ("/json/{bytes}/loop", true)] {
+        // These routes return JSON of the given size, from either the event loop or another thread.
+        for (path, isOnLoop) in [("/json/{bytes}", false), ("/json/{bytes}/loop", true)] {
             router.add(
                 .get,
-                place,
+                path,
                 HTTPRoute { request, responder in
                     var response = HTTPResponse(json: json(Int(request.parameters[0])!))
-                    response.mayBePacked = request.query("secret") == nil
+                    response.allowsCompression = request.query("secret") == nil
                     if let field = request.query("field") {
                         response.headers.append(HTTPHeader(field, "x"))
                     }
@@ -188,16 +191,16 @@ final class TestServer: Sendable {
                 }
             )
         }
-        addStreams(desk, pattern, to: &router)
+        addStreams(recorder, pattern, to: &router)
         return router
     }
 
     private static func addStreams(
-        _ desk: Desk,
+        _ recorder: Recorder,
         _ pattern: [UInt8],
         to router: inout Router<HTTPRoute>
     ) {
-        // The length of a body, and the sum of its bytes.
+        // This handler returns the length of the body and the sum of its bytes.
         let sum: HTTPRoute.Handler = { request, responder in
             Task {
                 var (count, total) = (0, 0)
@@ -213,8 +216,8 @@ final class TestServer: Sendable {
             .post,
             "/keep",
             HTTPRoute(bodyBytesMax: 1 << 26, streamsBody: true) { request, responder in
-                if let body = request.incoming { desk.keep(body) }
-                desk.park(responder)
+                if let body = request.incoming { recorder.keep(body) }
+                recorder.park(responder)
             }
         )
         router.add(
@@ -224,7 +227,8 @@ final class TestServer: Sendable {
                 responder.respond(HTTPResponse(status: 403))
             }
         )
-        // So many bytes, of which so many are there. A word instead: nobody knows how many.
+        // This route declares `bytes` bytes and produces `made` of them. If `bytes` is not a
+        // number, the length is unknown.
         router.add(
             .get,
             "/stream/{bytes}/{made}",
@@ -233,12 +237,12 @@ final class TestServer: Sendable {
                 let sent = Mutex(0)
                 let source = BodySource(count: count) { take in
                     DispatchQueue.global().async {
-                        let piece = sent.withLock { sent in
-                            let piece = pattern.prefix(min(50_000, made - sent))
-                            sent += piece.count
-                            return piece
+                        let chunk = sent.withLock { sent in
+                            let chunk = pattern.prefix(min(50_000, made - sent))
+                            sent += chunk.count
+                            return chunk
                         }
-                        take(piece.isEmpty && count != nil ? nil : Array(piece))
+                        take(chunk.isEmpty && count != nil ? nil : Array(chunk))
                     }
                 }
                 responder.respond(HTTPResponse(headers: [], source: source))
@@ -246,7 +250,7 @@ final class TestServer: Sendable {
         )
     }
 
-    /// What `/json` sends.
+    /// Returns the body that `/json` sends.
     static func json(_ count: Int) -> [UInt8] {
         let words = Array((0..<1_000).map { "\($0 &* 7_919 % 1_000)," }.joined().utf8)
         var bytes = Array("[".utf8)
@@ -255,11 +259,11 @@ final class TestServer: Sendable {
         return bytes
     }
 
-    /// What `/stream` sends.
+    /// Returns the body that `/stream` sends.
     static func streamed(_ count: Int) -> [UInt8] {
-        let piece = (0..<50_000).map { UInt8(truncatingIfNeeded: $0 &* 31 &+ $0 >> 8) }
+        let chunk = (0..<50_000).map { UInt8(truncatingIfNeeded: $0 &* 31 &+ $0 >> 8) }
         var all: [UInt8] = []
-        while all.count < count { all += piece.prefix(count - all.count) }
+        while all.count < count { all += chunk.prefix(count - all.count) }
         return all
     }
 }

@@ -3,14 +3,14 @@ import Testing
 
 import Providers
 
-/// Tests that need a working LDAP server are in `Tests/Integration/tests/test_directory.py`.
-@Suite("A directory that does not work")
+/// Tests that need a working LDAP server are in `Tests/Integration/tests/test_ldap.py`.
+@Suite("LDAP outages")
 struct LDAPOutageTests {
-    /// As in the daemon: libldap writes to whoever has gone.
+    /// Ignores SIGPIPE, as the daemon does, because libldap writes to closed connections.
     init() { signal(SIGPIPE, SIG_IGN) }
 
-    /// Takes connections, and never says a word.
-    private final class Silence {
+    /// A server that accepts connections and never responds.
+    private final class SilentServer {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue), 0)
         private(set) var port: UInt16 = 0
 
@@ -20,15 +20,15 @@ struct LDAPOutageTests {
             address.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
             var size = socklen_t(MemoryLayout<sockaddr_in>.size)
             withUnsafeMutableBytes(of: &address) { bytes in
-                let place = bytes.assumingMemoryBound(to: sockaddr.self).baseAddress!
-                #expect(bind(descriptor, place, size) == 0 && listen(descriptor, 8) == 0)
-                getsockname(descriptor, place, &size)
+                let pointer = bytes.assumingMemoryBound(to: sockaddr.self).baseAddress!
+                #expect(bind(descriptor, pointer, size) == 0 && listen(descriptor, 8) == 0)
+                getsockname(descriptor, pointer, &size)
             }
             port = UInt16(bigEndian: address.sin_port)
         }
 
-        /// Whether somebody has called since this was last asked.
-        func isCalled() -> Bool {
+        /// Returns whether a client has connected since the last call.
+        func hasNewConnection() -> Bool {
             let caller = accept(descriptor, nil, nil)
             if caller >= 0 { close(caller) }
             return caller >= 0
@@ -50,44 +50,47 @@ struct LDAPOutageTests {
     }
 
     @Test(
-        "One that falls silent holds nobody up for ever, and the next one not at all",
+        "An unresponsive LDAP server times out, and later requests fail without connecting",
         arguments: [true, false]
     )
     func silence(isTLS: Bool) async {
-        let silence = Silence()
+        let silence = SilentServer()
         var settings = settings(silence.port, isTLS: isTLS)
-        settings.answerMilliseconds = 2_000
-        // Longer than any test is held up.
+        settings.timeoutMilliseconds = 2_000
+        // The outage must last longer than any delay in the test.
         settings.outageMilliseconds = 86_400_000
         let directory = LDAPDirectory(settings)
         defer { directory.stop() }
-        #expect(await cause(directory) == .away)
-        #expect(silence.isCalled())
-        for _ in 0..<100 { #expect(await cause(directory) == .away) }
-        #expect(!silence.isCalled(), "somebody else was made to wait")
+        #expect(await cause(directory) == .unreachable)
+        #expect(silence.hasNewConnection())
+        for _ in 0..<100 { #expect(await cause(directory) == .unreachable) }
+        #expect(!silence.hasNewConnection(), "somebody else was made to wait")
     }
 
-    @Test("No password is sent where nobody is believed")
+    @Test("No password is sent if the CA certificates cannot be loaded")
     func noAuthorities() async {
-        let silence = Silence()
+        let silence = SilentServer()
         var settings = settings(silence.port)
-        settings.authorityFile = "/nowhere"
+        settings.caFile = "/nowhere"
         let directory = LDAPDirectory(settings)
         defer { directory.stop() }
-        #expect(await cause(directory) == .noAuthorities)
+        #expect(await cause(directory) == .invalidCAFile)
         withExtendedLifetime(silence) {}
     }
 
-    @Test("The empty password is wrong before anybody is asked", arguments: ["", "\0", "\0secret"])
+    @Test(
+        "An empty password is rejected without contacting the LDAP server",
+        arguments: ["", "\0", "\0secret"]
+    )
     func emptyPassword(password: String) async throws {
-        // Nobody listens there: to ask would fail.
+        // No server listens on this port, so any request would fail.
         let directory = LDAPDirectory(settings(1))
         defer { directory.stop() }
-        let person = try #require(ForeignPerson(subject: "1"))
-        let candidate = LDAPDirectory.Candidate(person: person, place: "uid=ada")
-        #expect(try await directory.isRight(password, of: candidate) == false)
+        let user = try #require(ExternalUser(subject: "1"))
+        let candidate = LDAPDirectory.Candidate(user: user, dn: "uid=ada")
+        #expect(try await directory.verifyPassword(password, of: candidate) == false)
         await #expect(throws: LDAPFailure.self) {
-            try await directory.isRight("secret", of: candidate)
+            try await directory.verifyPassword("secret", of: candidate)
         }
         #expect(try await directory.find("") == nil)
     }

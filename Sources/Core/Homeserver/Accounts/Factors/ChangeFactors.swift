@@ -2,7 +2,8 @@ import Encryption
 package import MatrixModel
 package import Primitives
 
-/// Changes what an account is opened by, all of it or nothing, and logs a device in by that where there is one.
+/// A command that atomically changes the authentication factors of an account and, if `device` is
+/// set, logs that device in.
 package struct ChangeFactors: CommandPayload {
     package var userID: UserID
     package var changes: [FactorChange]
@@ -32,8 +33,8 @@ package struct ChangeFactors: CommandPayload {
     }
 
     package var scopes: [ByteString] { MembershipRow.scopes(ofDevicesOf: userID) }
-    package var relieves: Bool { device == nil }
-    /// All there is is written anew.
+    package var isAllowedOnLowDisk: Bool { device == nil }
+    /// An estimate that covers all factors, because every change rewrites them.
     package var bytesRecorded: Int { 4 << 10 }
 
     package func decide(
@@ -43,32 +44,35 @@ package struct ChangeFactors: CommandPayload {
         try decider.withFactors(of: userID) { decider, key, stored in
             var factors = stored
             let linked = factors.identities
-            var gone: Set<DeviceID> = []
+            var revokedDevices: Set<DeviceID> = []
             for change in changes {
                 for password in factors.appPasswords
                 where change == .removeAppPassword(password.mac) {
-                    gone.formUnion(password.devices)
+                    revokedDevices.formUnion(password.devices)
                 }
-                if let refusal = change.apply(to: &factors, at: context.now) {
-                    return .rejected(refusal)
+                if let error = change.apply(to: &factors, at: context.now) {
+                    return .rejected(error)
                 }
             }
-            let there = Set(try decider.rows.loggedIn(userID).map(\.deviceID))
-            for place in factors.appPasswords.indices {
-                factors.appPasswords[place].devices.removeAll {
-                    !there.contains($0) && $0 != device?.deviceID
+            let loggedInDevices = Set(try decider.rows.loggedInDevices(userID).map(\.deviceID))
+            for index in factors.appPasswords.indices {
+                factors.appPasswords[index].devices.removeAll {
+                    !loggedInDevices.contains($0) && $0 != device?.deviceID
                 }
             }
             let set = decider.store(factors, of: userID, key)
-            var removed = try decider.remove(gone.filter(there.contains).sorted(), of: userID)
-            // Whoever came in by a link may still have a page open.
+            var removed = try decider.remove(
+                revokedDevices.filter(loggedInDevices.contains).sorted(),
+                of: userID
+            )
+            // A user who logged in through the removed identity may still have a browser session.
             if !Set(linked).isSubset(of: factors.identities) {
-                removed += try decider.confirmationsEnded(of: userID)
+                removed += try decider.invalidateConfirmations(of: userID)
             }
             guard let device else { return .append([set] + removed, .done) }
             let decision = try device.decide(in: &decider, context)
-            guard case .append(let added, let answer) = decision else { return decision }
-            return .append([set] + removed + added, answer)
+            guard case .append(let added, let result) = decision else { return decision }
+            return .append([set] + removed + added, result)
         }
     }
 }
@@ -82,7 +86,7 @@ extension Decider {
         _ body: (inout Self, UserKey, Factors) throws -> Decision
     ) throws -> Decision {
         try withKey(userID) { decider, key in
-            guard let sealed = try decider.rows.sealedFactors(of: userID) else {
+            guard let sealed = try decider.rows.encryptedFactors(of: userID) else {
                 return try body(&decider, key, Factors())
             }
             guard let bytes = try? ItemSealer.open(sealed, for: .factors(userID), with: key),
@@ -94,8 +98,8 @@ extension Decider {
 
     /// Returns the fact that replaces an account's factors.
     mutating func store(_ factors: Factors, of userID: UserID, _ key: UserKey) -> Fact {
-        let sealed = seal(factors.withVersion(), .factors(userID), key)
-        return .factorsSet(FactorsSet(userID: userID, sealed: sealed))
+        let sealed = encrypt(factors.withVersion(), .factors(userID), key)
+        return .factorsSet(FactorsSet(userID: userID, ciphertext: sealed))
     }
 }
 

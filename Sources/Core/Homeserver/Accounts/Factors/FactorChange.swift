@@ -1,35 +1,38 @@
 package import MatrixModel
 import Primitives
 
-/// One thing that happens to an account's factors. Those that use one refuse it where it was used before.
+/// One change to, or use of, an account's authentication factors. A single-use credential is
+/// rejected if it was used before.
 package enum FactorChange: Sendable, Hashable {
-    /// Takes the place of the one there is. Its first code was checked.
+    /// Sets or replaces the TOTP authenticator. Its first code has already been verified.
     case setAuthenticator(Factors.Authenticator)
     case removeAuthenticator
-    /// A right code of the 30 seconds with this number since 1970.
+    /// Uses a valid TOTP code for this 30-second time step, counted from the Unix epoch.
     case useAuthenticator(step: UInt64)
     case addPasskey(Factors.Passkey)
     case removePasskey([UInt8])
-    /// A right answer to a question that holds for so long.
-    case usePasskey([UInt8], signCount: UInt32, question: ExpiringName)
-    /// Takes the place of all there are.
+    /// Uses a passkey that gave a valid response to an expiring WebAuthn challenge.
+    case usePasskey([UInt8], signCount: UInt32, challenge: ExpiringName)
+    /// Replaces all recovery codes.
     case setRecoveryCodes([[UInt8]])
     case useRecoveryCode([UInt8])
     case addAppPassword(Factors.AppPassword)
-    /// Logs out what it logged in.
+    /// Removes an app password and logs out the devices that logged in with it.
     case removeAppPassword([UInt8])
     case useAppPassword([UInt8], device: DeviceID)
-    /// Adds a provider link. An administrator's rescue or reset removes it again if `byUser` is set.
-    case link(ForeignIdentity, byUser: Bool)
-    case unlink(ForeignIdentity)
+    /// Links an external identity. If `byUser` is set, an account recovery or reset by an
+    /// administrator removes the link again.
+    case link(ExternalIdentity, byUser: Bool)
+    case unlink(ExternalIdentity)
     case approve(ExpiringName)
 
-    /// Says why not, where it cannot be.
+    /// Applies the change to `factors`. Returns an error if the change is not possible, or nil on
+    /// success.
     func apply(to factors: inout Factors, at now: WallTime) -> MatrixError? {
         let used = MatrixError.forbidden(
             "This credential has already been used or does not belong to this account"
         )
-        func full(_ count: Int, _ limit: Int, _ what: String) -> MatrixError? {
+        func limitError(_ count: Int, _ limit: Int, _ what: String) -> MatrixError? {
             count < limit
                 ? nil
                 : MatrixError(
@@ -45,7 +48,7 @@ package enum FactorChange: Sendable, Hashable {
             guard let last = factors.authenticator?.lastStep, step > last else { return used }
             factors.authenticator?.lastStep = step
         case .addPasskey(let new):
-            if let error = full(factors.passkeys.count, Factors.passkeysMax, "passkeys") {
+            if let error = limitError(factors.passkeys.count, Factors.passkeysMax, "passkeys") {
                 return error
             }
             guard !factors.passkeys.contains(where: { $0.id == new.id }) else {
@@ -53,51 +56,55 @@ package enum FactorChange: Sendable, Hashable {
             }
             factors.passkeys.append(new)
         case .removePasskey(let id): factors.passkeys.removeAll { $0.id == id }
-        case .usePasskey(let id, let count, let question):
-            factors.answered = factors.answered.alive(at: now)
-            guard let place = factors.passkeys.firstIndex(where: { $0.id == id }),
-                count > factors.passkeys[place].signCount
-                    || count == 0 && factors.passkeys[place].signCount == 0,
-                question.expiresAt > now, !factors.answered.contains(question.name)
+        case .usePasskey(let id, let count, let challenge):
+            factors.usedChallenges = factors.usedChallenges.unexpired(at: now)
+            guard let index = factors.passkeys.firstIndex(where: { $0.id == id }),
+                count > factors.passkeys[index].signCount
+                    || count == 0 && factors.passkeys[index].signCount == 0,
+                challenge.expiresAt > now, !factors.usedChallenges.contains(challenge.name)
             else { return used }
-            // Each rests on a password that was typed a few minutes ago.
-            guard factors.answered.count < Command.factorNamesMax else {
+            // Each challenge requires a password entry within the last few minutes.
+            guard factors.usedChallenges.count < Command.factorNamesMax else {
                 return .limitExceeded(retryAfterMilliseconds: 60_000)
             }
-            factors.passkeys[place].signCount = count
-            factors.answered.append(question)
+            factors.passkeys[index].signCount = count
+            factors.usedChallenges.append(challenge)
         case .setRecoveryCodes(let new): factors.recoveryCodes = new
         case .useRecoveryCode(let code):
             guard factors.recoveryCodes.contains(code) else { return used }
             factors.recoveryCodes.removeAll { $0 == code }
         case .addAppPassword(let new):
-            factors.appPasswords.removeAll { !$0.holds(at: now) && $0.devices.isEmpty }
+            factors.appPasswords.removeAll { !$0.isValid(at: now) && $0.devices.isEmpty }
             let count = factors.appPasswords.count
-            if let error = full(count, Factors.appPasswordsMax, "app passwords") { return error }
+            if let error = limitError(count, Factors.appPasswordsMax, "app passwords") {
+                return error
+            }
             factors.appPasswords.append(new)
         case .removeAppPassword(let mac): factors.appPasswords.removeAll { $0.mac == mac }
         case .useAppPassword(let mac, let device):
             guard
-                let place = factors.appPasswords.firstIndex(where: {
-                    $0.mac == mac && $0.holds(at: now)
+                let index = factors.appPasswords.firstIndex(where: {
+                    $0.mac == mac && $0.isValid(at: now)
                 })
             else { return used }
-            // A device goes with the password that it used last.
+            // A device belongs to the app password with which it last logged in.
             for other in factors.appPasswords.indices {
                 factors.appPasswords[other].devices.removeAll { $0 == device }
             }
-            factors.appPasswords[place].devices.append(device)
+            factors.appPasswords[index].devices.append(device)
         case .link(let new, let byUser):
             guard !factors.identities.contains(new) else { return nil }
             let count = factors.identities.count
-            if let error = full(count, Factors.identitiesMax, "linked accounts") { return error }
+            if let error = limitError(count, Factors.identitiesMax, "linked accounts") {
+                return error
+            }
             factors.identities.append(new)
             if byUser { factors.userLinks.append(new) }
         case .unlink(let old):
             factors.identities.removeAll { $0 == old }
             factors.userLinks.removeAll { $0 == old }
         case .approve(let new):
-            factors.approvals = factors.approvals.alive(at: now).filter { $0.name != new.name }
+            factors.approvals = factors.approvals.unexpired(at: now).filter { $0.name != new.name }
             guard factors.approvals.count < Command.factorNamesMax else {
                 return .limitExceeded(retryAfterMilliseconds: 60_000)
             }
@@ -106,7 +113,7 @@ package enum FactorChange: Sendable, Hashable {
         return nil
     }
 
-    // MARK: As bytes
+    // MARK: Encoding
 
     func encode(into writer: inout ByteWriter) {
         switch self {
@@ -124,11 +131,11 @@ package enum FactorChange: Sendable, Hashable {
         case .removePasskey(let id):
             writer.u8(5)
             writer.blob(id)
-        case .usePasskey(let id, let count, let question):
+        case .usePasskey(let id, let count, let challenge):
             writer.u8(6)
             writer.blob(id)
             writer.u32(count)
-            question.encode(into: &writer)
+            challenge.encode(into: &writer)
         case .setRecoveryCodes(let new):
             writer.u8(7)
             writer.blobs(new)
@@ -171,7 +178,7 @@ package enum FactorChange: Sendable, Hashable {
             self = .usePasskey(
                 Array(try reader.blob()),
                 signCount: try reader.u32(),
-                question: try ExpiringName(from: &reader)
+                challenge: try ExpiringName(from: &reader)
             )
         case 7: self = .setRecoveryCodes(try reader.blobs())
         case 8: self = .useRecoveryCode(Array(try reader.blob()))
@@ -179,16 +186,17 @@ package enum FactorChange: Sendable, Hashable {
         case 10: self = .removeAppPassword(Array(try reader.blob()))
         case 11:
             self = .useAppPassword(Array(try reader.blob()), device: try reader.string())
-        case 12: self = .link(try ForeignIdentity(from: &reader), byUser: false)
-        case 13: self = .unlink(try ForeignIdentity(from: &reader))
+        case 12: self = .link(try ExternalIdentity(from: &reader), byUser: false)
+        case 13: self = .unlink(try ExternalIdentity(from: &reader))
         case 14: self = .approve(try ExpiringName(from: &reader))
-        case 16: self = .link(try ForeignIdentity(from: &reader), byUser: true)
+        case 16: self = .link(try ExternalIdentity(from: &reader), byUser: true)
         case let other: throw .unknownKind(UInt64(other))
         }
     }
 }
 
 extension Command {
-    /// Of one account's names that expire, at one time.
+    /// The maximum number of unexpired used challenges, and of unexpired approvals, for one
+    /// account.
     static let factorNamesMax = 100
 }

@@ -1,8 +1,10 @@
 package import MatrixModel
 package import Primitives
 
-/// What somebody shows beside their password, and what opens their account instead of it. All of an account is one
-/// value, sealed under its user's key: a change sees everything, so that a code works once in the whole cluster.
+/// The second factors and alternative credentials of an account.
+///
+/// All of them are stored as one value, encrypted with the user key. Every change sees the whole
+/// value, so a code works only once across the cluster.
 package struct Factors: Versioned {
     package static let passkeysMax = 20
     package static let appPasswordsMax = 50
@@ -11,30 +13,31 @@ package struct Factors: Versioned {
 
     package var authenticator: Authenticator?
     package var passkeys: [Passkey] = []
-    /// MACs of those that were not used yet.
+    /// The MACs of the unused recovery codes.
     package var recoveryCodes: [[UInt8]] = []
     package var appPasswords: [AppPassword] = []
-    package var identities: [ForeignIdentity] = []
+    package var identities: [ExternalIdentity] = []
     /// The subset of `identities` that was linked on the account page, and therefore possibly by an
     /// intruder. The other identities created the account or were linked by an administrator.
-    package var userLinks: [ForeignIdentity] = []
+    package var userLinks: [ExternalIdentity] = []
     /// How often `RevokeCredentials` has run for the account. Unlike `passwordVersion`, this count
     /// does not change with a routine logout at a provider.
     package var revocationCount: UInt64 = 0
-    /// Questions that a passkey has answered, and that would still hold.
-    package var answered: [ExpiringName] = []
-    /// What the user has approved of for a while, such as to replace their cross-signing keys.
+    /// The unexpired WebAuthn challenges that have already been used, kept to prevent replay.
+    package var usedChallenges: [ExpiringName] = []
+    /// The actions that the user has temporarily approved, such as replacing their cross-signing
+    /// keys.
     package var approvals: [ExpiringName] = []
 
     package init() {}
 
     /// Whether a login needs more than a password.
-    package var areAsked: Bool { authenticator != nil || !passkeys.isEmpty }
+    package var requiresSecondFactor: Bool { authenticator != nil || !passkeys.isEmpty }
 
-    /// An app that shows six digits (RFC 6238).
+    /// A TOTP authenticator app that shows six-digit codes (RFC 6238).
     package struct Authenticator: Sendable, Hashable {
         package var secret: [UInt8]
-        /// Of the last code that was used: neither that nor an earlier one works again.
+        /// The time step of the last code used. Codes for this and earlier steps are rejected.
         package var lastStep: UInt64
         package init(secret: [UInt8], lastStep: UInt64) {
             self.secret = secret
@@ -42,12 +45,13 @@ package struct Factors: Versioned {
         }
     }
 
-    /// A key that stays in a device or a security key (WebAuthn).
+    /// A WebAuthn credential whose private key stays in a device or security key.
     package struct Passkey: Sendable, Hashable {
         package var id: [UInt8]
-        /// As COSE has it.
+        /// The public key in COSE format.
         package var publicKey: [UInt8]
-        /// Rises with every use, unless it stays at 0.
+        /// The signature counter, which increases with every use unless the authenticator always
+        /// reports 0.
         package var signCount: UInt32
         package var name: String
         package var createdAt: WallTime
@@ -66,14 +70,15 @@ package struct Factors: Versioned {
         }
     }
 
-    /// Logs in what cannot show a second factor: bots, and clients from before there were login pages.
+    /// A generated password for clients that cannot present a second factor, such as bots and
+    /// clients that predate the login page.
     package struct AppPassword: Sendable, Hashable {
         package var mac: [UInt8]
         package var name: String
         package var createdAt: WallTime
         /// `.zero` if the password never expires.
         package var expiresAt: WallTime
-        /// Devices that it logged in: they go with it.
+        /// The devices that logged in with this password. Removing the password logs them out.
         package var devices: [DeviceID] = []
         package init(mac: [UInt8], name: String, createdAt: WallTime, expiresAt: WallTime) {
             self.mac = mac
@@ -82,12 +87,12 @@ package struct Factors: Versioned {
             self.expiresAt = expiresAt
         }
 
-        package func holds(at now: WallTime) -> Bool {
+        package func isValid(at now: WallTime) -> Bool {
             expiresAt == .zero || expiresAt > now
         }
     }
 
-    // MARK: As bytes
+    // MARK: Encoding
 
     package static var version: UInt8 { 2 }
 
@@ -104,7 +109,7 @@ package struct Factors: Versioned {
         for password in appPasswords { password.encode(into: &writer) }
         writer.varint(identities.count)
         for identity in identities { identity.encode(into: &writer) }
-        writer.names(answered)
+        writer.names(usedChallenges)
         writer.names(approvals)
         writer.varint(userLinks.count)
         for identity in userLinks { identity.encode(into: &writer) }
@@ -127,12 +132,12 @@ package struct Factors: Versioned {
             try AppPassword(from: &reader)
         }
         identities = try reader.list(limit: limit) { reader throws(DecodeError) in
-            try ForeignIdentity(from: &reader)
+            try ExternalIdentity(from: &reader)
         }
-        answered = try reader.names()
+        usedChallenges = try reader.names()
         approvals = try reader.names()
         userLinks = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
-            try ForeignIdentity(from: &reader)
+            try ExternalIdentity(from: &reader)
         }
         revocationCount = try reader.varint()
     }

@@ -4,32 +4,35 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// What an account is opened by from here on (`Factors`), sealed under its user's key.
+/// A fact that replaces an account's `Factors`, encrypted with the user key.
 package struct FactorsSet: FactPayload {
     package static var kind: UInt8 { 68 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
-    package var sealed: [UInt8]
+    package var ciphertext: [UInt8]
 
-    package init(userID: UserID, sealed: [UInt8]) {
+    package init(userID: UserID, ciphertext: [UInt8]) {
         self.userID = userID
-        self.sealed = sealed
+        self.ciphertext = ciphertext
     }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
-        writer.blob(sealed)
+        writer.blob(ciphertext)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
-        sealed = Array(try reader.blob())
+        ciphertext = Array(try reader.blob())
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
-        // After a restore its account may not be there.
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        // After a restore, the account may not exist.
         guard try rows[rows.keys.account(userID)] != nil else { return }
-        rows.put(rows.keys.factors(userID), SealedRow(index: place.index, sealed: sealed))
+        rows.put(
+            rows.keys.factors(userID),
+            EncryptedRow(index: position.index, ciphertext: ciphertext)
+        )
     }
 }
 
@@ -40,11 +43,11 @@ extension ItemBinding {
 }
 
 extension StateKeys {
-    func factors(_ user: UserID) -> RowKey<SealedRow> { RowKey(key(.factors).last(user)) }
+    func factors(_ user: UserID) -> RowKey<EncryptedRow> { RowKey(key(.factors).last(user)) }
 }
 
 extension StateReader {
-    package func sealedFactors(of user: UserID) throws -> [UInt8]? {
-        try self[keys.factors(user)]?.sealed
+    package func encryptedFactors(of user: UserID) throws -> [UInt8]? {
+        try self[keys.factors(user)]?.ciphertext
     }
 }

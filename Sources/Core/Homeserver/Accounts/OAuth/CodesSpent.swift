@@ -1,12 +1,13 @@
 package import MatrixModel
 package import Primitives
 
-/// The authorization codes that a user's devices have logged in by, and that would still hold.
+/// A fact that replaces the list of a user's used but unexpired authorization codes, which prevents
+/// their reuse.
 package struct CodesSpent: FactPayload {
     package static var kind: UInt8 { 67 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
-    /// The latest last.
+    /// The codes, most recent last.
     package var codes: [ExpiringName]
 
     package init(userID: UserID, codes: [ExpiringName]) {
@@ -24,7 +25,7 @@ package struct CodesSpent: FactPayload {
         codes = try reader.names()
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.spentCodes(userID), ExpiringNamesRow(codes))
     }
 }

@@ -1,14 +1,17 @@
 import MatrixModel
 package import Primitives
 
-/// Logs a device in by an authorization code, which is used up by that. The code was sealed by one of these
-/// servers, and the gateway has checked that the client is the one that asked for it.
+/// A command that logs a device in with an OAuth authorization code, and consumes the code.
+///
+/// A node of this server encrypted the code, and the gateway has checked that the client is the one
+/// that requested it.
 package struct SpendCode: CommandPayload {
-    /// Of one user, at one time. Each rests on a password that was typed a moment ago.
+    /// The maximum number of used, unexpired codes for each user. Each code requires a recent
+    /// password entry.
     package static let perUserMax = 100
 
     package var code: ExpiringName
-    /// Of the password that the code was given for.
+    /// The password version for which the code was issued.
     package var passwordVersion: UInt64
     package var device: AddDevice
     package init(code: ExpiringName, passwordVersion: UInt64, device: AddDevice) {
@@ -38,7 +41,7 @@ package struct SpendCode: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         let now = context.now
-        let spent = try decider.rows.spentCodes(of: device.userID).alive(at: now)
+        let spent = try decider.rows.spentCodes(of: device.userID).unexpired(at: now)
         guard code.expiresAt > now, !spent.contains(code.name),
             try decider.passwordVersion(of: device.userID) == passwordVersion
         else {
@@ -52,8 +55,8 @@ package struct SpendCode: CommandPayload {
             return .rejected(.limitExceeded(retryAfterMilliseconds: 60_000))
         }
         let decision = try device.decide(in: &decider, context)
-        guard case .append(let added, let answer) = decision else { return decision }
+        guard case .append(let added, let result) = decision else { return decision }
         let all = CodesSpent(userID: device.userID, codes: spent + [code])
-        return .append([.codesSpent(all)] + added, answer)
+        return .append([.codesSpent(all)] + added, result)
     }
 }

@@ -9,7 +9,7 @@ extension StateKeys {
 }
 
 extension StateReader {
-    /// Expired ones may be among them.
+    /// Returns the used authorization codes of a user, possibly including expired ones.
     package func spentCodes(of user: UserID) throws -> [ExpiringName] {
         try self[keys.spentCodes(user)]?.names ?? []
     }

@@ -1,17 +1,20 @@
 package import MatrixModel
 package import Primitives
 
-/// Keeps a new OpenID token of a user, and forgets what has expired: the user's own, and those of a
-/// few others, so that nothing stays for ever where somebody never comes back.
+/// A command that stores a new OpenID token for a user and deletes expired tokens.
+///
+/// It also deletes the expired tokens of a few other users, so that the tokens of users who never
+/// return are eventually removed.
 package struct IssueOpenIDToken: CommandPayload {
-    /// Of one user. One more takes the place of the oldest, which has most likely been asked about:
-    /// services do so as soon as they are given one.
+    /// The maximum number of tokens for each user. A further token replaces the oldest, which has
+    /// most likely been used, because services verify a token as soon as they receive it.
     package static let perUserMax = 32
-    /// Each new token adds one user's row at most, so a few looked at are enough.
-    private static let othersLookedAt = 16
+    /// The number of other users to check for expired tokens. A few suffice, because each command
+    /// adds at most one row.
+    private static let sweepCount = 16
 
     package var userID: UserID
-    /// Its MAC.
+    /// The MAC and expiry of the token.
     package var token: ExpiringName
     package init(userID: UserID, token: ExpiringName) {
         self.userID = userID
@@ -30,7 +33,7 @@ package struct IssueOpenIDToken: CommandPayload {
         token = try ExpiringName(from: &reader)
     }
 
-    /// One for all users, since it changes rows of others.
+    /// A single scope for all users, because the command also changes the rows of other users.
     static let scope: ByteString = "OpenID tokens"
     package var scopes: [ByteString] { [Self.scope] }
 
@@ -39,12 +42,12 @@ package struct IssueOpenIDToken: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         let now = context.now
-        let alive = try decider.rows.openIDTokens(of: userID).alive(at: now)
-        let tokens = alive.suffix(Self.perUserMax - 1) + [token]
+        let unexpiredTokens = try decider.rows.openIDTokens(of: userID).unexpired(at: now)
+        let tokens = unexpiredTokens.suffix(Self.perUserMax - 1) + [token]
         let expired = try decider.rows.usersOfExpiredOpenIDTokens(
             after: userID,
             at: now,
-            among: Self.othersLookedAt
+            among: Self.sweepCount
         )
         return .append(
             [.openIDTokensSet(OpenIDTokensSet(userID: userID, tokens: Array(tokens)))]

@@ -1,12 +1,12 @@
 package import MatrixModel
 package import Primitives
 
-/// The OpenID tokens that a user has from here on; none forgets the user's row.
+/// A fact that replaces a user's OpenID tokens. An empty list deletes the row.
 package struct OpenIDTokensSet: FactPayload {
     package static var kind: UInt8 { 43 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
-    /// The newest last.
+    /// The tokens, most recent last.
     package var tokens: [ExpiringName]
 
     package init(userID: UserID, tokens: [ExpiringName]) {
@@ -24,7 +24,7 @@ package struct OpenIDTokensSet: FactPayload {
         tokens = try reader.names()
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
         let key = rows.keys.openIDTokens(userID)
         if tokens.isEmpty {
             rows.delete(key)

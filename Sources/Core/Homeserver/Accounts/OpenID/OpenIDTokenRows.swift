@@ -11,33 +11,34 @@ extension StateKeys {
 }
 
 extension StateReader {
-    /// They prove to services outside who somebody is, and open nothing here. Expired ones may be among them.
+    /// Returns a user's OpenID tokens, possibly including expired ones. They prove the user's
+    /// identity to external services and grant no access to this server.
     package func openIDTokens(of user: UserID) throws -> [ExpiringName] {
         try self[keys.openIDTokens(user)]?.names ?? []
     }
 
-    /// Users all of whose tokens have expired, among the next `count` after `user`: in a circle, so
-    /// that everybody's turn comes.
+    /// Returns those of the next `count` users after `user` whose tokens have all expired. The scan
+    /// wraps around, so that every user is eventually checked.
     func usersOfExpiredOpenIDTokens(
         after user: UserID,
         at now: WallTime,
         among count: Int
     ) throws -> [UserID] {
         var found: [UserID] = []
-        var left = count
-        func look(
+        var remaining = count
+        func scan(
             from lower: RowKey<ExpiringNamesRow>? = nil,
             to upper: RowKey<ExpiringNamesRow>? = nil
         ) throws {
             try rows(keys.openIDTokens, from: lower, to: upper) { key, row in
                 guard let other = key.last(as: UserID.self), other != user else { return true }
                 if row.names.allSatisfy({ $0.expiresAt <= now }) { found.append(other) }
-                left -= 1
-                return left > 0
+                remaining -= 1
+                return remaining > 0
             }
         }
-        try look(from: keys.openIDTokens(user))
-        if left > 0 { try look(to: keys.openIDTokens(user)) }
+        try scan(from: keys.openIDTokens(user))
+        if remaining > 0 { try scan(to: keys.openIDTokens(user)) }
         return found
     }
 }

@@ -1,110 +1,121 @@
 package import MatrixModel
 
-/// An account, as far as it matters for who may do what.
+/// The attributes of an account that access control needs: its role, and whether the role is
+/// currently usable.
 package struct RoleHolder: Sendable, Hashable {
-    /// Why its role is of no use to it now.
-    package enum Obstacle: String, Sendable {
+    /// A reason why an account cannot currently use its role.
+    package enum RoleRestriction: String, Sendable {
         case missing = "does not exist"
-        case closed = "is deactivated"
+        case deactivated = "is deactivated"
         case locked = "is locked"
-        case lapsed = "must log in through the identity provider again to renew the role"
+        case expired = "must log in through the identity provider again to renew the role"
     }
 
     package let userID: UserID
     package let role: Role
     package let row: RoleRow
-    package let obstacle: Obstacle?
+    package let restriction: RoleRestriction?
 
-    /// - Parameter isFounder: the account was made with `--admin`.
+    /// Creates a role holder.
+    ///
+    /// - Parameter isInitialOwner: Whether the account was created with `--admin`.
     package init(
         _ userID: UserID,
         _ row: RoleRow,
-        isFounder: Bool = false,
-        obstacle: Obstacle? = nil
+        isInitialOwner: Bool = false,
+        restriction: RoleRestriction? = nil
     ) {
         self.userID = userID
         self.row = row
-        self.obstacle = obstacle
-        role = Role(given: row.role, isFounder: isFounder)
+        self.restriction = restriction
+        role = Role(assigned: row.role, isInitialOwner: isInitialOwner)
     }
 
-    /// As it would be once its provider had spoken again.
-    package var loggedInAnew: RoleHolder { obstacle == .lapsed ? RoleHolder(userID, row) : self }
+    /// The holder as it would be after the identity provider has confirmed the role again.
+    package var afterReauthentication: RoleHolder {
+        restriction == .expired ? RoleHolder(userID, row) : self
+    }
 }
 
-/// Who may do what, by `AccessTable.swift`.
+/// The role-based access control policy, which evaluates the permission table in
+/// `AccessTable.swift`.
 package enum Access {
-    package enum Asker: Sendable, Hashable {
-        case stranger
-        /// An access token of a Matrix client. It carries no role.
-        case chatSession
-        /// Somebody who came by `warbler login`.
-        case desk(RoleHolder)
-        /// The local socket.
-        case machine
+    /// The caller whose permissions are checked.
+    package enum AccessPrincipal: Sendable, Hashable {
+        case anonymous
+        /// A caller with the access token of a Matrix client, which carries no role.
+        case matrixSession
+        /// A user who authenticated with `warbler login`.
+        case remoteCLI(RoleHolder)
+        /// A caller on the local admin socket.
+        case localSocket
     }
 
-    package struct Verdict: Sendable, Hashable {
-        package enum Answer: String, Sendable {
+    /// The result of an access check, with an explanation.
+    package struct AccessDecision: Sendable, Hashable {
+        /// Whether an action is allowed, denied or allowed only with two-person approval.
+        package enum AccessOutcome: String, Sendable {
             case yes, no
-            case withSecondPerson = "with approval"
+            case withApproval = "with approval"
         }
 
-        package let answer: Answer
-        /// For people.
+        package let outcome: AccessOutcome
+        /// A human-readable explanation.
         package let reason: String
 
-        init(_ answer: Answer, _ reason: String) {
-            self.answer = answer
+        init(_ outcome: AccessOutcome, _ reason: String) {
+            self.outcome = outcome
             self.reason = reason
         }
     }
 
-    /// **The one function that decides.**
-    /// - Parameters:
-    ///   - subject: whose account it is done to.
-    ///   - given: the role that this account would have by it.
+    /// Decides whether a caller may perform an action. All access decisions are made by this
+    /// function.
+    ///
+    /// - Parameter subject: The account on which the action is performed.
+    /// - Parameter given: The role that the action would assign to that account.
     package static func decide(
-        _ asker: Asker,
+        _ principal: AccessPrincipal,
         _ action: AccessAction,
         on subject: RoleHolder? = nil,
         giving given: Role? = nil
-    ) -> Verdict {
+    ) -> AccessDecision {
         let name = action.rawValue
-        switch (action.grant, asker) {
-        case (.anybody, _): return Verdict(.yes, "The permission \(name) requires no login.")
-        case (.accounts, .chatSession):
-            return Verdict(.yes, "Every account has the permission \(name).")
+        switch (action.grant, principal) {
+        case (.everyone, _):
+            return AccessDecision(.yes, "The permission \(name) requires no login.")
+        case (.accounts, .matrixSession):
+            return AccessDecision(.yes, "Every account has the permission \(name).")
         case (.accounts, _):
-            return Verdict(
+            return AccessDecision(
                 .no,
                 "The permission \(name) requires an active login from a Matrix client."
             )
-        case (.roles, .stranger), (.roles, .chatSession):
-            return Verdict(
+        case (.roles, .anonymous), (.roles, .matrixSession):
+            return AccessDecision(
                 .no,
                 """
                 The permission \(name) requires `warbler login`. Roles do not apply in Matrix \
                 clients.
                 """
             )
-        case (.roles, .machine):
-            return Verdict(
+        case (.roles, .localSocket):
+            return AccessDecision(
                 .yes,
                 "The local admin socket has all permissions and needs no approval."
             )
-        case (.roles([]), .desk):
-            return Verdict(
+        case (.roles([]), .remoteCLI):
+            return AccessDecision(
                 .no,
                 "No role has the permission \(name). Run the command as root on a node."
             )
-        case (.roles(let roles), .desk(let who)):
-            if let obstacle = who.obstacle {
-                return Verdict(.no, "\(who.userID) \(obstacle.rawValue).")
+        case (.roles(let roles), .remoteCLI(let holder)):
+            if let restriction = holder.restriction {
+                return AccessDecision(.no, "\(holder.userID) \(restriction.rawValue).")
             }
-            let has = "\(who.userID) has the role \(who.role.name)"
-            guard roles.contains(who.role) else {
-                return Verdict(
+            let has = "\(holder.userID) has the role \(holder.role.name)"
+            guard roles.contains(holder.role) else {
+                return AccessDecision(
                     .no,
                     """
                     \(has), but the permission \(name) requires one of these roles: \
@@ -112,23 +123,26 @@ package enum Access {
                     """
                 )
             }
-            let reach = who.role.reach
-            let isOwn = subject?.userID == who.userID
+            let manageable = holder.role.manageableRoles
+            let isOwn = subject?.userID == holder.userID
             let stepsDown = isOwn && action == .assignRoles
-            if action.changesAccount, let subject, !reach.contains(subject.role), !stepsDown {
-                return Verdict(
+            if action.changesAccount, let subject, !manageable.contains(subject.role), !stepsDown {
+                return AccessDecision(
                     .no,
                     """
                     \(has), which cannot change an account with the role \(subject.role.name). It \
-                    can change only accounts with these roles: \(names(reach)).
+                    can change only accounts with these roles: \(names(manageable)).
                     """
                 )
             }
-            if let given, !reach.contains(given) {
-                return Verdict(.no, "\(has), which can assign only these roles: \(names(reach)).")
+            if let given, !manageable.contains(given) {
+                return AccessDecision(
+                    .no,
+                    "\(has), which can assign only these roles: \(names(manageable))."
+                )
             }
-            if stepsDown, !who.row.provider.isEmpty, given?.isPrivileged == true {
-                return Verdict(
+            if stepsDown, !holder.row.provider.isEmpty, given?.isPrivileged == true {
+                return AccessDecision(
                     .no,
                     """
                     \(has) through group membership and cannot replace it with a permanent role. \
@@ -137,10 +151,10 @@ package enum Access {
                 )
             }
             guard action.requiresApproval, !isOwn else {
-                return Verdict(.yes, "\(has), which has the permission \(name).")
+                return AccessDecision(.yes, "\(has), which has the permission \(name).")
             }
-            return Verdict(
-                .withSecondPerson,
+            return AccessDecision(
+                .withApproval,
                 """
                 \(has), which has the permission \(name). Another user must approve the request. \
                 If there is no eligible approver, the requester can approve it after 24 hours.

@@ -1,15 +1,16 @@
-/// What can be allowed. Every route and every command of `warbler` names one.
+/// A permission. Every HTTP route and every `warbler` CLI command requires one.
 package enum AccessAction: String, CaseIterable, Sendable {
     // Routes
     case discover, login, chat
-    /// Served with `--bench` only.
+    /// The benchmark routes, which are served only with `--bench`.
     case bench
-    // Commands
+    // CLI commands
     case ownAccess = "access.own"
     case readCluster = "cluster.read"
     case manageCluster = "cluster.manage"
     case stopBackups = "backups.stop"
-    /// Hands out all keys, names a path on the server, or gives up data: who may this may everything.
+    /// Operations that expose all keys, name a path on the server or discard data. This permission
+    /// is equivalent to full access.
     case exportData = "data.export"
     case readUsers = "users.read"
     case supportUsers = "users.support"
@@ -24,19 +25,21 @@ package enum AccessAction: String, CaseIterable, Sendable {
     case manageIPRules = "ip_rules.manage"
     case readAudit = "audit.read"
 
+    /// The set of callers that have a permission.
     package enum Grant: Sendable, Hashable {
-        /// Also who is not logged in.
-        case anybody
-        /// Whoever is logged in to chat, whatever their role.
+        /// All callers, including those who are not logged in.
+        case everyone
+        /// Any user with a Matrix session, regardless of role.
         case accounts
-        /// By `warbler login`. Root on a node may as well, and nobody else.
+        /// Users with one of these roles who authenticated with `warbler login`, and root on a
+        /// node.
         case roles([Role])
     }
 
-    /// **The table.** What does not stand here is refused.
+    /// The permission table. Any access that it does not list is denied.
     package var grant: Grant {
         switch self {
-        case .discover, .login, .bench: .anybody
+        case .discover, .login, .bench: .everyone
         case .chat: .accounts
         case .ownAccess:
             .roles([.owner, .administrator, .operator, .moderator, .auditor, .support])
@@ -59,7 +62,8 @@ package enum AccessAction: String, CaseIterable, Sendable {
         }
     }
 
-    /// Whether it changes an account: then it matters whose (`Role.reach`).
+    /// Whether the action modifies an account, in which case `Role.manageableRoles` limits the
+    /// accounts to which it applies.
     package var changesAccount: Bool {
         [.supportUsers, .manageUsers, .eraseUsers, .assignRoles].contains(self)
     }
@@ -120,19 +124,22 @@ package enum AccessAction: String, CaseIterable, Sendable {
 }
 
 extension Role {
-    /// Whose accounts it may change, and which roles it may give, where the table lets it do either. None of them may
-    /// anything that it may not: so nobody gains by taking over an account, or by making one.
-    package var reach: [Role] {
+    /// The roles whose accounts this role may modify, and which it may assign, if it has the
+    /// corresponding permission.
+    ///
+    /// None of these roles has a permission that this role lacks, so taking over or creating an
+    /// account cannot escalate privileges.
+    package var manageableRoles: [Role] {
         switch self {
         case .owner: Role.allCases
-        case .administrator: [.operator, .moderator, .support, .person, .bot]
-        case .support: [.person, .bot]
-        case .operator, .moderator, .auditor, .person, .bot: []
+        case .administrator: [.operator, .moderator, .support, .user, .bot]
+        case .support: [.user, .bot]
+        case .operator, .moderator, .auditor, .user, .bot: []
         }
     }
 
-    /// Whether it may all that the other may.
+    /// Returns whether this role has every permission of `other`.
     package func includes(_ other: Role) -> Bool {
-        self == other || !other.isPrivileged || reach.contains(other)
+        self == other || !other.isPrivileged || manageableRoles.contains(other)
     }
 }

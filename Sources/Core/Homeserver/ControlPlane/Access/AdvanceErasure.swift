@@ -1,25 +1,27 @@
 package import MatrixModel
 package import Primitives
 
-/// Takes an erasure that needs approval one step on. Answers with its ID.
+/// A command that advances an erasure request through two-person approval. Its result is the
+/// request ID.
 package struct AdvanceErasure: CommandPayload {
+    /// A transition in the life cycle of an erasure request.
     package enum Step: UInt8, Sendable {
-        case ask = 1
-        /// By a second person; or by who asked, when the day is over.
+        case request = 1
+        /// Approval by a second user, or by the requester after 24 hours.
         case approve = 2
         case cancel = 3
-        /// It is erased.
+        /// The erasure is complete.
         case finish = 4
     }
 
-    /// Of one person.
-    package static let waitingMax = 100
+    /// The maximum number of pending requests for each user.
+    package static let pendingMax = 100
 
     package var step: Step
     package var id: String
-    /// As it was shown to who acts.
+    /// The user ID or room ID to erase, as it was shown to the actor.
     package var subject: ByteString
-    /// Nil for the local socket.
+    /// The user who performs the step, or nil for the local admin socket.
     package var actor: UserID?
     /// The time on the node that received the request. The decision uses this time or the
     /// leader's, whichever makes the wait longer.
@@ -61,7 +63,7 @@ package struct AdvanceErasure: CommandPayload {
     }
 
     package var scopes: [ByteString] { ["erasures"] }
-    package var relieves: Bool { true }
+    package var isAllowedOnLowDisk: Bool { true }
     package static var isUrgent: Bool { true }
 
     package func decide(
@@ -70,7 +72,7 @@ package struct AdvanceErasure: CommandPayload {
     ) throws -> Decision {
         let now = min(time, context.now)
         let all = try decider.rows.erasures()
-        let waiting = all.filter { $0.row.expiresAt > now }
+        let pending = all.filter { $0.row.expiresAt > now }
         func set(_ row: ErasureRow?) -> Decision {
             let expired = all.filter { $0.row.expiresAt <= now }.map {
                 ErasureSet(id: $0.id, row: nil)
@@ -80,20 +82,20 @@ package struct AdvanceErasure: CommandPayload {
                 .text(id)
             )
         }
-        switch (step, waiting.first { $0.id == id }?.row) {
-        case (.ask, nil):
+        switch (step, pending.first { $0.id == id }?.row) {
+        case (.request, nil):
             guard let actor else {
                 return .rejected(.invalidParam("The local admin socket needs no approval."))
             }
-            let own = waiting.filter { $0.row.asker == actor }
+            let own = pending.filter { $0.row.requester == actor }
             if let same = own.first(where: { $0.row.subject == subject }) {
                 return .repeated(.text(same.id), after: .zero)
             }
-            guard own.count < Self.waitingMax else {
+            guard own.count < Self.pendingMax else {
                 return .rejected(
                     .forbidden(
                         """
-                        You already have \(Self.waitingMax) pending erasure requests. Have some \
+                        You already have \(Self.pendingMax) pending erasure requests. Have some \
                         approved or cancel them.
                         """
                     )
@@ -102,11 +104,11 @@ package struct AdvanceErasure: CommandPayload {
             return set(
                 ErasureRow(
                     subject: subject,
-                    asker: actor,
-                    askedAt: max(time, context.recordTime)
+                    requester: actor,
+                    requestedAt: max(time, context.logTime)
                 )
             )
-        case (.ask, _?): return .rejected(.changedMeanwhile)
+        case (.request, _?): return .rejected(.changedMeanwhile)
         case (.finish, nil): return .repeated(.text(id), after: .zero)
         case (.finish, _?): return set(nil)
         case (_, nil): return .rejected(.noSuchApproval)
@@ -125,7 +127,7 @@ package struct AdvanceErasure: CommandPayload {
                     )
                 )
             }
-            guard actor != row.asker || now >= row.dueAt else {
+            guard actor != row.requester || now >= row.dueAt else {
                 return .rejected(
                     .forbidden("You can approve your own request only after 24 hours.")
                 )

@@ -3,42 +3,44 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// Somebody wants another person or a room erased. What and who never change under its ID.
+/// A pending request to erase another user or a room. The subject and requester of a request ID
+/// never change.
 package struct ErasureRow: Row {
-    /// Where there is no second person: a day.
+    /// The delay after which the requester may approve the request if there is no other approver:
+    /// 24 hours.
     package static let waitMilliseconds: UInt64 = 24 * 3_600 * 1_000
-    package static let lifeMilliseconds = 7 * waitMilliseconds
+    package static let lifetimeMilliseconds = 7 * waitMilliseconds
 
     /// A user ID or a room ID.
     package var subject: ByteString
-    package var asker: UserID
-    package var askedAt: WallTime
-    /// It is being done, and cannot be taken back.
+    package var requester: UserID
+    package var requestedAt: WallTime
+    /// Whether the erasure is in progress, in which case it cannot be cancelled.
     package var isApproved = false
 
-    package init(subject: ByteString, asker: UserID, askedAt: WallTime) {
+    package init(subject: ByteString, requester: UserID, requestedAt: WallTime) {
         self.subject = subject
-        self.asker = asker
-        self.askedAt = askedAt
+        self.requester = requester
+        self.requestedAt = requestedAt
     }
 
     package var action: AccessAction {
         subject.utf8.first == UInt8(ascii: "@") ? .eraseUsers : .eraseRooms
     }
-    package var dueAt: WallTime { askedAt.adding(milliseconds: Self.waitMilliseconds) }
-    package var expiresAt: WallTime { askedAt.adding(milliseconds: Self.lifeMilliseconds) }
+    package var dueAt: WallTime { requestedAt.adding(milliseconds: Self.waitMilliseconds) }
+    package var expiresAt: WallTime { requestedAt.adding(milliseconds: Self.lifetimeMilliseconds) }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(subject)
-        writer.string(asker)
-        writer.varint(askedAt)
+        writer.string(requester)
+        writer.varint(requestedAt)
         writer.bool(isApproved)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         subject = try reader.string()
-        asker = try reader.string()
-        askedAt = try reader.wallTime()
+        requester = try reader.string()
+        requestedAt = try reader.wallTime()
         isApproved = try reader.bool()
     }
 }
@@ -49,18 +51,18 @@ extension StateKeys {
 }
 
 extension StateReader {
-    /// Expired ones may be among them.
+    /// Returns all erasure requests, possibly including expired ones.
     package func erasures() throws -> [(id: String, row: ErasureRow)] {
         try named(keys.erasures, as: ByteString.self).map { (id: $0.name.raw, row: $0.row) }
     }
 }
 
-/// An erasure was asked for, was approved, or waits no more.
+/// A fact that records that an erasure request was created, approved or removed.
 package struct ErasureSet: FactPayload {
     package static var kind: UInt8 { 141 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var id: String
-    /// Nil forgets it.
+    /// The new state of the request, or nil to delete it.
     package var row: ErasureRow?
 
     package init(id: String, row: ErasureRow?) {
@@ -79,7 +81,7 @@ package struct ErasureSet: FactPayload {
         row = try reader.bool() ? try ErasureRow(from: &reader) : nil
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
         if let row {
             rows.put(rows.keys.erasure(id), row)
         } else {

@@ -1,7 +1,9 @@
 package import Primitives
 
-/// What an account is for. Each has exactly one, so an auditor is never an administrator. What a role may do stands in
-/// `AccessTable.swift`.
+/// The role of an account in role-based access control.
+///
+/// Each account has exactly one role, so an auditor is never also an administrator.
+/// `AccessTable.swift` lists the permissions of each role.
 package enum Role: UInt8, CaseIterable, Sendable, Hashable {
     case owner = 1
     case administrator = 2
@@ -9,10 +11,10 @@ package enum Role: UInt8, CaseIterable, Sendable, Hashable {
     case moderator = 4
     case auditor = 5
     case support = 6
-    case person = 7
+    case user = 7
     case bot = 8
 
-    /// As people write it.
+    /// The name that is used in the CLI and in messages.
     package var name: String {
         switch self {
         case .owner: "owner"
@@ -21,7 +23,7 @@ package enum Role: UInt8, CaseIterable, Sendable, Hashable {
         case .moderator: "moderator"
         case .auditor: "auditor"
         case .support: "support"
-        case .person: "user"
+        case .user: "user"
         case .bot: "bot"
         }
     }
@@ -41,7 +43,7 @@ package enum Role: UInt8, CaseIterable, Sendable, Hashable {
             "Has read-only access to the audit log, accounts, roles and cluster status."
         case .support:
             "Unlocks and recovers accounts that have the role `user` or `bot`."
-        case .person:
+        case .user:
             "Uses Matrix and has no administrative permissions; this is the default role."
         case .bot:
             "Has the same permissions as `user`, but can have separate IP rules."
@@ -53,8 +55,11 @@ package enum Role: UInt8, CaseIterable, Sendable, Hashable {
         self = role
     }
 
-    /// An account that was made with `--admin`, a *founder*, is an owner until it is given another role.
-    package init(given: Role?, isFounder: Bool) { self = given ?? (isFounder ? .owner : .person) }
+    /// Resolves the effective role. An account created with `--admin`, an *initial owner*, is an
+    /// owner until it is assigned another role.
+    package init(assigned: Role?, isInitialOwner: Bool) {
+        self = assigned ?? (isInitialOwner ? .owner : .user)
+    }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         let number = try reader.u8()
@@ -62,6 +67,7 @@ package enum Role: UInt8, CaseIterable, Sendable, Hashable {
         self = role
     }
 
-    /// Whether it may do more than chat: then it needs a second factor, and can `warbler login`.
-    package var isPrivileged: Bool { self != .person && self != .bot }
+    /// Whether the role has administrative permissions. Such a role requires a second factor and
+    /// can use `warbler login`.
+    package var isPrivileged: Bool { self != .user && self != .bot }
 }

@@ -3,57 +3,66 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// What the control plane knows of an account. One without a row has the values that stand here.
+/// The role data of an account in the control partition. An account without a row has the default
+/// values.
 package struct RoleRow: Row {
-    package static let patronsMax = 32
-    /// In place of a provider: whichever has a role for it may give one.
+    package static let provisionersMax = 32
+    /// A wildcard for `provider`: any identity provider that has a role for the account may assign
+    /// it.
     package static let anyProvider = "*"
 
-    /// Counts its changes: whoever decides by it names the one that they read.
+    /// The number of changes to the row, for optimistic concurrency. A command specifies the
+    /// revision that it read.
     package var revision: UInt64 = 0
-    /// Rises when the role becomes another: what was begun under one role ends with it.
-    package var tenure: UInt64 = 0
-    /// Nil: as the account was made.
+    /// A counter that increases when the role changes, which invalidates anything that was started
+    /// under the previous role.
+    package var roleGeneration: UInt64 = 0
+    /// The assigned role, or nil if the account still has the role with which it was created.
     package var role: Role?
-    /// Whose groups gave it; empty where somebody did by hand.
+    /// The identity provider whose groups granted the role, or empty if the role was assigned
+    /// manually.
     package var provider = ""
     /// When the role expires unless the provider confirms it; `.zero` if it never expires.
-    package var lapsesAt: WallTime = .zero
-    /// Who, from their desk, gave it a role or a way in, the latest last: it may be theirs.
-    package var patrons: [UserID] = []
-    /// When one of them did last.
-    package var patronizedAt: WallTime = .zero
-    /// An owner who is being locked or closed, in another partition: nobody relies on them until then.
-    package var leavesUntil: WallTime = .zero
+    package var expiresAt: WallTime = .zero
+    /// The administrators who gave the account a role or credentials through the remote CLI, most
+    /// recent last. They might control the account.
+    package var provisioners: [UserID] = []
+    /// The time of the most recent action by a provisioner.
+    package var provisionedAt: WallTime = .zero
+    /// The time until which this owner does not count as a remaining owner, because another
+    /// partition is locking or deactivating the account.
+    package var departingUntil: WallTime = .zero
 
     package init(role: Role? = nil) { self.role = role }
 
-    package mutating func add(patron: UserID, at time: WallTime) {
-        patrons = Array((patrons.filter { $0 != patron } + [patron]).suffix(Self.patronsMax))
-        patronizedAt = time
+    package mutating func add(provisioner: UserID, at time: WallTime) {
+        provisioners = Array(
+            (provisioners.filter { $0 != provisioner } + [provisioner]).suffix(Self.provisionersMax)
+        )
+        provisionedAt = time
     }
 
     package func encode(into writer: inout ByteWriter) {
         writer.varint(revision)
-        writer.varint(tenure)
+        writer.varint(roleGeneration)
         writer.bool(role != nil)
         if let role { writer.u8(role.rawValue) }
         writer.string(provider)
-        writer.varint(lapsesAt)
-        writer.strings(patrons)
-        writer.varint(patronizedAt)
-        writer.varint(leavesUntil)
+        writer.varint(expiresAt)
+        writer.strings(provisioners)
+        writer.varint(provisionedAt)
+        writer.varint(departingUntil)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         revision = try reader.varint()
-        tenure = try reader.varint()
+        roleGeneration = try reader.varint()
         role = try reader.bool() ? try Role(from: &reader) : nil
         provider = try reader.string()
-        lapsesAt = try reader.wallTime()
-        patrons = try reader.strings(limit: Self.patronsMax)
-        patronizedAt = try reader.wallTime()
-        leavesUntil = try reader.wallTime()
+        expiresAt = try reader.wallTime()
+        provisioners = try reader.strings(limit: Self.provisionersMax)
+        provisionedAt = try reader.wallTime()
+        departingUntil = try reader.wallTime()
     }
 }
 
@@ -67,8 +76,8 @@ extension StateReader {
         try self[keys.role(user)] ?? RoleRow()
     }
 
-    /// By user ID.
-    package func rolesGiven() throws -> [UserID: Role] {
+    /// Returns the explicitly assigned roles, keyed by user ID.
+    package func assignedRoles() throws -> [UserID: Role] {
         var found: [UserID: Role] = [:]
         try rows(keys.roles) { key, row in
             if let user = key.last(as: UserID.self) { found[user] = row.role }

@@ -1,26 +1,32 @@
 package import MatrixModel
 package import Primitives
 
-/// Replaces what the control plane knows of an account, unless a row has changed that the decision rests on: its own,
-/// that of who asks, that of the owner who remains.
+/// A command that replaces the role row of an account.
+///
+/// It is rejected if a row on which the decision depends has changed: the account's own row, the
+/// requester's or the remaining owner's.
 package struct SetRole: CommandPayload {
-    package struct Basis: Sendable, Hashable {
+    /// The revision that an account's role row must still have.
+    package struct ExpectedRoleRevision: Sendable, Hashable {
         let userID: UserID
         let revision: UInt64
     }
 
     package var userID: UserID
-    /// For the record: only the account's own partition knows a founder.
+    /// The previous role, for the audit log. It is passed in because only the account's own
+    /// partition knows whether it is an initial owner.
     package var before: Role
-    /// With the revision that was read.
+    /// The new row, with the revision that was read.
     package var row: RoleRow
-    package var others: [Basis]
+    package var others: [ExpectedRoleRevision]
 
     package init(_ holder: RoleHolder, to row: RoleRow, relyingOn others: [RoleHolder] = []) {
         userID = holder.userID
         before = holder.role
         self.row = row
-        self.others = others.map { Basis(userID: $0.userID, revision: $0.row.revision) }
+        self.others = others.map {
+            ExpectedRoleRevision(userID: $0.userID, revision: $0.row.revision)
+        }
     }
 
     package static var kind: UInt8 { 140 }
@@ -41,21 +47,21 @@ package struct SetRole: CommandPayload {
         before = try Role(from: &reader)
         row = try RoleRow(from: &reader)
         others = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
-            Basis(userID: try reader.string(), revision: try reader.varint())
+            ExpectedRoleRevision(userID: try reader.string(), revision: try reader.varint())
         }
     }
 
     package var scopes: [ByteString] { ["roles"] }
-    package var relieves: Bool { true }
-    /// Closing an account is, and may need it.
+    package var isAllowedOnLowDisk: Bool { true }
+    /// Account deactivation is urgent and may depend on this command.
     package static var isUrgent: Bool { true }
 
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        for basis in others + [Basis(userID: userID, revision: row.revision)] {
-            guard try decider.rows.roleRow(of: basis.userID).revision == basis.revision else {
+        for expected in others + [ExpectedRoleRevision(userID: userID, revision: row.revision)] {
+            guard try decider.rows.roleRow(of: expected.userID).revision == expected.revision else {
                 return .rejected(.changedMeanwhile)
             }
         }
@@ -66,16 +72,17 @@ package struct SetRole: CommandPayload {
         }
         var next = row
         next.revision += 1
-        if row.role ?? before != before { next.tenure += 1 }
+        if row.role ?? before != before { next.roleGeneration += 1 }
         return .append([.roleSet(RoleSet(userID: userID, row: next))], .done)
     }
 }
 
-/// What the control plane knows of an account from here on.
+/// A fact that replaces the role row of an account.
 package struct RoleSet: FactPayload {
     package static var kind: UInt8 { 140 }
-    /// A restore asks for each role that somebody had since.
-    package static var retention: Retention { .kept }
+    /// The fact is permanent, because a restore needs every role that an account has had since the
+    /// restore point.
+    package static var retention: Retention { .permanent }
     package var userID: UserID
     package var row: RoleRow
 
@@ -94,8 +101,8 @@ package struct RoleSet: FactPayload {
         row = try RoleRow(from: &reader)
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.role(userID), row)
-        if let role = row.role { rows.note(.role(userID: userID, given: role)) }
+        if let role = row.role { rows.notify(.role(userID: userID, given: role)) }
     }
 }

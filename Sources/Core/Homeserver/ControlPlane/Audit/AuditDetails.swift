@@ -2,13 +2,15 @@ package import AuditLog
 import Primitives
 import Projections
 
-// What lines say of commands: all in one place, for whoever asks what the record holds.
+// The audit data of all commands is defined in this one file, so that the contents of the audit log
+// are easy to review.
 
 extension Command.Action {
-    /// What it is in the record where no administrator does it; nil for what is not recorded then.
-    package var ownAct: AuditAct? {
-        func login(_ device: AddDevice, by method: String) -> AuditAct {
-            AuditAct(
+    /// The audit event for this command when no administrator performs it, or nil if the command is
+    /// not audited in that case.
+    package var defaultAuditEvent: AuditEvent? {
+        func login(_ device: AddDevice, by method: String) -> AuditEvent {
+            AuditEvent(
                 "login",
                 actor: device.userID,
                 device: device.deviceID,
@@ -16,45 +18,50 @@ extension Command.Action {
             )
         }
         switch self {
-        case .confirmed(let command): return command.action.ownAct
+        case .confirmed(let command): return command.action.defaultAuditEvent
         case .addDevice(let device): return login(device, by: "password")
         case .spendCode(let command): return login(command.device, by: "oauth")
         case .spendLoginToken(let command): return command.device.map { login($0, by: "token") }
         case .changeFactors(let command):
             if let device = command.device { return login(device, by: "app password") }
-            guard command.changes.contains(where: { $0.words != nil }) else { return nil }
-            return AuditAct("account.change-credentials", actor: command.userID)
+            guard command.changes.contains(where: { $0.auditDescription != nil }) else {
+                return nil
+            }
+            return AuditEvent("account.change-credentials", actor: command.userID)
         case .createAccount(let command):
             let device = command.device?.deviceID
-            return AuditAct("account.register", actor: command.userID, device: device)
-        case .createForeignAccount(let command):
+            return AuditEvent("account.register", actor: command.userID, device: device)
+        case .createExternalAccount(let command):
             let provider = AuditDetail("provider", command.identity.provider)
-            return AuditAct("account.register", actor: command.userID, details: [provider])
+            return AuditEvent("account.register", actor: command.userID, details: [provider])
         case .changePassword(let command):
-            return command.isRenewal
-                ? nil : AuditAct("account.change-password", actor: command.userID)
+            return command.isRehash
+                ? nil : AuditEvent("account.change-password", actor: command.userID)
         case .revokeCredentials(let command):
             guard command.passwordHash == nil else {
-                return AuditAct("account.change-password", actor: command.userID)
+                return AuditEvent("account.change-password", actor: command.userID)
             }
             let everywhere = AuditDetail("all_devices", "true")
-            return AuditAct("logout", actor: command.userID, details: [everywhere])
+            return AuditEvent("logout", actor: command.userID, details: [everywhere])
         case .removeDevices(let command):
             let which = AuditDetail("all_devices", String(command.deviceIDs.isEmpty))
-            return AuditAct("logout", actor: command.userID, details: [which])
+            return AuditEvent("logout", actor: command.userID, details: [which])
         case .deactivateAccount(let command):
-            return AuditAct("account.deactivate", actor: command.userID)
+            return AuditEvent("account.deactivate", actor: command.userID)
         case .lockAccount(let command):
-            return AuditAct(command.isLocked ? "ldap.lock" : "ldap.unlock", subject: command.userID)
-        case .destroyKeys: return AuditAct("keys.destroy")
+            return AuditEvent(
+                command.isLocked ? "ldap.lock" : "ldap.unlock",
+                subject: command.userID
+            )
+        case .destroyKeys: return AuditEvent("keys.destroy")
         default: return nil
         }
     }
 }
 
 extension FactorChange {
-    /// Nil where the factors are the same afterwards.
-    fileprivate var words: String? {
+    /// A description for the audit log, or nil if the change leaves the set of factors unchanged.
+    fileprivate var auditDescription: String? {
         switch self {
         case .setAuthenticator: "TOTP enabled"
         case .removeAuthenticator: "TOTP removed"
@@ -79,8 +86,9 @@ extension Confirmed {
 
 extension ChangeFactors {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
-        let words = changes.compactMap(\.words)
-        return words.isEmpty ? [] : [AuditDetail("change", words.joined(separator: ", "))]
+        let auditDescription = changes.compactMap(\.auditDescription)
+        return auditDescription.isEmpty
+            ? [] : [AuditDetail("change", auditDescription.joined(separator: ", "))]
     }
 }
 
@@ -139,9 +147,9 @@ extension LockAccount {
 
 extension DeactivateAccount {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
-        let wasClosed = try decider.rows.account(userID)?.isDeactivated == true
+        let wasDeactivated = try decider.rows.account(userID)?.isDeactivated == true
         return AuditDetail.change(
-            from: wasClosed ? "deactivated" : "active",
+            from: wasDeactivated ? "deactivated" : "active",
             to: erase ? "erased" : "deactivated"
         )
     }
@@ -186,13 +194,13 @@ extension SetBackupPlan {
 
 extension ChangeNode {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
-        let before = try decider.rows.node(node).map { "\($0.standing)" }
-        let after: NodeStanding =
+        let before = try decider.rows.node(node).map { "\($0.state)" }
+        let after: NodeState =
             switch change {
             case .join: .member
             case .drain: .draining
             case .remove: .removed
-            case .ringsDestroyed: .erased
+            case .keyRingsDestroyed: .erased
             }
         return [AuditDetail("target_node", "\(node)")]
             + AuditDetail.change(from: before ?? "none", to: "\(after)")

@@ -3,7 +3,7 @@ import Keyspace
 package import Primitives
 package import Projections
 
-/// The tree over all lines of the record.
+/// The stored Merkle tree over all entries of the audit log.
 package struct AuditTreeRow: Row {
     package var tree: MerkleTree
     package init(_ tree: MerkleTree) { self.tree = tree }
@@ -14,11 +14,12 @@ package struct AuditTreeRow: Row {
 }
 
 extension StateKeys {
-    /// By its place in the tree, from 0. People count lines from 1.
-    package func auditLine(_ index: UInt64) -> RowKey<BareRow> {
-        RowKey(key(.auditLine).u64(index))
+    /// The key of the audit entry with this zero-based leaf index. Entry numbers that are shown to
+    /// users start at 1.
+    package func auditEntry(_ index: UInt64) -> RowKey<BareRow> {
+        RowKey(key(.auditEntry).u64(index))
     }
-    package var auditLines: RowPrefix<BareRow> { RowPrefix(key(.auditLine)) }
+    package var auditEntries: RowPrefix<BareRow> { RowPrefix(key(.auditEntry)) }
     package var auditTree: RowKey<AuditTreeRow> { RowKey(key(.auditTree)) }
     package var auditCheckpoint: RowKey<BareRow> { RowKey(key(.auditCheckpoint)) }
 }
@@ -26,18 +27,18 @@ extension StateKeys {
 extension StateReader {
     package func auditTree() throws -> MerkleTree { try self[keys.auditTree]?.tree ?? MerkleTree() }
 
-    /// The leaves at these places, as far as they are there.
-    package func auditLines(_ range: Range<UInt64>) throws -> [[UInt8]] {
+    /// Returns the encoded entries (Merkle tree leaves) that exist in `range`.
+    package func auditEntries(_ range: Range<UInt64>) throws -> [[UInt8]] {
         var found: [[UInt8]] = []
-        let (lower, upper) = (keys.auditLine(range.lowerBound), keys.auditLine(range.upperBound))
-        try rows(keys.auditLines, from: lower, to: upper) { _, row in
+        let (lower, upper) = (keys.auditEntry(range.lowerBound), keys.auditEntry(range.upperBound))
+        try rows(keys.auditEntries, from: lower, to: upper) { _, row in
             found.append(row.bytes)
             return true
         }
         return found
     }
 
-    /// The newest one; nil before the first.
+    /// Returns the latest checkpoint, or nil if none has been signed.
     package func auditCheckpoint() throws -> Checkpoint? {
         try self[keys.auditCheckpoint].flatMap {
             Checkpoint(note: String(decoding: $0.bytes, as: UTF8.self))
@@ -45,14 +46,15 @@ extension StateReader {
     }
 }
 
-/// The record has one more line. Other partitions tell it to the audit partition.
-package struct AuditLineAdded: PartitionMessage {
+/// A fact that appends one entry to the audit log. Other partitions send it to the audit partition
+/// as an outbox message.
+package struct AuditEntryAdded: PartitionMessage {
     package static var kind: UInt8 { 120 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var leaf: [UInt8]
 
     package init(leaf: [UInt8]) { self.leaf = leaf }
-    package init(_ line: AuditLine) { leaf = line.encoded }
+    package init(_ entry: AuditEntry) { leaf = entry.encoded }
 
     package func encode(into writer: inout ByteWriter) { writer.blob(leaf) }
     package init(from reader: inout ByteReader) throws(DecodeError) {
@@ -64,11 +66,11 @@ package struct AuditLineAdded: PartitionMessage {
     package func receive(
         in decider: inout Decider,
         _ context: DecisionContext
-    ) throws -> Reception { .recorded }
+    ) throws -> MessageDisposition { .recorded }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
         var tree = try rows[rows.keys.auditTree]?.tree ?? MerkleTree()
-        rows.putUnread(rows.keys.auditLine(tree.size), BareRow(leaf))
+        rows.putBlind(rows.keys.auditEntry(tree.size), BareRow(leaf))
         tree.append(MerkleTree.hash(ofLeaf: leaf[...]))
         rows.put(rows.keys.auditTree, AuditTreeRow(tree))
     }

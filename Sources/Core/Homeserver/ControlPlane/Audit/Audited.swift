@@ -1,13 +1,14 @@
 import MatrixModel
 package import Primitives
 
-/// A command with its line: the two are one entry of the log, or neither is. Where the command changes nothing, there
-/// is no line.
+/// A wrapper that commits a command and its audit entry atomically, in one log entry.
+///
+/// If the command changes nothing, no audit entry is written.
 package struct Audited: CommandPayload {
-    package var draft: LineDraft
+    package var draft: AuditEntryDraft
     package var action: Command.Action
 
-    package init(_ action: Command.Action, _ draft: LineDraft) {
+    package init(_ action: Command.Action, _ draft: AuditEntryDraft) {
         self.action = action
         self.draft = draft
     }
@@ -20,7 +21,7 @@ package struct Audited: CommandPayload {
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        draft = try LineDraft(from: &reader)
+        draft = try AuditEntryDraft(from: &reader)
         var ahead = reader
         guard try ahead.u8() != Self.kind else { throw .invalid("nested audited command") }
         action = try Command.Action(from: &reader)
@@ -29,7 +30,8 @@ package struct Audited: CommandPayload {
     package var scopes: [ByteString] { action.payload.scopes }
     package var largestContent: Int { action.largestContent }
 
-    /// `Decider` takes the command out, which is remembered, urgent and relieving as it is without a line.
+    /// Always rejects the command. `Decider` unwraps an audited command instead of calling this, so
+    /// the inner command keeps its own idempotency and disk space rules.
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext
@@ -38,13 +40,15 @@ package struct Audited: CommandPayload {
     }
 }
 
-/// Lines of what is no command. For the audit partition.
-package struct NoteActs: CommandPayload {
-    package var drafts: [LineDraft]
-    package init(_ drafts: [LineDraft]) { self.drafts = drafts }
+/// A command that records audit events that do not belong to another command. It must be sent to
+/// the audit partition.
+package struct RecordAuditEvents: CommandPayload {
+    package var drafts: [AuditEntryDraft]
+    package init(_ drafts: [AuditEntryDraft]) { self.drafts = drafts }
 
     package static var kind: UInt8 { 121 }
-    /// The disk's reserve is for these: whoever makes room has to say so first.
+    /// The command may use the disk reserve, because an action that frees space must be audited
+    /// first.
     package static var isUrgent: Bool { true }
     package var scopes: [ByteString] { [] }
 
@@ -55,7 +59,7 @@ package struct NoteActs: CommandPayload {
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         drafts = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
-            try LineDraft(from: &reader)
+            try AuditEntryDraft(from: &reader)
         }
     }
 
@@ -63,11 +67,13 @@ package struct NoteActs: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        // Whoever was in the wrong uses up none of it, nor does who only logs in.
-        let canWait = drafts.allSatisfy { $0.act.outcome == .refused || $0.act.action == "login" }
+        // Denied actions and plain logins must not consume the disk reserve.
+        let canWait = drafts.allSatisfy {
+            $0.event.outcome == .refused || $0.event.action == "login"
+        }
         if decider.space == .critical, canWait { return .rejected(.storageFull) }
-        guard drafts.allSatisfy({ decider.canSeal($0) }) else { return .parked }
-        let lines = drafts.map { AuditLineAdded(decider.line($0, at: context.now)) }
-        return .append(lines.map { .auditLineAdded($0) }, .done)
+        guard drafts.allSatisfy({ decider.canEncrypt($0) }) else { return .parked }
+        let entries = drafts.map { AuditEntryAdded(decider.auditEntry($0, at: context.now)) }
+        return .append(entries.map { .auditEntryAdded($0) }, .done)
     }
 }

@@ -2,17 +2,19 @@ import Keyspace
 package import Primitives
 package import Projections
 
-/// The keys that seal what is personal in the lines of one month. A month of the record has 30 days, counted from 1970.
+/// The IDs of the keys that encrypt personal data in one month of audit entries.
+///
+/// An audit month has 30 days, counted from the Unix epoch.
 package struct MonthKeys: Row, Hashable {
     private static let day: UInt64 = 86_400_000
     private static let length = 30 * day
-    /// Nothing that `details` seals gets older.
+    /// The maximum age, in days, of any data that the `details` key encrypts.
     package static let detailsDays: UInt64 = 90
 
     package var month: UInt64
-    /// Seals who did a privileged act.
+    /// The ID of the key that encrypts the identities of those who performed privileged actions.
     package var names: UInt64
-    /// Seals all else.
+    /// The ID of the key that encrypts all other personal data.
     package var details: UInt64
 
     package init(month: UInt64, names: UInt64, details: UInt64) {
@@ -23,15 +25,16 @@ package struct MonthKeys: Row, Hashable {
 
     package static func month(at time: WallTime) -> UInt64 { time.milliseconds / length }
 
-    /// Those that are to be gone: `details` when its first line is old enough, `names` when its last one is.
+    /// Returns the IDs of the keys that must be destroyed. `details` expires with the month's first
+    /// entry, and `names` expires with its last entry.
     package func expired(at now: WallTime, namesDays: UInt64) -> [UInt64] {
         let begin = month * Self.length
         return (now.milliseconds >= begin + Self.detailsDays * Self.day ? [details] : [])
             + (now.milliseconds >= begin + Self.length + namesDays * Self.day ? [names] : [])
     }
 
-    /// Whether lines can be sealed with them, now or once they have come.
-    package func areAlive(_ key: (UInt64) -> KeyLookup) -> Bool {
+    /// Returns whether both keys can encrypt entries, either now or once they reach this node.
+    package func areUsable(_ key: (UInt64) -> KeyLookup) -> Bool {
         [names, details].allSatisfy {
             switch key($0) {
             case .found, .absent: true
@@ -59,7 +62,8 @@ extension StateKeys {
 }
 
 extension StateReader {
-    /// In order. A month has several where some were lost, or destroyed by a clock that was ahead.
+    /// Returns the keys of the given months in order. A month has several rows if its keys were
+    /// lost, or were destroyed early because a clock was ahead.
     package func monthKeys(_ months: ClosedRange<UInt64> = 0...UInt64.max) throws -> [MonthKeys] {
         var found: [MonthKeys] = []
         let lower = keys.monthKeys(months.lowerBound, 0)
@@ -71,13 +75,14 @@ extension StateReader {
     }
 }
 
-/// Gives a month its keys, unless it has some. For the audit partition.
-package struct BeginMonth: CommandPayload {
+/// A command that allocates the keys for an audit month, unless it has usable keys. It must be sent
+/// to the audit partition.
+package struct BeginAuditMonth: CommandPayload {
     package var month: UInt64
     package init(_ month: UInt64) { self.month = month }
 
     package static var kind: UInt8 { 123 }
-    package static var isRemembered: Bool { false }
+    package static var storesResult: Bool { false }
     package var scopes: [ByteString] { ["months"] }
 
     package func encode(into writer: inout ByteWriter) { writer.varint(month) }
@@ -87,20 +92,21 @@ package struct BeginMonth: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        if try decider.rows.monthKeys(month...month).last?.areAlive(decider.keys.key) == true {
+        if try decider.rows.monthKeys(month...month).last?.areUsable(decider.keys.key) == true {
             return .repeated(.done, after: .zero)
         }
         guard let names = try decider.takeKeyID(), let details = try decider.takeKeyID() else {
             return .parked
         }
         let keys = MonthKeys(month: month, names: names, details: details)
-        return .append([.monthBegun(MonthBegun(keys))], .done)
+        return .append([.auditMonthBegun(AuditMonthBegun(keys))], .done)
     }
 }
 
-package struct MonthBegun: FactPayload {
+/// A fact that records the keys of an audit month.
+package struct AuditMonthBegun: FactPayload {
     package static var kind: UInt8 { 122 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var keys: MonthKeys
     package init(_ keys: MonthKeys) { self.keys = keys }
 
@@ -109,7 +115,7 @@ package struct MonthBegun: FactPayload {
         keys = try MonthKeys(from: &reader)
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.monthKeys(keys.month, keys.names), keys)
         try rows.useKey(keys.details)
     }

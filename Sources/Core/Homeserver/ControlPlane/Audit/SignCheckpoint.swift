@@ -3,14 +3,15 @@ import MatrixModel
 package import Primitives
 import Projections
 
-/// Has the audit partition's leader sign the tree as it is, unless that was done.
+/// A command that makes the audit partition's leader sign the current Merkle tree, unless it is
+/// already signed.
 package struct SignCheckpoint: CommandPayload {
-    /// The ID of the server's key from which the signer's is derived.
+    /// The ID of the server key from which the signing key is derived.
     package var seed: UInt64
     package init(seed: UInt64) { self.seed = seed }
 
     package static var kind: UInt8 { 122 }
-    package static var isRemembered: Bool { false }
+    package static var storesResult: Bool { false }
     package var scopes: [ByteString] { ["checkpoint"] }
 
     package func encode(into writer: inout ByteWriter) { writer.varint(seed) }
@@ -21,7 +22,7 @@ package struct SignCheckpoint: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         let tree = try decider.rows.auditTree()
-        guard try decider.rows.auditCheckpoint()?.isOf(tree) != true else {
+        guard try decider.rows.auditCheckpoint()?.matches(tree) != true else {
             return .repeated(.done, after: .zero)
         }
         guard case .found(let secret) = decider.keys.key(seed) else { return .parked }
@@ -30,17 +31,18 @@ package struct SignCheckpoint: CommandPayload {
     }
 }
 
-/// Every node keeps all checkpoints in its log, and the newest as a row.
+/// A fact that records a signed checkpoint. Every node keeps all checkpoints in its log, and the
+/// latest one in the state store.
 package struct CheckpointSigned: FactPayload {
     package static var kind: UInt8 { 121 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var note: String
     package init(note: String) { self.note = note }
 
     package func encode(into writer: inout ByteWriter) { writer.string(note) }
     package init(from reader: inout ByteReader) throws(DecodeError) { note = try reader.string() }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.auditCheckpoint, BareRow(note))
     }
 }

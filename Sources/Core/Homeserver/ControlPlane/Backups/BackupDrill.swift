@@ -2,83 +2,85 @@ import Keyspace
 package import Primitives
 package import Projections
 
-/// What came of a drill: a backup was restored for practice.
+/// The result of a restore drill, which is a trial restore of a backup.
 package struct BackupDrill: Hashable, Sendable {
     package var beganAt: WallTime
     package var milliseconds: UInt64
     /// The point in time at which the restored data ends.
-    package var moment: WallTime
-    package var records: UInt64
-    /// Rows that were folded from the records and are what the server serves.
+    package var restorePoint: WallTime
+    package var entries: UInt64
+    /// The number of rows that were replayed from the log entries and match the live state store.
     package var rows: UInt64
-    /// Messages that were opened.
+    /// The number of messages that were decrypted.
     package var messages: UInt64
-    /// How many partitions there was room for.
+    /// The number of partitions for which there was enough space.
     package var partitions: UInt16
-    /// The first one that there was no room for; 0 for none. The next drill begins with it.
-    package var left: UInt16
-    /// Empty where all was as it should be.
-    package var trouble: String
+    /// The first partition that was skipped for lack of space, or 0 if there was none. The next
+    /// drill starts with it.
+    package var firstSkippedPartition: UInt16
+    /// The error message, which is empty if the drill succeeded.
+    package var errorMessage: String
 
-    package static let troubleBytesMax = 1_024
+    package static let errorMessageBytesMax = 1_024
 
     package init(
         beganAt: WallTime,
         milliseconds: UInt64 = 0,
-        moment: WallTime = .zero,
-        records: UInt64 = 0,
+        restorePoint: WallTime = .zero,
+        entries: UInt64 = 0,
         rows: UInt64 = 0,
         messages: UInt64 = 0,
         partitions: UInt16 = 0,
-        left: UInt16 = 0,
-        trouble: String = ""
+        firstSkippedPartition: UInt16 = 0,
+        errorMessage: String = ""
     ) {
         self.beganAt = beganAt
         self.milliseconds = milliseconds
-        self.moment = moment
-        self.records = records
+        self.restorePoint = restorePoint
+        self.entries = entries
         self.rows = rows
         self.messages = messages
         self.partitions = partitions
-        self.left = left
-        self.trouble = trouble
+        self.firstSkippedPartition = firstSkippedPartition
+        self.errorMessage = errorMessage
     }
 
-    package var isGood: Bool { trouble.isEmpty }
+    package var succeeded: Bool { errorMessage.isEmpty }
 
     func encode(into writer: inout ByteWriter) {
         writer.varint(beganAt)
         writer.varint(milliseconds)
-        writer.varint(moment)
-        writer.varint(records)
+        writer.varint(restorePoint)
+        writer.varint(entries)
         writer.varint(rows)
         writer.varint(messages)
         writer.u16(partitions)
-        writer.u16(left)
-        writer.string(trouble)
+        writer.u16(firstSkippedPartition)
+        writer.string(errorMessage)
     }
 
     init(from reader: inout ByteReader) throws(DecodeError) {
         beganAt = try reader.wallTime()
         milliseconds = try reader.varint()
-        moment = try reader.wallTime()
-        records = try reader.varint()
+        restorePoint = try reader.wallTime()
+        entries = try reader.varint()
         rows = try reader.varint()
         messages = try reader.varint()
         partitions = try reader.u16()
-        left = try reader.u16()
-        trouble = try reader.string()
+        firstSkippedPartition = try reader.u16()
+        errorMessage = try reader.string()
     }
 }
 
-/// With which key a backup was opened.
+/// The key with which a restore drill decrypted the backup.
 package enum DrillKind: UInt8, Sendable, CaseIterable {
-    /// The servers': it opens the records and not the keys that are backed up.
+    /// The servers' key, which decrypts the log entries but not the backed-up keys.
     case servers = 1
-    /// The recovery key, which opens everything, as on the worst day.
+    /// The recovery key, which decrypts everything, as in a real disaster recovery.
     case recovery = 2
 }
 
+/// The stored result of the latest restore drill of one kind for one target.
 package struct BackupDrillRow: Row {
     package var drill: BackupDrill
     package init(drill: BackupDrill) { self.drill = drill }
@@ -95,16 +97,16 @@ extension StateKeys {
 }
 
 extension StateReader {
-    /// The last one of a target.
+    /// Returns the latest drill of this kind for `target`.
     package func backupDrill(_ kind: DrillKind, of target: String) throws -> BackupDrill? {
         try self[keys.backupDrill(kind, target)]?.drill
     }
 }
 
-/// A drill of a target ended.
+/// A fact that records the result of a restore drill for a backup target.
 package struct BackupDrilled: FactPayload {
     package static var kind: UInt8 { 93 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var target: String
     package var key: DrillKind
     package var drill: BackupDrill
@@ -129,7 +131,7 @@ package struct BackupDrilled: FactPayload {
         drill = try BackupDrill(from: &reader)
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.backupDrill(key, target), BackupDrillRow(drill: drill))
     }
 }

@@ -1,11 +1,11 @@
 package import Primitives
 
-/// Backups to a target began, or ended.
+/// A fact that records that backups to a target were started or stopped.
 package struct BackupPlanSet: FactPayload {
     package static var kind: UInt8 { 92 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var target: String
-    /// Nil ends it.
+    /// The configuration, or nil to stop backups to the target.
     package var plan: BackupPlan?
 
     package init(target: String, plan: BackupPlan?) {
@@ -24,7 +24,7 @@ package struct BackupPlanSet: FactPayload {
         plan = try reader.bool() ? try BackupPlan(from: &reader) : nil
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
         if let plan {
             rows.put(rows.keys.backupPlan(target), BackupPlanRow(plan: plan))
         } else {

@@ -2,13 +2,16 @@ import Keyspace
 package import Primitives
 package import Projections
 
-/// Where the cluster ships its log to, and for whom it is sealed.
+/// The configuration of a backup target: its identity, its credentials and the key for which
+/// backups are encrypted.
 package struct BackupPlan: Hashable, Sendable {
-    /// The public half of a recovery key.
+    /// The public part of a recovery key.
     package var recipient: [UInt8]
-    /// What the target itself says: where another disk lies under the same name, nothing is shipped.
+    /// The ID that is stored in the target itself. If it does not match, for example because
+    /// another disk is mounted at the same path, no backup is written.
     package var id: [UInt8]
-    /// How it is reached, sealed for the servers: there are passwords in it. Empty for a folder.
+    /// The connection settings, which contain passwords and are encrypted for the servers. Empty
+    /// for a directory.
     package var access: [UInt8]
     package var startedAt: WallTime
 
@@ -34,6 +37,7 @@ package struct BackupPlan: Hashable, Sendable {
     }
 }
 
+/// The stored configuration of one backup target.
 package struct BackupPlanRow: Row {
     package var plan: BackupPlan
     package init(plan: BackupPlan) { self.plan = plan }
@@ -51,7 +55,7 @@ extension StateKeys {
 }
 
 extension StateReader {
-    /// By target, in order.
+    /// Returns all backup plans, sorted by target.
     package func backupPlans() throws -> [(target: String, plan: BackupPlan)] {
         var found: [(target: String, plan: BackupPlan)] = []
         try rows(keys.backupPlans) { key, row in

@@ -2,22 +2,26 @@ import Keyspace
 package import Primitives
 package import Projections
 
-/// The cluster went on from a backup, or from what was left of it: a new incarnation began. What followed these records
-/// in others is no part of it.
+/// A fact that records the start of a new timeline, after a restore from backup or a quorum loss
+/// recovery.
+///
+/// Entries that followed `ends` in other timelines are not part of the new one.
 package struct ClusterRestored: FactPayload {
     package static var kind: UInt8 { 94 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
 
-    /// The one that began.
-    package var incarnation: UInt64
-    /// Drawn for it: two servers may go on from the same backup, and both begin the same incarnation.
-    package var history: UInt64
+    /// The number of the new timeline.
+    package var timeline: UInt64
+    /// A random ID. Two servers that are restored from the same backup start the same timeline, and
+    /// this ID distinguishes them.
+    package var historyID: UInt64
     package var at: WallTime
     /// The point in time up to which the restored data is complete.
-    package var moment: WallTime
-    /// The last record of each partition that was taken over, in order.
+    package var restorePoint: WallTime
+    /// The last restored entry of each partition, in order.
     package var ends: [PartitionEnd]
 
+    /// The index of the last restored entry of one partition.
     package struct PartitionEnd: Hashable, Sendable {
         package var partition: PartitionID
         package var last: LogIndex
@@ -28,24 +32,24 @@ package struct ClusterRestored: FactPayload {
     }
 
     package init(
-        incarnation: UInt64,
-        history: UInt64,
+        timeline: UInt64,
+        historyID: UInt64,
         at: WallTime,
-        moment: WallTime,
+        restorePoint: WallTime,
         ends: [PartitionEnd]
     ) {
-        self.incarnation = incarnation
-        self.history = history
+        self.timeline = timeline
+        self.historyID = historyID
         self.at = at
-        self.moment = moment
+        self.restorePoint = restorePoint
         self.ends = ends
     }
 
     package func encode(into writer: inout ByteWriter) {
-        writer.varint(incarnation)
-        writer.u64(history)
+        writer.varint(timeline)
+        writer.u64(historyID)
         writer.varint(at)
-        writer.varint(moment)
+        writer.varint(restorePoint)
         writer.varint(ends.count)
         for end in ends {
             writer.u16(end.partition.raw)
@@ -54,10 +58,10 @@ package struct ClusterRestored: FactPayload {
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        incarnation = try reader.varint()
-        history = try reader.u64()
+        timeline = try reader.varint()
+        historyID = try reader.u64()
         at = try reader.wallTime()
-        moment = try reader.wallTime()
+        restorePoint = try reader.wallTime()
         ends = []
         for _ in 0..<(try reader.count(limit: reader.remaining)) {
             let partition = PartitionID(try reader.u16())
@@ -65,11 +69,12 @@ package struct ClusterRestored: FactPayload {
         }
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
-        rows.put(rows.keys.restoration(incarnation), RestorationRow(fact: self))
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        rows.put(rows.keys.restoration(timeline), RestorationRow(fact: self))
     }
 }
 
+/// The stored record of one restore, keyed by timeline.
 package struct RestorationRow: Row {
     package var fact: ClusterRestored
     package init(fact: ClusterRestored) { self.fact = fact }
@@ -80,14 +85,14 @@ package struct RestorationRow: Row {
 }
 
 extension StateKeys {
-    func restoration(_ incarnation: UInt64) -> RowKey<RestorationRow> {
-        RowKey(key(.restoration).u64(incarnation))
+    func restoration(_ timeline: UInt64) -> RowKey<RestorationRow> {
+        RowKey(key(.restoration).u64(timeline))
     }
     var restorations: RowPrefix<RestorationRow> { RowPrefix(key(.restoration)) }
 }
 
 extension StateReader {
-    /// All of them, the earliest first.
+    /// Returns all restores, oldest first.
     package func restorations() throws -> [ClusterRestored] {
         var found: [ClusterRestored] = []
         try rows(keys.restorations) { _, row in

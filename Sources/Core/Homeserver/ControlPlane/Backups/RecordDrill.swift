@@ -2,7 +2,7 @@ import MatrixModel
 package import Primitives
 import Projections
 
-/// Notes what came of a drill, so that every node can tell.
+/// A command that stores the result of a restore drill, so that every node can report it.
 package struct RecordDrill: CommandPayload {
     package var fact: BackupDrilled
 
@@ -25,7 +25,7 @@ package struct RecordDrill: CommandPayload {
         guard try decider.rows.backupPlans().contains(where: { $0.target == fact.target }) else {
             return .rejected(.notFound("No backup is configured for this target"))
         }
-        guard fact.drill.trouble.utf8.count <= BackupDrill.troubleBytesMax else {
+        guard fact.drill.errorMessage.utf8.count <= BackupDrill.errorMessageBytesMax else {
             return .rejected(.invalidParam("The error message of the restore drill is too long"))
         }
         return .append([.backupDrilled(fact)], .done)

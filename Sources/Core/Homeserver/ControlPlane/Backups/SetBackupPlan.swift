@@ -2,14 +2,15 @@ import MatrixModel
 package import Primitives
 import Projections
 
-/// Begins to ship the log to a target, or ends it. What lies there stays.
+/// A command that starts or stops continuous backup to a target. Stopping does not delete the data
+/// in the target.
 package struct SetBackupPlan: CommandPayload {
-    /// Each is written to by itself.
+    /// The maximum number of targets. Each target is written separately.
     package static let targetsMax = 8
     package static let targetBytesMax = 1_024
 
     package var target: String
-    /// Nil ends it.
+    /// The configuration, or nil to stop backups to the target.
     package var plan: BackupPlan?
 
     package init(target: String, plan: BackupPlan?) {
@@ -29,7 +30,7 @@ package struct SetBackupPlan: CommandPayload {
     }
 
     package var scopes: [ByteString] { ["backups"] }
-    package var relieves: Bool { plan == nil }
+    package var isAllowedOnLowDisk: Bool { plan == nil }
 
     package func decide(
         in decider: inout Decider,

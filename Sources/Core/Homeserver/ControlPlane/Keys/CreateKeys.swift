@@ -3,7 +3,8 @@ import Keyspace
 package import Primitives
 import Projections
 
-/// Draws a block of keys, durable in the key partition before the partition it is for hears of it.
+/// A command that generates a block of keys. The keys are durable in the key partition before the
+/// requesting partition receives their IDs.
 package struct CreateKeys: CommandPayload {
     package var partition: PartitionID
     package var count: Int
@@ -24,16 +25,16 @@ package struct CreateKeys: CommandPayload {
         count = try reader.count(limit: Command.itemsMax)
     }
 
-    package static var isRemembered: Bool { false }
+    package static var storesResult: Bool { false }
     package var scopes: [ByteString] { [] }
-    package var relieves: Bool { true }
+    package var isAllowedOnLowDisk: Bool { true }
 
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let first = try decider.firstFreeKeyID()
-        // The first are the server's own: others wait for them.
+        // The first keys are the server keys, so other partitions must wait until they exist.
         guard first > 1 || partition == decider.partition else { return .parked }
         guard let wrapped = wrapNewKeys(first: first, in: &decider) else { return .parked }
         decider.nextKeyID = first + UInt64(count)

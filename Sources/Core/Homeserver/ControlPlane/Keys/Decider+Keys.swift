@@ -8,7 +8,7 @@ extension Decider {
         keys.key(id).flatMap { .found(UserKey(id: KeyID(id), secret: $0)) }
     }
 
-    /// The key of a pair of room and user, or what became of the one that is not there.
+    /// Returns the content key for a room and a user, or the state of whichever key is unavailable.
     mutating func contentKey(room: UInt64, user: UInt64) -> Lookup<ContentKey> {
         if let known = contentKeys[room]?[user] { return .found(known) }
         let found: Lookup<ContentKey> = keys.key(room).flatMap { secret in
@@ -22,8 +22,8 @@ extension Decider {
         return found
     }
 
-    /// Takes the next key ID of this partition's blocks whose key was not lost, or nil when none is
-    /// left.
+    /// Allocates the next key ID from this partition's blocks, skipping lost keys. Returns nil if
+    /// no IDs remain.
     mutating func takeKeyID() throws -> UInt64? {
         var block = try keyBlock ?? rows.keyBlock()
         defer { keyBlock = block }
@@ -36,42 +36,49 @@ extension Decider {
         return nil
     }
 
-    /// Of the key partition: the first ID that no key has yet.
+    /// Returns the first unused key ID. Valid only on the key partition.
     func firstFreeKeyID() throws -> UInt64 {
         try nextKeyID ?? max(1, rows.counter(rows.keys.keyAllocation))
     }
 
-    /// Of the key partition: whether it is still without its first keys, the server's own.
+    /// Returns whether the server keys, which are the first keys, have yet to be created. Valid
+    /// only on the key partition.
     package func lacksServerKeys() throws -> Bool { try firstFreeKeyID() == 1 }
 
-    /// Of the key partition: whether they can be read.
+    /// Returns whether the server keys are readable in the state store. Valid only on the key
+    /// partition.
     package func hasServerKeys() throws -> Bool {
         try rows.counter(rows.keys.keyAllocation) > 1
     }
 
-    /// Whether the cluster's ring opens the server's own keys, and is not behind the rows.
-    package var opensServerKeys: Bool { keys.signer != nil && keys.wrapper != nil }
+    /// Whether the cluster's key ring decrypts the server keys and is not older than the state
+    /// store.
+    package var canDecryptServerKeys: Bool { keys.signer != nil && keys.wrapper != nil }
 
-    /// Key IDs that can still be given out before another block is needed.
+    /// Returns the number of key IDs that can be allocated before another block is needed.
     ///
-    /// Call it while the key partition has a leader here, and before asking that for a block.
+    /// Call this while the key partition has a leader on this node, and before requesting a block
+    /// from it.
     package mutating func keysLeft() throws -> UInt64 {
-        _ = try keyIDsMistrusted()
+        _ = try untrustedKeyIDBound()
         let block = try keyBlock ?? rows.keyBlock()
         keyBlock = block
         return block.remaining
     }
 
-    /// Key IDs below this may have been given out by what was lost here: a block of them that had
-    /// been granted before the loss may come again. 0 where nothing was lost.
-    mutating func keyIDsMistrusted() throws -> UInt64 {
-        if let keyIDsMistrustedBelow { return keyIDsMistrustedBelow }
+    /// Returns the bound below which lost entries of this partition may have allocated key IDs, or
+    /// 0 if nothing was lost.
+    ///
+    /// A block that was granted before the loss can be delivered again, and must not be reused.
+    mutating func untrustedKeyIDBound() throws -> UInt64 {
+        if let untrustedKeyIDsBelow { return untrustedKeyIDsBelow }
         let found = try rows.hasLostKeyBlocks() ? keys.nextKeyID() : 0
-        keyIDsMistrustedBelow = found
+        untrustedKeyIDsBelow = found
         return found
     }
 
-    /// New blocks lie in the rows: read them again behind what was given out since.
+    /// Adds newly granted blocks from the state store to the cached blocks, without restoring IDs
+    /// that have since been allocated.
     package mutating func keyBlockArrived() throws {
         guard var known = keyBlock else { return }
         let newest = known.ranges.last?.upperBound ?? lastKeyID.map { $0 + 1 } ?? 0
@@ -81,7 +88,8 @@ extension Decider {
 }
 
 extension MatrixError {
-    /// The record with the key of `what` was lost, and the loss accepted.
+    /// Returns the error for a key whose log entry was lost, after the loss was accepted. `what`
+    /// names the owner of the key.
     static func keyLost(_ what: String) -> MatrixError {
         .forbidden(
             "The encryption key of \(what) was lost because of data corruption on the server. Contact your server administrator."

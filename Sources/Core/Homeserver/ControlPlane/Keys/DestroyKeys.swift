@@ -1,6 +1,6 @@
 package import Primitives
 
-/// Erases all that was sealed under these keys.
+/// A command that destroys keys, which erases all data encrypted with them (crypto-shredding).
 package struct DestroyKeys: CommandPayload {
     package var keyIDs: [UInt64]
     package init(_ keyIDs: [UInt64]) { self.keyIDs = keyIDs }
@@ -18,9 +18,9 @@ package struct DestroyKeys: CommandPayload {
         }
     }
 
-    package static var isRemembered: Bool { false }
+    package static var storesResult: Bool { false }
     package var scopes: [ByteString] { [] }
-    package var relieves: Bool { true }
+    package var isAllowedOnLowDisk: Bool { true }
 
     package func decide(
         in decider: inout Decider,

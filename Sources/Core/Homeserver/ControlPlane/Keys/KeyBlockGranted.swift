@@ -1,9 +1,10 @@
 package import Primitives
 
-/// Key IDs `first ..< first + count` are durable and belong to this partition.
+/// A message that grants the key IDs `first ..< first + count` to the receiving partition. The keys
+/// are already durable.
 package struct KeyBlockGranted: PartitionMessage {
     package static var kind: UInt8 { 63 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var first: UInt64
     package var count: UInt64
 
@@ -22,14 +23,14 @@ package struct KeyBlockGranted: PartitionMessage {
         count = try reader.varint()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at position: FactPosition
     ) throws {
         var block = try rows[rows.keys.keyBlock] ?? KeyBlockRow()
         block.ranges.append(first..<first + count)
         rows.put(rows.keys.keyBlock, block)
-        rows.note(.keyBlock)
+        rows.notify(.keyBlock)
     }
 
     package var scopes: [ByteString] { [] }
@@ -37,7 +38,7 @@ package struct KeyBlockGranted: PartitionMessage {
     package func receive(
         in decider: inout Decider,
         _ context: DecisionContext
-    ) throws -> Reception {
-        try first >= decider.keyIDsMistrusted() ? .recorded : .replaced([])
+    ) throws -> MessageDisposition {
+        try first >= decider.untrustedKeyIDBound() ? .recorded : .replaced([])
     }
 }

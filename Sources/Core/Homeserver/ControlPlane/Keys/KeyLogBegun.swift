@@ -1,24 +1,28 @@
 package import Primitives
 import Projections
 
-/// From this record on the key partition's log holds everything again, under `epoch`: what lies
-/// before it may go once every `KeysRestated` up to the last is there.
+/// A fact that starts the compaction of the key partition's log.
+///
+/// From this entry onward the log contains the complete state again, wrapped under `epoch`. Earlier
+/// entries can be deleted once all `KeysRewrapped` facts, including the last, are in the log.
 package struct KeyLogBegun: FactPayload {
     package static var kind: UInt8 { 72 }
-    package static var retention: Retention { .kept }
-    /// The wrap epoch that live keys are wrapped under from here on.
+    package static var retention: Retention { .permanent }
+    /// The wrap epoch under which live keys are wrapped from this entry onward.
     package var epoch: UInt32
-    /// The highest wrap epoch that a destroyed key was ever under.
+    /// The highest wrap epoch under which any destroyed key was ever wrapped.
     package var destroyedUnder: UInt32
-    /// The first key ID that was not given out.
+    /// The first unallocated key ID.
     package var nextKeyID: UInt64
-    /// The last number given out to each target of this partition's outbox.
+    /// The last sequence number assigned for each target of this partition's outbox.
     package var numbers: [LastNumber]
-    /// Messages in the outbox, in order of target and number.
-    package var waiting: [Waiting]
-    /// Who holds copies of this partition: what the record that the log began with before said.
+    /// The messages in the outbox, in order of target and sequence number.
+    package var queued: [QueuedOutboxMessage]
+    /// The encoded Raft group of this partition, copied from the entry with which the log
+    /// previously began.
     package var group: [UInt8]
 
+    /// The last outbox sequence number that was assigned for one target.
     package struct LastNumber: Sendable, Hashable {
         package var target: UInt16
         package var last: UInt64
@@ -28,7 +32,8 @@ package struct KeyLogBegun: FactPayload {
         }
     }
 
-    package struct Waiting: Sendable, Hashable {
+    /// An unacknowledged message in the outbox.
+    package struct QueuedOutboxMessage: Sendable, Hashable {
         package var target: UInt16
         package var sequence: UInt64
         /// One encoded fact.
@@ -40,22 +45,22 @@ package struct KeyLogBegun: FactPayload {
         }
     }
 
-    /// As many as 4,095 partitions can leave unacknowledged.
-    private static var waitingMax: Int { 4_096 * 128 }
+    /// An upper bound on the number of messages that 4,095 partitions can leave unacknowledged.
+    private static var queuedMax: Int { 4_096 * 128 }
 
     package init(
         epoch: UInt32,
         destroyedUnder: UInt32,
         nextKeyID: UInt64,
         numbers: [LastNumber],
-        waiting: [Waiting],
+        queued: [QueuedOutboxMessage],
         group: [UInt8]
     ) {
         self.epoch = epoch
         self.destroyedUnder = destroyedUnder
         self.nextKeyID = nextKeyID
         self.numbers = numbers
-        self.waiting = waiting
+        self.queued = queued
         self.group = group
     }
 
@@ -68,8 +73,8 @@ package struct KeyLogBegun: FactPayload {
             writer.u16(each.target)
             writer.varint(each.last)
         }
-        writer.varint(waiting.count)
-        for each in waiting {
+        writer.varint(queued.count)
+        for each in queued {
             writer.u16(each.target)
             writer.varint(each.sequence)
             writer.blob(each.message)
@@ -85,10 +90,10 @@ package struct KeyLogBegun: FactPayload {
         for _ in 0..<(try reader.count(limit: EntryBody.factsMax)) {
             numbers.append(LastNumber(target: try reader.u16(), last: try reader.varint()))
         }
-        waiting = []
-        for _ in 0..<(try reader.count(limit: Self.waitingMax)) {
-            waiting.append(
-                Waiting(
+        queued = []
+        for _ in 0..<(try reader.count(limit: Self.queuedMax)) {
+            queued.append(
+                QueuedOutboxMessage(
                     target: try reader.u16(),
                     sequence: try reader.varint(),
                     message: Array(try reader.blob())
@@ -98,32 +103,34 @@ package struct KeyLogBegun: FactPayload {
         group = Array(try reader.blob())
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at position: FactPosition
     ) throws {
         var erasure = try rows.erasure()
         erasure.destroyedUnder = max(erasure.destroyedUnder, destroyedUnder)
         erasure.epoch = epoch
-        erasure.begunAt = place.index
+        erasure.begunAt = position.index
         erasure.end = nextKeyID
         erasure.through = 0
         erasure.isComplete = false
         rows.put(rows.keys.keyErasure, erasure)
         rows.put(rows.keys.keyAllocation, Counter(nextKeyID))
-        // A loss accepted in what goes before this raised it; no record that stays says so.
-        rows.raiseOutboxFloor(to: numbersFloor(at: place.index))
-        rows.put(GroupRow(since: place.index, group: group))
+        // An accepted loss in earlier entries may have raised the floor, and no remaining entry
+        // records that.
+        rows.raiseOutboxFloor(to: numbersFloor(at: position.index))
+        rows.put(GroupRow(since: position.index, group: group))
         for each in numbers {
             rows.put(rows.keys.outboxNext(PartitionID(each.target)), Counter(each.last))
         }
-        for each in waiting {
+        for each in queued {
             let target = PartitionID(each.target)
             let key = rows.keys.outboxRow(target, each.sequence)
-            // Where it is known, the fold that queued it has said so.
+            // If the row exists, the fact that queued the message has already emitted the change
+            // notification.
             guard try rows[key] == nil else { continue }
-            rows.putUnread(key, BareRow(each.message))
-            rows.note(.outbox(target: target, sequence: each.sequence, message: each.message))
+            rows.putBlind(key, BareRow(each.message))
+            rows.notify(.outbox(target: target, sequence: each.sequence, message: each.message))
         }
     }
 }

@@ -1,14 +1,15 @@
 package import Encryption
 package import MatrixModel
 
-/// What became of a key that was looked for.
+/// The result of looking up an encryption key.
 package enum Lookup<Key: Sendable>: Sendable {
     case found(Key)
-    /// Shredded: what it sealed is erased for ever.
+    /// The key was destroyed, so the data that it encrypted is permanently erased.
     case destroyed
-    /// Not on this node (yet): try again.
+    /// The key is not on this node yet. The caller should retry.
     case absent
-    /// The record that made it was lost, and the loss accepted: it will never be here.
+    /// The log entry that created the key was lost and the loss was accepted, so the key will never
+    /// be available.
     case lost
 
     func flatMap<Other>(_ next: (Key) -> Lookup<Other>) -> Lookup<Other> {
@@ -21,19 +22,21 @@ package enum Lookup<Key: Sendable>: Sendable {
     }
 }
 
-/// A key by its ID, as the node's key directory has it.
+/// The result of looking up a secret key by ID in the node's key directory.
 package typealias KeyLookup = Lookup<SecretKey>
 
-/// The keys this node has, in memory or wrapped in its rows. Waits for no other node.
+/// Read access to the keys on this node, in memory or wrapped in the state store. It never waits
+/// for another node.
 package protocol KeyReader: Sendable {
     func key(_ id: UInt64) -> KeyLookup
-    /// The first key ID that no key has yet, as far as this node knows.
+    /// Returns the first unused key ID that is known to this node.
     func nextKeyID() throws -> UInt64
-    /// What new keys are wrapped under before they are recorded; nil while this node's copy of the
-    /// cluster's ring is behind.
+    /// The key that wraps new keys before they are appended to the log, or nil while this node's
+    /// copy of the cluster's key ring is out of date.
     var wrapper: WrapKey? { get }
-    /// Signs this server's events; nil until the key partition's rows are on this node.
+    /// The key that signs this server's events, or nil until the key partition's rows are on this
+    /// node.
     var signer: SigningKey? { get }
-    /// Opens a wrapped key that is not to be remembered; nil when it does not open.
+    /// Unwraps a key without caching it. Returns nil if the key cannot be decrypted.
     func unwrap(_ wrapped: [UInt8]) -> SecretKey?
 }

@@ -2,19 +2,22 @@ import Keyspace
 package import Primitives
 package import Projections
 
-/// How far the key partition is with making destroyed keys unrecoverable.
+/// The progress of the key partition in making destroyed keys unrecoverable, which it does by
+/// re-wrapping the live keys.
 package struct KeyErasureRow: Row {
-    /// The highest wrap epoch that a destroyed key was ever under; 0 before the first. While any
-    /// node's copy of the cluster's ring holds an epoch up to this one, somebody with old bytes
-    /// could still unwrap it.
+    /// The highest wrap epoch under which any destroyed key was ever wrapped, or 0 if no key was
+    /// destroyed.
+    ///
+    /// While any node's copy of the cluster's key ring contains this or an earlier epoch, an old
+    /// copy of the destroyed key could still be unwrapped.
     package var destroyedUnder: UInt32 = 0
-    /// The wrap epoch of the newest restatement; 0 before the first.
+    /// The wrap epoch of the latest re-wrap, or 0 before the first.
     package var epoch: UInt32 = 0
-    /// Index of its `KeyLogBegun`.
+    /// The log index of the `KeyLogBegun` fact of the latest re-wrap.
     package var begunAt: LogIndex = .zero
-    /// The first key ID it need not restate.
+    /// The first key ID that the re-wrap does not need to cover.
     package var end: UInt64 = 0
-    /// Key IDs up to here are restated.
+    /// The highest key ID that has been re-wrapped.
     package var through: UInt64 = 0
     package var isComplete = false
 
@@ -39,7 +42,7 @@ package struct KeyErasureRow: Row {
     }
 }
 
-/// Key IDs a partition may still give out, as half-open ranges in the order they are used.
+/// The key IDs that a partition may still allocate, as half-open ranges in order of use.
 package struct KeyBlockRow: Row {
     package var ranges: [Range<UInt64>]
     package init(ranges: [Range<UInt64>] = []) { self.ranges = ranges }
@@ -60,7 +63,7 @@ package struct KeyBlockRow: Row {
         }
     }
 
-    /// Takes `keyID` and everything before it out of the block.
+    /// Removes `keyID` and all earlier IDs from the block.
     package mutating func use(_ keyID: UInt64) {
         while let first = ranges.first, keyID >= first.lowerBound {
             if keyID < first.upperBound {
@@ -77,15 +80,15 @@ package struct KeyBlockRow: Row {
 
 extension StateKeys {
     package var keyBlock: RowKey<KeyBlockRow> { RowKey(key(.keyBlock)) }
-    /// A wrapped key; empty once it was destroyed.
+    /// The row key of a wrapped key. The row is empty if the key was destroyed.
     package func wrappedKey(_ id: UInt64) -> RowKey<BareRow> { RowKey(key(.wrappedKey).u64(id)) }
     package var wrappedKeys: RowPrefix<BareRow> { RowPrefix(key(.wrappedKey)) }
-    /// The first key ID that no block holds yet.
+    /// The row key of the first key ID that does not belong to any block.
     package var keyAllocation: RowKey<Counter> { RowKey(key(.keyAllocation)) }
     package var keyErasure: RowKey<KeyErasureRow> { RowKey(key(.keyErasure)) }
 }
 
-extension RowFolder {
+extension Projector {
     mutating func useKey(_ keyID: UInt64) throws {
         var block = try self[keys.keyBlock] ?? KeyBlockRow()
         block.use(keyID)
@@ -96,20 +99,22 @@ extension RowFolder {
 }
 
 extension StateReader {
-    /// Key IDs that this partition may give out, in order.
+    /// Returns the key IDs that this partition may allocate, in order.
     package func keyBlock() throws -> KeyBlockRow { try self[keys.keyBlock] ?? KeyBlockRow() }
 
-    /// A loss was accepted here, and no block of key IDs has come since.
+    /// Returns whether a data loss was accepted in this partition and no block of key IDs has
+    /// arrived since.
     package func hasLostKeyBlocks() throws -> Bool {
         try counter(keys.outboxFloor) > 0 && keyBlock().ranges.isEmpty
     }
 
-    /// A wrapped key: nil when it is not here, empty when it was destroyed.
+    /// Returns a wrapped key. The result is nil if the key is not present, and empty if it was
+    /// destroyed.
     package func wrappedKey(_ id: UInt64) throws -> [UInt8]? {
         try self[keys.wrappedKey(id)]?.bytes
     }
 
-    /// Wrapped keys with IDs in `range`, in order: empty where destroyed.
+    /// Returns up to `limit` wrapped keys with IDs in `range`, in order. Destroyed keys are empty.
     package func wrappedKeys(
         _ range: Range<UInt64>,
         limit: Int
@@ -124,7 +129,8 @@ extension StateReader {
         return found
     }
 
-    /// How many keys there are with lower IDs, and were: destroyed ones count, lost ones do not.
+    /// Returns the number of keys with IDs below `end`, including destroyed keys and excluding lost
+    /// keys.
     package func countKeys(below end: UInt64) throws -> UInt64 {
         var count: UInt64 = 0
         let (first, last) = (keys.wrappedKey(0), keys.wrappedKey(end))
@@ -135,19 +141,21 @@ extension StateReader {
         return count
     }
 
-    /// How far making destroyed keys unrecoverable is.
+    /// Returns the progress of making destroyed keys unrecoverable.
     package func keyErasure() throws -> KeyErasureRow {
         try self[keys.keyErasure] ?? KeyErasureRow()
     }
 
-    /// Whether the record that made key `id` lies before these rows: if the key has no row, that
-    /// record was lost. Ask this before looking for the row, which may come in between.
-    package func isKeyMade(_ id: UInt64) throws -> Bool {
+    /// Returns whether the state store is past the entry that created key `id`. If it is and the
+    /// key has no row, that entry was lost.
+    ///
+    /// Call this before reading the row, because the row can be written between the two reads.
+    package func wasKeyCreated(_ id: UInt64) throws -> Bool {
         guard id > 0, id < (try counter(keys.keyAllocation)) else { return false }
         let erasure = try keyErasure()
         guard !erasure.isComplete, id > erasure.through, id < erasure.end else { return true }
-        // Folded from a log that begins with a restatement, it may still be on its way; behind a
-        // loss accepted since, everything that is left has been folded.
+        // In a replay of a log that starts with a re-wrap, the key may not have been applied yet.
+        // If a loss has been accepted since then, all remaining entries have been applied.
         return try counter(keys.outboxFloor) > numbersFloor(at: erasure.begunAt)
     }
 }

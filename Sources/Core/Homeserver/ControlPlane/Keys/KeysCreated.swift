@@ -1,11 +1,14 @@
 package import Primitives
 import Projections
 
-/// Keys, wrapped under a wrap epoch of the cluster's ring, for one partition. Kept: nothing else
-/// holds them. They leave the log only with the whole of it (`KeyLogBegun`).
+/// A fact that stores new keys for one partition, wrapped under a wrap epoch of the cluster's key
+/// ring.
+///
+/// The fact is permanent because it is the only copy of the keys. It is removed only when the whole
+/// log is compacted (`KeyLogBegun`).
 package struct KeysCreated: FactPayload {
     package static var kind: UInt8 { 70 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var first: UInt64
     package var partition: UInt16
     package var wrapped: [[UInt8]]
@@ -32,9 +35,9 @@ package struct KeysCreated: FactPayload {
         }
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at position: FactPosition
     ) throws {
         for (offset, key) in wrapped.enumerated() {
             rows.put(rows.keys.wrappedKey(first + UInt64(offset)), BareRow(key))

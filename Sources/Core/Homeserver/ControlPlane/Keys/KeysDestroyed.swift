@@ -2,10 +2,10 @@ import Encryption
 package import Primitives
 import Projections
 
-/// These keys are gone for ever.
+/// A fact that permanently destroys keys.
 package struct KeysDestroyed: FactPayload {
     package static var kind: UInt8 { 71 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var keyIDs: [UInt64]
 
     package init(keyIDs: [UInt64]) {
@@ -24,25 +24,26 @@ package struct KeysDestroyed: FactPayload {
         }
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at position: FactPosition
     ) throws {
         var erasure = try rows.erasure()
         for id in keyIDs {
             if !erasure.isComplete, id > erasure.through, id < erasure.end {
-                // Between `KeyLogBegun` and its restatement. Whoever folds a log that begins there has no
-                // row to look at, so nobody looks: it is under an older epoch.
+                // The key has not been re-wrapped since `KeyLogBegun`, so it is under an older
+                // epoch. A replica whose log starts there has no row for it, so no replica may read
+                // the row.
                 erasure.destroyedUnder = max(erasure.destroyedUnder, erasure.epoch - 1)
             } else if let wrapped = try rows[rows.keys.wrappedKey(id)],
                 let header = try? WrappedHeader(of: wrapped.bytes[...])
             {
                 erasure.destroyedUnder = max(erasure.destroyedUnder, header.wrapEpoch.number)
             }
-            // An empty row says "destroyed", which is not the same as "not here yet".
+            // An empty row means "destroyed", whereas a missing row means "not here yet".
             rows.put(rows.keys.wrappedKey(id), .empty)
         }
         rows.put(rows.keys.keyErasure, erasure)
-        rows.note(.keysDestroyed(keyIDs))
+        rows.notify(.keysDestroyed(keyIDs))
     }
 }

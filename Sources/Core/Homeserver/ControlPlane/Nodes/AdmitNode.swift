@@ -2,11 +2,13 @@ import MatrixModel
 package import Primitives
 import Projections
 
-/// A machine shows a join token, and becomes a node. Answered with its number, however often it asks.
+/// A command that admits a machine with a valid join token as a new node. It is idempotent, and its
+/// result is the node ID.
 package struct AdmitNode: CommandPayload {
-    /// SHA-256 of the token's secret.
+    /// The SHA-256 hash of the token's secret.
     package var tokenHash: [UInt8]
-    /// The machine's public key, which it was seen to have: others know it by that.
+    /// The machine's public key, by which other nodes identify it. The machine has proved that it
+    /// holds the private key.
     package var key: [UInt8]
     package var address: String
 
@@ -31,16 +33,17 @@ package struct AdmitNode: CommandPayload {
     }
 
     package var scopes: [ByteString] { ["nodes"] }
-    package var relieves: Bool { true }
+    package var isAllowedOnLowDisk: Bool { true }
 
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let nodes = try decider.rows.nodes()
-        // It did not hear the answer, or was given two lines. That it has the key is proved.
+        // The machine did not receive the earlier result, or was given two join tokens. It has
+        // proved that it holds the key.
         if let known = nodes.first(where: {
-            $0.row.description.key == key && !$0.row.standing.isGone
+            $0.row.description.key == key && !$0.row.state.isRemoved
         }) {
             return .append([], .text("\(known.id.raw)"))
         }
@@ -55,13 +58,14 @@ package struct AdmitNode: CommandPayload {
                 )
             )
         }
-        // Node 1 founded the cluster. A number is never given twice: it is in the replicas' IDs.
+        // Node 1 bootstrapped the cluster. Node IDs are never reused, because they are part of
+        // replica IDs.
         let node = NodeID(max(1, nodes.last?.id.raw ?? 1) + 1)
         let description = NodeDescription(name: name, address: address, key: key)
         return .append(
             [
                 .nodeChanged(
-                    NodeChanged(node: node, standing: .member, description: description)
+                    NodeChanged(node: node, state: .member, description: description)
                 ),
                 .joinTokenSet(JoinTokenSet(name: name, token: nil)),
             ],

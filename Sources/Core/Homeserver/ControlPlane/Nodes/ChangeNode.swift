@@ -3,16 +3,20 @@ import MatrixModel
 package import Primitives
 import Projections
 
-/// Changes who belongs to the cluster. The leaders of all partitions then see to it that nodes which
-/// joined have replicas, and that drained and removed ones are replaced (`Placement`).
+/// A command that changes the membership of the cluster.
+///
+/// The leaders of all partitions then add replicas on new nodes and replace the replicas of drained
+/// and removed nodes (`Placement`).
 package struct ChangeNode: CommandPayload {
+    /// A change to the membership of one node.
     package enum Change: Hashable, Sendable {
-        /// Joins, or is found elsewhere from now on. Ends a draining.
+        /// Adds the node or updates its description. This also cancels a drain.
         case join(NodeDescription)
         case drain
         case remove
-        /// A node that was removed opens nothing any more, as it says itself, or whoever destroyed its disk.
-        case ringsDestroyed
+        /// Records that a removed node can no longer decrypt anything, as reported by the node or
+        /// by the administrator who destroyed its disk.
+        case keyRingsDestroyed
     }
 
     package var node: NodeID
@@ -30,26 +34,26 @@ package struct ChangeNode: CommandPayload {
         writer.u32(node.raw)
         switch change {
         case .join(let description):
-            writer.u8(NodeStanding.member.rawValue)
+            writer.u8(NodeState.member.rawValue)
             description.encode(into: &writer)
-        case .drain: writer.u8(NodeStanding.draining.rawValue)
-        case .remove: writer.u8(NodeStanding.removed.rawValue)
-        case .ringsDestroyed: writer.u8(NodeStanding.erased.rawValue)
+        case .drain: writer.u8(NodeState.draining.rawValue)
+        case .remove: writer.u8(NodeState.removed.rawValue)
+        case .keyRingsDestroyed: writer.u8(NodeState.erased.rawValue)
         }
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         node = NodeID(try reader.u32())
-        switch try NodeStanding(from: &reader) {
+        switch try NodeState(from: &reader) {
         case .member: change = .join(try NodeDescription(from: &reader))
         case .draining: change = .drain
         case .removed: change = .remove
-        case .erased: change = .ringsDestroyed
+        case .erased: change = .keyRingsDestroyed
         }
     }
 
     package var scopes: [ByteString] { ["nodes"] }
-    package var relieves: Bool { true }
+    package var isAllowedOnLowDisk: Bool { true }
 
     package func decide(
         in decider: inout Decider,
@@ -59,12 +63,13 @@ package struct ChangeNode: CommandPayload {
             return .rejected(.notFound("Node not found"))
         }
         let known = try decider.rows.node(node)
-        let isGone = known?.standing.isGone == true
-        guard isGone || change != .ringsDestroyed else {
+        let isRemoved = known?.state.isRemoved == true
+        guard isRemoved || change != .keyRingsDestroyed else {
             return .rejected(.forbidden("Node \(node) has not been removed from the cluster"))
         }
-        // Its replicas' IDs may stand in messages that are still on their way.
-        guard !isGone || change == .ringsDestroyed else {
+        // A removed node cannot return, because messages in flight may still contain the IDs of its
+        // replicas.
+        guard !isRemoved || change == .keyRingsDestroyed else {
             return .rejected(
                 .forbidden(
                     "Node \(node) has been removed from the cluster. Join the machine again as a new node."
@@ -73,12 +78,12 @@ package struct ChangeNode: CommandPayload {
         }
         var fact = NodeChanged(
             node: node,
-            standing: .member,
+            state: .member,
             description: known?.description ?? .unknown
         )
         switch change {
         case .join(let description):
-            // Nodes write it down, with spaces between.
+            // Nodes store these values separated by spaces.
             let text = description.name + description.address
             guard text.utf8.allSatisfy({ 0x21...0x7E ~= $0 }) else {
                 return .rejected(
@@ -86,13 +91,13 @@ package struct ChangeNode: CommandPayload {
                 )
             }
             fact.description = description
-        case .drain: fact.standing = .draining
-        case .remove: fact.standing = .removed
-        case .ringsDestroyed: fact.standing = .erased
+        case .drain: fact.state = .draining
+        case .remove: fact.state = .removed
+        case .keyRingsDestroyed: fact.state = .erased
         }
         var facts: [Fact] = [.nodeChanged(fact)]
         if change == .remove {
-            // Whoever had that node may know lines that nobody has used yet.
+            // An attacker who controlled the removed node may know unused join tokens.
             facts += try decider.rows.joinTokens().map {
                 .joinTokenSet(JoinTokenSet(name: $0.name, token: nil))
             }

@@ -2,9 +2,10 @@ import Keyspace
 package import Primitives
 package import Projections
 
-/// Lets one machine into the cluster, and is forgotten. Its name is the new node's.
+/// A single-use secret that allows one machine to join the cluster. It is stored under the name of
+/// the new node.
 package struct JoinToken: Hashable, Sendable {
-    /// SHA-256 of the secret, which is nowhere here.
+    /// The SHA-256 hash of the secret. The secret itself is not stored.
     package var hash: [UInt8]
     package var expiresAt: WallTime
 
@@ -24,6 +25,7 @@ package struct JoinToken: Hashable, Sendable {
     }
 }
 
+/// A stored join token, keyed by node name.
 package struct JoinTokenRow: Row {
     package var token: JoinToken
     package init(token: JoinToken) { self.token = token }
@@ -39,7 +41,7 @@ extension StateKeys {
 }
 
 extension StateReader {
-    /// Expired ones may be among them.
+    /// Returns all join tokens, possibly including expired ones.
     package func joinTokens() throws -> [(name: String, token: JoinToken)] {
         var found: [(name: String, token: JoinToken)] = []
         try rows(keys.joinTokens) { key, row in

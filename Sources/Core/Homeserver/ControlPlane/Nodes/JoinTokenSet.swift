@@ -1,12 +1,12 @@
 package import Primitives
 
-/// A join token was made, used, or is no more.
+/// A fact that records that a join token was created, used or deleted.
 package struct JoinTokenSet: FactPayload {
     package static var kind: UInt8 { 91 }
-    package static var retention: Retention { .passing }
-    /// Of the node that it is for.
+    package static var retention: Retention { .compactable }
+    /// The name of the node that the token is for.
     package var name: String
-    /// Nil forgets it.
+    /// The token, or nil to delete it.
     package var token: JoinToken?
 
     package init(name: String, token: JoinToken?) {
@@ -25,7 +25,7 @@ package struct JoinTokenSet: FactPayload {
         token = try reader.u8() == 0 ? nil : try JoinToken(from: &reader)
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
         if let token {
             rows.put(rows.keys.joinToken(name), JoinTokenRow(token: token))
         } else {

@@ -1,33 +1,34 @@
 package import Primitives
 
-/// A node joined the cluster, moved, is to be drained, or was removed.
+/// A fact that records that a node joined the cluster, changed its address, is draining or was
+/// removed.
 package struct NodeChanged: FactPayload {
     package static var kind: UInt8 { 90 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package static var version: UInt8 { NodeDescription.version }
     package var node: NodeID
-    package var standing: NodeStanding
+    package var state: NodeState
     package var description: NodeDescription
 
-    package init(node: NodeID, standing: NodeStanding, description: NodeDescription) {
+    package init(node: NodeID, state: NodeState, description: NodeDescription) {
         self.node = node
-        self.standing = standing
+        self.state = state
         self.description = description
     }
 
     package func encode(into writer: inout ByteWriter) {
         writer.u32(node.raw)
-        writer.u8(standing.rawValue)
+        writer.u8(state.rawValue)
         description.encode(into: &writer)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         node = NodeID(try reader.u32())
-        standing = try NodeStanding(from: &reader)
+        state = try NodeState(from: &reader)
         description = try NodeDescription(from: &reader)
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
-        rows.put(rows.keys.node(node), NodeRow(standing: standing, description: description))
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        rows.put(rows.keys.node(node), NodeRow(state: state, description: description))
     }
 }

@@ -1,24 +1,27 @@
 package import Primitives
 
-/// What people call a node: by its name, or by its number.
+/// Validation and lookup of node names. Administrators refer to a node by its name or by its
+/// numeric ID.
 package enum NodeName {
     package static let bytesMax = 63
 
-    /// A name of digits alone would pass for another node's number.
+    /// Returns whether `name` is a valid node name. A name of only digits is invalid, because it
+    /// could be mistaken for another node's ID.
     package static func isValid(_ name: String) -> Bool {
-        let letters = name.utf8
-        return (1...bytesMax).contains(letters.count) && !letters.allSatisfy(isDigit)
-            && letters.allSatisfy { letter in
-                UInt8(ascii: "a")...UInt8(ascii: "z") ~= letter || isDigit(letter)
-                    || letter == UInt8(ascii: ".") || letter == UInt8(ascii: "-")
+        let bytes = name.utf8
+        return (1...bytesMax).contains(bytes.count) && !bytes.allSatisfy(isDigit)
+            && bytes.allSatisfy { byte in
+                UInt8(ascii: "a")...UInt8(ascii: "z") ~= byte || isDigit(byte)
+                    || byte == UInt8(ascii: ".") || byte == UInt8(ascii: "-")
             }
     }
 
-    private static func isDigit(_ letter: UInt8) -> Bool {
-        UInt8(ascii: "0")...UInt8(ascii: "9") ~= letter
+    private static func isDigit(_ byte: UInt8) -> Bool {
+        UInt8(ascii: "0")...UInt8(ascii: "9") ~= byte
     }
 
-    /// Whom somebody means. There may be names of digits from before they were refused: they come first.
+    /// Returns the node with the given name or ID. Names take precedence, because earlier releases
+    /// allowed names of only digits.
     package static func find(
         _ text: String,
         among nodes: [(id: NodeID, name: String)]

@@ -2,28 +2,31 @@ import Keyspace
 package import Primitives
 package import Projections
 
-/// Whether a node holds replicas, and whether they may vote.
-package enum NodeStanding: UInt8, Sendable, CaseIterable {
+/// The membership state of a node, which determines whether it holds replicas and whether they may
+/// vote.
+package enum NodeState: UInt8, Sendable, CaseIterable {
     case member = 1
-    /// It is to vote nowhere any more: somebody wants to do without it.
+    /// The node is giving up its votes, so that the cluster can run without it.
     case draining = 2
-    /// For ever: whoever comes after it is another node. Its disk may still open what was erased since.
+    /// The node was removed permanently, and any replacement is a new node. Its disk may still be
+    /// able to decrypt data that was erased later.
     case removed = 3
-    /// Removed, and its key rings are destroyed: its disk opens nothing.
+    /// The node was removed and its key rings were destroyed, so its disk cannot decrypt anything.
     case erased = 4
 
-    package var isGone: Bool { self == .removed || self == .erased }
+    package var isRemoved: Bool { self == .removed || self == .erased }
 }
 
-/// What people and other nodes call a node, and where it is.
+/// The name, address, location and public key of a node.
 package struct NodeDescription: Hashable, Sendable {
     package var name: String
-    /// Where others reach it.
+    /// The address at which other nodes reach this node.
     package var address: String
-    /// Empty where nobody said. Nothing depends on them yet.
+    /// The region and zone, which are empty if unspecified. Nothing depends on them yet.
     package var region: String
     package var zone: String
-    /// The public key by which others know it, whatever its address. Empty where it never said.
+    /// The public key by which other nodes identify this node, regardless of its address. Empty if
+    /// the node never reported one.
     package var key: [UInt8]
 
     package init(
@@ -62,35 +65,37 @@ package struct NodeDescription: Hashable, Sendable {
     }
 }
 
-/// A node of the cluster, in the control plane. The founder has no row before somebody says something
-/// about it: it is there as a member of the partition's group.
+/// The stored state of a node, in the control partition.
+///
+/// The node that bootstrapped the cluster has no row until it is first changed. Until then it
+/// appears only as a member of the partition's Raft group.
 package struct NodeRow: Row {
-    package var standing: NodeStanding
+    package var state: NodeState
     package var description: NodeDescription
 
-    package init(standing: NodeStanding, description: NodeDescription) {
-        self.standing = standing
+    package init(state: NodeState, description: NodeDescription) {
+        self.state = state
         self.description = description
     }
 
     package static var version: UInt8 { NodeDescription.version }
 
     package func encode(into writer: inout ByteWriter) {
-        writer.u8(standing.rawValue)
+        writer.u8(state.rawValue)
         description.encode(into: &writer)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        standing = try NodeStanding(from: &reader)
+        state = try NodeState(from: &reader)
         description = try NodeDescription(from: &reader)
     }
 }
 
-extension NodeStanding {
+extension NodeState {
     init(from reader: inout ByteReader) throws(DecodeError) {
         let raw = try reader.u8()
-        guard let standing = NodeStanding(rawValue: raw) else { throw .unknownKind(UInt64(raw)) }
-        self = standing
+        guard let state = NodeState(rawValue: raw) else { throw .unknownKind(UInt64(raw)) }
+        self = state
     }
 }
 
@@ -102,7 +107,7 @@ extension StateKeys {
 extension StateReader {
     package func node(_ id: NodeID) throws -> NodeRow? { try self[keys.node(id)] }
 
-    /// All that ever were, in order.
+    /// Returns all nodes, including removed ones, in order of ID.
     package func nodes() throws -> [(id: NodeID, row: NodeRow)] {
         var found: [(id: NodeID, row: NodeRow)] = []
         try rows(keys.nodes) { key, row in

@@ -2,15 +2,16 @@ import MatrixModel
 package import Primitives
 import Projections
 
-/// Makes a join token for a node of this name, in the place of an earlier one; or revokes it.
+/// A command that creates a join token for a node name, replacing any earlier one, or revokes the
+/// token.
 package struct SetJoinToken: CommandPayload {
-    /// Each waits for a machine that somebody is about to set up.
-    package static let openMax = 100
-    /// Longer than anybody needs to set up a machine.
+    /// The maximum number of unused tokens. Each one is for a machine that is about to be set up.
+    package static let unusedMax = 100
+    /// The maximum lifetime of a token in milliseconds, which is ample for setting up a machine.
     package static let lifetimeMax: UInt64 = 48 * 3_600 * 1_000
 
     package var name: String
-    /// Nil revokes.
+    /// The token, or nil to revoke it.
     package var token: JoinToken?
 
     package init(name: String, token: JoinToken?) {
@@ -30,7 +31,7 @@ package struct SetJoinToken: CommandPayload {
     }
 
     package var scopes: [ByteString] { ["nodes"] }
-    package var relieves: Bool { token == nil }
+    package var isAllowedOnLowDisk: Bool { token == nil }
 
     package func decide(
         in decider: inout Decider,
@@ -55,7 +56,7 @@ package struct SetJoinToken: CommandPayload {
             return .rejected(.invalidParam("A join token may be valid for at most two days"))
         }
         let isTaken = try decider.rows.nodes().contains {
-            $0.row.description.name == name && !$0.row.standing.isGone
+            $0.row.description.name == name && !$0.row.state.isRemoved
         }
         guard !isTaken else {
             return .rejected(
@@ -66,7 +67,7 @@ package struct SetJoinToken: CommandPayload {
         }
         let others = tokens.filter { $0.name != name }
         let expired = others.filter { $0.token.expiresAt <= context.now }
-        guard others.count - expired.count < Self.openMax else {
+        guard others.count - expired.count < Self.unusedMax else {
             return .rejected(.limitReached("Too many unused join tokens exist. Revoke one first."))
         }
         return .append(

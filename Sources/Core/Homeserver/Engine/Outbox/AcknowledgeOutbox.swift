@@ -1,6 +1,7 @@
 package import Primitives
 
-/// `target` has folded the messages up to this number: they can go.
+/// A command that deletes the outbox messages up to sequence number `upTo`, because `target` has
+/// applied them.
 package struct AcknowledgeOutbox: CommandPayload {
     package var target: PartitionID
     package var upTo: UInt64
@@ -21,9 +22,9 @@ package struct AcknowledgeOutbox: CommandPayload {
         upTo = try reader.varint()
     }
 
-    package static var isRemembered: Bool { false }
+    package static var storesResult: Bool { false }
     package var scopes: [ByteString] { [] }
-    package var relieves: Bool { true }
+    package var isAllowedOnLowDisk: Bool { true }
 
     package func decide(
         in decider: inout Decider,

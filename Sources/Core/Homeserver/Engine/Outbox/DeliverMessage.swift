@@ -2,13 +2,14 @@ import MatrixModel
 package import Primitives
 import Projections
 
-/// A message of another partition's outbox: in order, each once. Numbers may have gaps: where this
-/// partition lost what it had acknowledged, or the source what it had queued, and the loss was
-/// accepted, the two go on from the next message there is.
+/// A command that delivers a message from another partition's outbox, in order and exactly once.
+///
+/// Sequence numbers can have gaps. If this partition lost acknowledged messages, or the source lost
+/// queued messages, and the loss was accepted, delivery resumes with the next available message.
 package struct DeliverMessage: CommandPayload {
     package var source: PartitionID
     package var sequence: UInt64
-    /// The number of the message handed over before it, nil when everything before it was
+    /// The sequence number of the previously sent message, or nil if all earlier messages were
     /// acknowledged.
     package var after: UInt64?
     package var message: Fact
@@ -36,8 +37,8 @@ package struct DeliverMessage: CommandPayload {
         message = try Fact(from: &reader)
     }
 
-    package static var isRemembered: Bool { false }
-    package var relieves: Bool { true }
+    package static var storesResult: Bool { false }
+    package var isAllowedOnLowDisk: Bool { true }
     package var scopes: [ByteString] { asMessage?.scopes ?? [] }
     package var scopesChanged: [ByteString] { asMessage?.scopesChanged ?? [] }
     private var asMessage: (any PartitionMessage)? { message.payload as? any PartitionMessage }
@@ -46,12 +47,13 @@ package struct DeliverMessage: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        let taken = decider.inbox[source]
+        let accepted = decider.inbox[source]
         let last =
-            try taken?.sequence
+            try accepted?.sequence
             ?? decider.rows.counter(decider.rows.keys.inboxSequence(source))
-        // Taken is not recorded: the entry may be under way, and may be lost yet.
-        guard sequence > last else { return .repeated(.done, after: taken?.index ?? .zero) }
+        // An accepted message may still be in flight and could be lost, so the result waits until
+        // its entry is applied.
+        guard sequence > last else { return .repeated(.done, after: accepted?.index ?? .zero) }
         guard after.map({ last >= $0 }) ?? true else {
             return .rejected(
                 MatrixError(
@@ -67,7 +69,8 @@ package struct DeliverMessage: CommandPayload {
         case .recorded: facts.append(message)
         case .replaced(let others): facts += others
         case .parked: return .parked
-        // Not a message: a bug of the sender, which must not block the rest.
+        // The fact is not a `PartitionMessage`. This is a bug in the sender, and it must not block
+        // later messages.
         case nil: break
         }
         decider.inbox[source] = (sequence, context.nextIndex)

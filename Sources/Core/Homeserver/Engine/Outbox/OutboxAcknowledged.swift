@@ -1,9 +1,9 @@
 package import Primitives
 
-/// `target` has folded all messages up to this number.
+/// A fact that records that `target` has applied all outbox messages up to sequence number `upTo`.
 package struct OutboxAcknowledged: FactPayload {
     package static var kind: UInt8 { 62 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var target: UInt16
     package var upTo: UInt64
 
@@ -22,12 +22,12 @@ package struct OutboxAcknowledged: FactPayload {
         upTo = try reader.varint()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at position: FactPosition
     ) throws {
         let target = PartitionID(self.target)
-        rows.deleteUnread(
+        rows.deleteBlind(
             from: rows.keys.outboxRow(target, 0),
             to: rows.keys.outboxRow(target, upTo + 1)
         )

@@ -1,10 +1,11 @@
 package import Primitives
 import Projections
 
-/// A message for another partition: the encoded fact it shall fold.
+/// A fact that adds a message to the outbox. The message is an encoded fact for the target
+/// partition to apply.
 package struct OutboxQueued: FactPayload {
     package static var kind: UInt8 { 60 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var target: UInt16
     package var message: [UInt8]
 
@@ -23,15 +24,15 @@ package struct OutboxQueued: FactPayload {
         message = Array(try reader.blob())
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at position: FactPosition
     ) throws {
         let target = PartitionID(self.target)
-        let given = try rows[rows.keys.outboxNext(target)]?.value ?? 0
-        let sequence = max(given, try rows.floorOfOutbox()) + 1
+        let lastAssigned = try rows[rows.keys.outboxNext(target)]?.value ?? 0
+        let sequence = max(lastAssigned, try rows.loadOutboxFloor()) + 1
         rows.put(rows.keys.outboxNext(target), Counter(sequence))
-        rows.putUnread(rows.keys.outboxRow(target, sequence), BareRow(message))
-        rows.note(.outbox(target: target, sequence: sequence, message: message))
+        rows.putBlind(rows.keys.outboxRow(target, sequence), BareRow(message))
+        rows.notify(.outbox(target: target, sequence: sequence, message: message))
     }
 }

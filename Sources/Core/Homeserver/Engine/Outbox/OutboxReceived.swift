@@ -1,10 +1,11 @@
 package import Primitives
 import Projections
 
-/// The message with this number from `source` is in this entry.
+/// A fact that records that this entry contains the message with this sequence number from the
+/// outbox of `source`.
 package struct OutboxReceived: FactPayload {
     package static var kind: UInt8 { 61 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var source: UInt16
     package var sequence: UInt64
 
@@ -23,9 +24,9 @@ package struct OutboxReceived: FactPayload {
         sequence = try reader.varint()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at position: FactPosition
     ) throws {
         rows.put(rows.keys.inboxSequence(PartitionID(source)), Counter(sequence))
     }

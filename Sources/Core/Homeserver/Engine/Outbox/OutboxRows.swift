@@ -2,54 +2,61 @@ import Keyspace
 package import Primitives
 package import Projections
 
-/// One record queues far fewer messages and makes far fewer keys than 2 to the power of this.
-private let numbersPerRecordBits: UInt64 = 20
+/// The number of bits reserved for each log entry. One entry queues far fewer messages, and creates
+/// far fewer keys, than 2 to this power.
+private let numbersPerEntryBits: UInt64 = 20
 
-/// No record before `index` gives out a number or a key ID above this.
-package func numbersFloor(at index: LogIndex) -> UInt64 { index.raw << numbersPerRecordBits }
+/// Returns an upper bound on the outbox sequence numbers and key IDs that entries before `index`
+/// can have assigned.
+package func numbersFloor(at index: LogIndex) -> UInt64 { index.raw << numbersPerEntryBits }
 
 extension StateKeys {
-    /// A message for another partition.
+    /// The key of a queued message for another partition.
     package func outboxRow(_ target: PartitionID, _ sequence: UInt64) -> RowKey<BareRow> {
         RowKey(key(.outboxRow).u16(target.raw).u64(sequence))
     }
     package var outbox: RowPrefix<BareRow> { RowPrefix(key(.outboxRow)) }
-    /// The last number given out to a target.
+    /// The key of the last sequence number assigned for `target`.
     package func outboxNext(_ target: PartitionID) -> RowKey<Counter> {
         RowKey(key(.outboxNext).u16(target.raw))
     }
     package var outboxNumbers: RowPrefix<Counter> { RowPrefix(key(.outboxNext)) }
-    /// Numbers up to this may have been given out by records that were lost.
+    /// The key of the highest sequence number that lost log entries may have assigned.
     package var outboxFloor: RowKey<Counter> { RowKey(key(.outboxFloor)) }
-    /// The last number folded of a source.
+    /// The key of the last sequence number applied from `source`.
     package func inboxSequence(_ source: PartitionID) -> RowKey<Counter> {
         RowKey(key(.inboxSequence).u16(source.raw))
     }
 }
 
-extension RowFolder {
-    /// Records that this log does not hold, or holds no more, may have given out numbers up to these.
-    /// None must be given out again.
-    package mutating func goOn(aboveOutbox outbox: UInt64, keys allocated: UInt64) throws {
+extension Projector {
+    /// Continues outbox sequence numbers and key IDs above the given values.
+    ///
+    /// Entries that are missing from this log may have assigned numbers up to these values, and no
+    /// number may be assigned twice.
+    package mutating func resumeNumbering(aboveOutbox outbox: UInt64, keys allocated: UInt64) throws
+    {
         guard outbox > 0 || allocated > 0 else { return }
         raiseOutboxFloor(to: outbox)
         if partition == .keys {
-            // Even where nothing says how far it was: the record that did may be the lost one.
+            // The counter is set even if no row exists, because the entry that wrote the row may be
+            // the one that was lost.
             let known = try self[keys.keyAllocation]?.value ?? 0
             put(keys.keyAllocation, Counter(max(known, allocated + 1)))
         } else {
-            // Any of these may be in use: the partition asks for others.
+            // Any ID in the current blocks may be in use, so the partition must request a new
+            // block.
             put(keys.keyBlock, KeyBlockRow())
         }
     }
 
-    /// Messages of later records are numbered above `floor`.
+    /// Ensures that the messages of later entries have sequence numbers above `floor`.
     mutating func raiseOutboxFloor(to floor: UInt64) {
         put(keys.outboxFloor, Counter(floor))
         outboxFloor = floor
     }
 
-    mutating func floorOfOutbox() throws -> UInt64 {
+    mutating func loadOutboxFloor() throws -> UInt64 {
         if let outboxFloor { return outboxFloor }
         let found = try self[keys.outboxFloor]?.value ?? 0
         outboxFloor = found
@@ -58,7 +65,8 @@ extension RowFolder {
 }
 
 extension StateReader {
-    /// Messages waiting for other partitions, by target and number.
+    /// Visits the queued messages in order of target and sequence number, until `body` returns
+    /// false.
     package func outbox(
         _ body: (_ target: PartitionID, _ sequence: UInt64, _ message: [UInt8]) -> Bool
     ) throws {
@@ -68,7 +76,7 @@ extension StateReader {
         }
     }
 
-    /// The last number given out to each target.
+    /// Returns the last sequence number assigned for each target.
     package func outboxNumbers() throws -> [(target: PartitionID, last: UInt64)] {
         var found: [(target: PartitionID, last: UInt64)] = []
         try rows(keys.outboxNumbers) { key, last in

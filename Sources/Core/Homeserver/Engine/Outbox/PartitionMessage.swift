@@ -1,36 +1,40 @@
 package import Primitives
 
-/// A fact that one partition tells another. It waits in the outbox of the one, numbered and in
-/// order, until the other has recorded what comes of it (architecture 2.3).
+/// A fact that one partition sends to another.
+///
+/// The message stays in the sender's outbox, numbered and in order, until the receiver has recorded
+/// its effect.
 package protocol PartitionMessage: FactPayload {
-    /// As of a command (`CommandPayload.scopes`).
+    /// The scopes that the message reads, as in `CommandPayload.scopes`.
     var scopes: [ByteString] { get }
     var scopesChanged: [ByteString] { get }
 
-    /// Decides on the receiving leader what the message leads to there.
+    /// Decides the effect of the message. This runs on the leader of the receiving partition.
     func receive(
         in decider: inout Decider,
         _ context: DecisionContext
-    ) throws -> Reception
+    ) throws -> MessageDisposition
 }
 
-/// What becomes of a message. It cannot be refused: the sender has moved on.
-package enum Reception: Sendable {
-    /// The message is recorded as it is, and folded.
+/// The outcome of receiving a message. A message cannot be rejected, because the sender has already
+/// committed it.
+package enum MessageDisposition: Sendable {
+    /// The message is appended unchanged and applied.
     case recorded
-    /// These facts are recorded in its place; none where it has no effect any more.
+    /// These facts are appended instead of the message. The list is empty if the message no longer
+    /// has any effect.
     case replaced([Fact])
-    /// A key that it needs is not here yet: it comes again.
+    /// A required key is not on this node yet, and the message will be delivered again.
     case parked
 }
 
 extension PartitionMessage {
     package var scopesChanged: [ByteString] { [] }
 
-    /// The fact that puts this message into the outbox for `target`.
+    /// Returns the fact that adds this message to the outbox for `target`.
     func queued(for target: PartitionID) -> Fact {
         var writer = ByteWriter(reserving: 256)
-        encodeWhole(into: &writer)
+        encodeWithHeader(into: &writer)
         return .outboxQueued(OutboxQueued(target: target.raw, message: writer.bytes))
     }
 }

@@ -1,13 +1,13 @@
 package import Primitives
 
-/// Appends bytes that mean nothing to the server: what a partition's log does by itself, to be measured
-/// (`--bench`). Whoever sends it twice has it twice.
+/// A command that appends opaque bytes, used to benchmark a partition's log in isolation
+/// (`--bench`). It is not idempotent: a retry appends the bytes again.
 package struct AppendRecord: CommandPayload {
     package var bytes: [UInt8]
     package init(bytes: [UInt8]) { self.bytes = bytes }
 
     package static var kind: UInt8 { 80 }
-    package static var isRemembered: Bool { false }
+    package static var storesResult: Bool { false }
 
     package func encode(into writer: inout ByteWriter) { writer.blob(bytes) }
     package init(from reader: inout ByteReader) throws(DecodeError) {

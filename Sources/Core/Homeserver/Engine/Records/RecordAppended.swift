@@ -2,10 +2,11 @@ import Keyspace
 package import Primitives
 import Projections
 
-/// Bytes that mean nothing to the server were appended. Kept like a message, and like one also a row.
+/// A fact that contains opaque benchmark bytes. Like a room message, it is permanent and is also
+/// stored as a row.
 package struct RecordAppended: FactPayload {
     package static var kind: UInt8 { 100 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var bytes: [UInt8]
     package init(bytes: [UInt8]) { self.bytes = bytes }
 
@@ -14,8 +15,8 @@ package struct RecordAppended: FactPayload {
         bytes = Array(try reader.blob())
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
-        rows.putUnread(rows.keys.record(place.index), BareRow(bytes))
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        rows.putBlind(rows.keys.record(position.index), BareRow(bytes))
     }
 }
 

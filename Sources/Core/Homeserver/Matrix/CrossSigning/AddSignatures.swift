@@ -2,9 +2,11 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// Keeps signatures that a user made. The gateway has checked them.
+/// A command that stores cross-signing signatures made by a user. The gateway has already verified
+/// them.
 package struct AddSignatures: CommandPayload {
-    /// Of one command; somebody signs a few devices, or a person, at a time.
+    /// The maximum number of signatures in one command. A client normally signs a few devices or
+    /// one user at a time.
     package static let countMax = 500
 
     package var userID: UserID
@@ -26,9 +28,9 @@ package struct AddSignatures: CommandPayload {
         signatures = try reader.signatures()
     }
 
-    package var bytesRecorded: Int { Command.bytesAround + 256 * signatures.count }
+    package var bytesRecorded: Int { Command.entryOverheadBytes + 256 * signatures.count }
 
-    /// The keys that made them must not give way meanwhile.
+    /// The signing keys must not be replaced while this command is in flight.
     package var scopes: [ByteString] { MembershipRow.scopes(ofDevicesOf: userID) }
 
     package func decide(
@@ -39,31 +41,34 @@ package struct AddSignatures: CommandPayload {
         let keys = try rows.crossSigningKeys(of: userID) ?? CrossSigningKeys()
         let signers = Signers(
             master: CrossSigningKeys.id(of: keys.master),
-            ofDevices: CrossSigningKeys.id(of: keys.selfSigning).map(KeySignature.name),
-            ofPeople: CrossSigningKeys.id(of: keys.userSigning).map(KeySignature.name)
+            selfSigning: CrossSigningKeys.id(of: keys.selfSigning).map(KeySignature.name),
+            userSigning: CrossSigningKeys.id(of: keys.userSigning).map(KeySignature.name)
         )
         let new = try signatures.filter {
-            try stands($0, by: signers, rows)
+            try isStillValid($0, by: signers, rows)
                 && rows[rows.keys.signature(userID, $0)]?.bytes != Array($0.signature.utf8)
         }
         guard !new.isEmpty else { return .repeated(.done, after: .zero) }
-        let isSeen = new.contains { $0.target == userID }
+        let affectsOwnKeys = new.contains { $0.target == userID }
         return .append(
             [.signaturesAdded(SignaturesAdded(userID: userID, signatures: new))]
-                + (isSeen ? try decider.spreadDeviceList(of: userID) : []),
+                + (affectsOwnKeys ? try decider.broadcastDeviceList(of: userID) : []),
             .done
         )
     }
 
+    /// The IDs of the user's current cross-signing keys.
     private struct Signers {
         var master: ByteString?
-        var ofDevices: ByteString?
-        var ofPeople: ByteString?
+        var selfSigning: ByteString?
+        var userSigning: ByteString?
     }
 
-    /// Since the gateway looked, keys may have been replaced, and devices logged out: what was signed by them,
-    /// or of them, would stay for good.
-    private func stands(
+    /// Returns whether the signing key and, for the user's own keys, the signed key still exist.
+    ///
+    /// Keys may have been replaced or devices logged out since the gateway verified the signature.
+    /// A signature by or of such a key would never be deleted.
+    private func isStillValid(
         _ signature: KeySignature,
         by signers: Signers,
         _ rows: StateReader
@@ -71,19 +76,19 @@ package struct AddSignatures: CommandPayload {
         func isKnown(_ device: DeviceID) throws -> Bool {
             try rows.deviceKeys(userID, device)?.published.isEmpty == false
         }
-        guard signature.target == userID else { return signature.keyID == signers.ofPeople }
+        guard signature.target == userID else { return signature.keyID == signers.userSigning }
         if signature.targetID == signers.master {
             return try KeySignature.device(of: signature.keyID).map(isKnown) ?? false
         }
-        return try signature.keyID == signers.ofDevices
+        return try signature.keyID == signers.selfSigning
             && isKnown(DeviceID(trusted: signature.targetID.raw))
     }
 }
 
-/// A user signed keys.
+/// A fact that records signatures that a user added to devices or master keys.
 package struct SignaturesAdded: FactPayload {
     package static var kind: UInt8 { 49 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var signatures: [KeySignature]
 
@@ -102,15 +107,15 @@ package struct SignaturesAdded: FactPayload {
         signatures = try reader.signatures()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         for signature in signatures {
             rows.put(rows.keys.signature(userID, signature), BareRow(signature.signature))
-            rows.put(rows.keys.keyNews(userID, of: signature.target), Counter(place.index.raw))
+            rows.put(rows.keys.keyUpdates(userID, of: signature.target), Counter(place.index.raw))
         }
-        rows.note(.user(userID: userID, .devices))
+        rows.notify(.user(userID: userID, .devices))
     }
 }
 

@@ -3,12 +3,13 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// The keys by which a user vouches for their devices, and for other people. Each is canonical JSON as it was
-/// uploaded; empty: there is none.
+/// The cross-signing keys with which a user signs their own devices and other users.
+///
+/// Each key is canonical JSON as uploaded, or empty if the user has no such key.
 package struct CrossSigningKeys: Row, Hashable {
     package var master: [UInt8]
     package var selfSigning: [UInt8]
-    /// Nobody else is shown it.
+    /// The key that signs other users. Only its owner may see it.
     package var userSigning: [UInt8]
     package init(master: [UInt8] = [], selfSigning: [UInt8] = [], userSigning: [UInt8] = []) {
         self.master = master
@@ -26,10 +27,10 @@ package struct CrossSigningKeys: Row, Hashable {
         userSigning = Array(try reader.blob())
     }
 
-    /// With what is uploaded in the place of what is there. What another master key signed says nothing under
-    /// a new one.
+    /// Returns these keys with the non-empty keys of an upload substituted. A new master key
+    /// discards the keys that the old master key signed.
     package func replaced(by keys: CrossSigningKeys) -> CrossSigningKeys {
-        let before = Self.isOther(keys.master, than: master) ? CrossSigningKeys() : self
+        let before = Self.isDifferent(keys.master, than: master) ? CrossSigningKeys() : self
         return CrossSigningKeys(
             master: keys.master.isEmpty ? before.master : keys.master,
             selfSigning: keys.selfSigning.isEmpty ? before.selfSigning : keys.selfSigning,
@@ -37,23 +38,26 @@ package struct CrossSigningKeys: Row, Hashable {
         )
     }
 
-    /// Whether a key that is there gives way to another one. Signatures may come and go.
-    package func gives(wayTo keys: CrossSigningKeys) -> Bool {
-        zip(all, keys.all).contains { !$0.isEmpty && Self.isOther($1, than: $0) }
+    /// Returns whether an upload replaces an existing key with a different one. Changes to
+    /// signatures do not count.
+    package func wouldBeReplaced(by keys: CrossSigningKeys) -> Bool {
+        zip(all, keys.all).contains { !$0.isEmpty && Self.isDifferent($1, than: $0) }
     }
 
-    /// Whether a user has to prove who they are before these are taken: who has a master key is known by it.
-    package func isGuarded(from keys: CrossSigningKeys) -> Bool {
-        !master.isEmpty && zip(all, keys.all).contains { Self.isOther($1, than: $0) }
+    /// Returns whether the user must authenticate again to upload `keys`. This applies to any new
+    /// key once the user has a master key, because the master key identifies the user.
+    package func requiresAuthentication(from keys: CrossSigningKeys) -> Bool {
+        !master.isEmpty && zip(all, keys.all).contains { Self.isDifferent($1, than: $0) }
     }
 
     private var all: [[UInt8]] { [master, selfSigning, userSigning] }
 
-    private static func isOther(_ key: [UInt8], than before: [UInt8]) -> Bool {
+    private static func isDifferent(_ key: [UInt8], than before: [UInt8]) -> Bool {
         !key.isEmpty && publicKeys(of: key) != publicKeys(of: before)
     }
 
-    /// The one key of such an object, in base64: the ID that it goes by.
+    /// Returns the ID of a cross-signing key object, which is its single Ed25519 public key in
+    /// base64.
     package static func id(of published: [UInt8]) -> ByteString? {
         let keys = try? JSONDocument(parsing: published).root["keys"]
         return keys?.members.first { $0.key.hasPrefix("ed25519:") }?.value.string.map {
@@ -61,22 +65,22 @@ package struct CrossSigningKeys: Row, Hashable {
         }
     }
 
-    /// What the keys go by, those that there are.
+    /// The IDs of the keys that are present.
     package var ids: [ByteString] { all.compactMap(Self.id) }
 }
 
-/// What identifies a signed object of keys: its `keys`, in canonical form.
+/// Returns the `keys` member of a signed key object in canonical JSON, which identifies the object.
 func publicKeys(of published: [UInt8]) -> [UInt8]? {
     try? JSONDocument(parsing: published, limits: .stored).root["keys"]?.canonical()
 }
 
-/// A signature that a user made: of a device or a master key of their own, or of somebody else's master key.
+/// A signature by a user of their own device, their own master key or another user's master key.
 package struct KeySignature: Hashable, Sendable {
     package var target: UserID
     /// The device's ID, or the master key in base64.
     package var targetID: ByteString
     package var keyID: ByteString
-    /// In base64.
+    /// The signature in base64.
     package var signature: String
     package init(target: UserID, targetID: ByteString, keyID: ByteString, signature: String) {
         self.target = target
@@ -85,9 +89,10 @@ package struct KeySignature: Hashable, Sendable {
         self.signature = signature
     }
 
-    /// What signatures call a key: of a device by its ID, of cross-signing by itself.
+    /// Returns the key ID used in signatures, given a device ID or the public key of a
+    /// cross-signing key.
     package static func name(_ id: ByteString) -> ByteString { "ed25519:\(id)" }
-    /// The device that such a key would be of.
+    /// Returns the device ID in a key ID of the form `ed25519:<device>`. The device need not exist.
     package static func device(of keyID: ByteString) -> DeviceID? {
         guard keyID.raw.hasPrefix("ed25519:") else { return nil }
         return DeviceID(trusted: String(keyID.raw.dropFirst("ed25519:".count)))
@@ -111,7 +116,8 @@ extension StateKeys {
     func crossSigning(_ user: UserID) -> RowKey<CrossSigningKeys> {
         RowKey(key(.crossSigning).last(user))
     }
-    /// At whoever signed: what they say of others is shown to them alone.
+    /// Signatures are stored under the signer, because only the signer may see their signatures of
+    /// other users.
     func signature(_ signer: UserID, _ signature: KeySignature) -> RowKey<BareRow> {
         RowKey(
             key(.keySignature).text(signer).text(signature.target).text(signature.targetID)

@@ -2,11 +2,11 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// Uploads cross-signing keys. Empty ones stay as they are.
+/// A command that uploads cross-signing keys. An empty key leaves the stored key unchanged.
 package struct SetCrossSigningKeys: CommandPayload {
     package var userID: UserID
     package var keys: CrossSigningKeys
-    /// Keys that are there may give way: the user proved who they are.
+    /// Whether existing keys may be replaced because the user has authenticated again.
     package var mayReplace: Bool
     package init(userID: UserID, keys: CrossSigningKeys, mayReplace: Bool) {
         self.userID = userID
@@ -30,7 +30,7 @@ package struct SetCrossSigningKeys: CommandPayload {
 
     package var bytesRecorded: Int {
         keys.master.count + keys.selfSigning.count + keys.userSigning.count
-            + Command.bytesAround
+            + Command.entryOverheadBytes
     }
 
     package var scopes: [ByteString] { MembershipRow.scopes(ofDevicesOf: userID) }
@@ -45,14 +45,16 @@ package struct SetCrossSigningKeys: CommandPayload {
         let before = try decider.rows.crossSigningKeys(of: userID) ?? CrossSigningKeys()
         let after = before.replaced(by: keys)
         guard after != before else { return .repeated(.done, after: .zero) }
-        // Somebody else's device was faster: now it is a replacement, which asks for more.
-        guard mayReplace || !before.isGuarded(from: keys) else {
+        // Another device uploaded keys first, so this upload is now a replacement and requires
+        // authentication.
+        guard mayReplace || !before.requiresAuthentication(from: keys) else {
             return .rejected(.changedMeanwhile)
         }
         guard !after.master.isEmpty else {
             return .rejected(.missingParam("master_key"))
         }
-        // Signatures name either by the same words: one could be taken for the other.
+        // Signatures use the same form of key ID for devices and cross-signing keys, so equal IDs
+        // would be ambiguous.
         guard
             try keys.ids.allSatisfy({
                 try decider.rows.device(userID, DeviceID(trusted: $0.raw)) == nil
@@ -62,49 +64,49 @@ package struct SetCrossSigningKeys: CommandPayload {
                 .forbidden("The ID of this cross-signing key is already in use as a device ID")
             )
         }
-        let isOther = before.gives(wayTo: keys)
-        let fact = CrossSigningSet(userID: userID, keys: after, isOther: isOther)
+        let replacesKeys = before.wouldBeReplaced(by: keys)
+        let fact = CrossSigningSet(userID: userID, keys: after, replacesKeys: replacesKeys)
         return .append(
-            [.crossSigningSet(fact)] + (try decider.spreadDeviceList(of: userID)),
+            [.crossSigningSet(fact)] + (try decider.broadcastDeviceList(of: userID)),
             .done
         )
     }
 }
 
-/// A user has these cross-signing keys.
+/// A fact that records a user's current cross-signing keys.
 package struct CrossSigningSet: FactPayload {
     package static var kind: UInt8 { 48 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var keys: CrossSigningKeys
-    /// They took the place of others, whose signatures say nothing any more.
-    package var isOther: Bool
+    /// Whether the keys replace different ones, which invalidates the user's existing signatures.
+    package var replacesKeys: Bool
 
-    package init(userID: UserID, keys: CrossSigningKeys, isOther: Bool) {
+    package init(userID: UserID, keys: CrossSigningKeys, replacesKeys: Bool) {
         self.userID = userID
         self.keys = keys
-        self.isOther = isOther
+        self.replacesKeys = replacesKeys
     }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
         keys.encode(into: &writer)
-        writer.bool(isOther)
+        writer.bool(replacesKeys)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         keys = try CrossSigningKeys(from: &reader)
-        isOther = try reader.bool()
+        replacesKeys = try reader.bool()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         rows.put(rows.keys.crossSigning(userID), keys)
-        if isOther { rows.deleteUnread(rows.keys.signatures(userID)) }
-        rows.put(rows.keys.keyNews(userID, of: userID), Counter(place.index.raw))
-        rows.note(.user(userID: userID, .devices))
+        if replacesKeys { rows.deleteBlind(rows.keys.signatures(userID)) }
+        rows.put(rows.keys.keyUpdates(userID, of: userID), Counter(place.index.raw))
+        rows.notify(.user(userID: userID, .devices))
     }
 }

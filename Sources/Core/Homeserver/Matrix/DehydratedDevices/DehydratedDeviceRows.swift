@@ -4,11 +4,15 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// A device that nobody holds: it takes in message keys while its user is logged out everywhere, and whoever has their
-/// recovery key wakes it up. An account has one at most. It has keys and an inbox as every device, and no token.
+/// The stored dehydrated device of an account.
+///
+/// A dehydrated device receives message keys while its user is logged out everywhere, and a client
+/// with the user's client recovery key can rehydrate it. An account has at most one. It has keys
+/// and an inbox like any other device, but no access token.
 package struct DehydratedDeviceRow: Row, Hashable {
     package var deviceID: DeviceID
-    /// What wakes it up, which its user encrypted: a JSON object, sealed as well.
+    /// The JSON object needed for rehydration. The client encrypted it, and the server encrypts it
+    /// again.
     package var sealedData: [UInt8]
     package init(deviceID: DeviceID, sealedData: [UInt8]) {
         self.deviceID = deviceID
@@ -42,9 +46,9 @@ extension StateReader {
         try self[keys.dehydratedDevice(user)]
     }
 
-    /// Devices that somebody logged in with.
-    func loggedIn(_ user: UserID) throws -> [(deviceID: DeviceID, row: DeviceRow)] {
-        let asleep = try dehydratedDevice(of: user)?.deviceID
-        return try devices(user).filter { $0.deviceID != asleep }
+    /// Returns the user's devices except the dehydrated device.
+    func loggedInDevices(_ user: UserID) throws -> [(deviceID: DeviceID, row: DeviceRow)] {
+        let dehydrated = try dehydratedDevice(of: user)?.deviceID
+        return try devices(user).filter { $0.deviceID != dehydrated }
     }
 }

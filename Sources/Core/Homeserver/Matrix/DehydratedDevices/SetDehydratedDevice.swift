@@ -2,14 +2,14 @@ import Encryption
 package import MatrixModel
 package import Primitives
 
-/// Keeps a device that nobody holds, with its keys, in the place of the one before.
+/// A command that stores a dehydrated device and its keys, replacing the previous one.
 package struct SetDehydratedDevice: CommandPayload {
     package var userID: UserID
     package var deviceID: DeviceID
     package var name: String
-    /// A JSON object that means something to clients.
+    /// A JSON object that is opaque to the server.
     package var data: [UInt8]
-    /// As of `UploadKeys`.
+    /// The identity keys, as in `UploadKeys.published`.
     package var published: [UInt8]
     package var oneTime: [NamedKey]
     package var fallbacks: [NamedKey]
@@ -55,7 +55,7 @@ package struct SetDehydratedDevice: CommandPayload {
     }
 
     package var bytesRecorded: Int {
-        (oneTime + fallbacks).reduce(data.count + published.count + Command.bytesAround) {
+        (oneTime + fallbacks).reduce(data.count + published.count + Command.entryOverheadBytes) {
             $0 + $1.content.count + $1.name.utf8.count
         }
     }
@@ -70,7 +70,7 @@ package struct SetDehydratedDevice: CommandPayload {
     ) throws -> Decision {
         try decider.withKey(userID) { decider, key in
             let before = try decider.rows.dehydratedDevice(of: userID)?.deviceID
-            let isFree = try !decider.rows.loggedIn(userID).contains {
+            let isFree = try !decider.rows.loggedInDevices(userID).contains {
                 $0.deviceID.isUnicodeEquivalent(to: deviceID)
             }
             guard isFree, try !decider.rows.isCrossSigningKey(deviceID, of: userID) else {
@@ -92,8 +92,8 @@ package struct SetDehydratedDevice: CommandPayload {
                 userID: userID,
                 deviceID: deviceID,
                 createdAt: context.now,
-                sealedName: decider.seal(Array(name.utf8), .device(userID, deviceID), key),
-                sealedData: decider.seal(data, .dehydratedDevice(userID), key)
+                sealedName: decider.encrypt(Array(name.utf8), .device(userID, deviceID), key),
+                sealedData: decider.encrypt(data, .dehydratedDevice(userID), key)
             )
             let uploaded = DeviceKeysUploaded(
                 userID: userID,
@@ -104,16 +104,16 @@ package struct SetDehydratedDevice: CommandPayload {
                 forgotten: []
             )
             facts += [.dehydratedDeviceSet(set), .deviceKeysUploaded(uploaded)]
-            facts += try decider.spreadDeviceList(of: userID)
+            facts += try decider.broadcastDeviceList(of: userID)
             return .append(facts, .device(deviceID))
         }
     }
 }
 
-/// An account has this device that nobody holds.
+/// A fact that records an account's new dehydrated device.
 package struct DehydratedDeviceSet: FactPayload {
     package static var kind: UInt8 { 59 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var deviceID: DeviceID
     package var createdAt: WallTime
@@ -150,14 +150,14 @@ package struct DehydratedDeviceSet: FactPayload {
         sealedData = Array(try reader.blob())
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         let row = DehydratedDeviceRow(deviceID: deviceID, sealedData: sealedData)
         rows.put(rows.keys.dehydratedDevice(userID), row)
         let device = DeviceRow(tokenMAC: [], createdAt: createdAt, sealedName: sealedName)
         rows.put(rows.keys.device(userID, deviceID), device)
-        rows.note(.user(userID: userID, .devices))
+        rows.notify(.user(userID: userID, .devices))
     }
 }

@@ -1,10 +1,13 @@
 package import MatrixModel
 package import Primitives
 
-/// Hands out a one-time key of some of a user's devices, each once and to nobody else; where none is left,
-/// the fallback key.
+/// A command that claims one one-time key from each of the given devices of a user.
+///
+/// Each one-time key is returned only once. If a device has none left, its fallback key is
+/// returned.
 package struct ClaimKeys: CommandPayload {
-    package struct Wish: Hashable, Sendable {
+    /// A request for one key of a device.
+    package struct DeviceKeyRequest: Hashable, Sendable {
         package var deviceID: DeviceID
         package var algorithm: ByteString
         package init(deviceID: DeviceID, algorithm: ByteString) {
@@ -14,13 +17,13 @@ package struct ClaimKeys: CommandPayload {
     }
 
     package var userID: UserID
-    /// Each device once.
-    package var wishes: [Wish]
+    /// The requested keys, at most one for each device.
+    package var requests: [DeviceKeyRequest]
     /// The user who claims the keys.
     package var claimant: UserID?
-    package init(userID: UserID, wishes: [Wish], claimant: UserID? = nil) {
+    package init(userID: UserID, requests: [DeviceKeyRequest], claimant: UserID? = nil) {
         self.userID = userID
-        self.wishes = wishes
+        self.requests = requests
         self.claimant = claimant
     }
 
@@ -29,18 +32,18 @@ package struct ClaimKeys: CommandPayload {
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
-        writer.varint(wishes.count)
-        for wish in wishes {
-            writer.string(wish.deviceID)
-            writer.string(wish.algorithm)
+        writer.varint(requests.count)
+        for request in requests {
+            writer.string(request.deviceID)
+            writer.string(request.algorithm)
         }
         writer.optional(claimant)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
-        wishes = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
-            Wish(deviceID: try reader.string(), algorithm: try reader.string())
+        requests = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
+            DeviceKeyRequest(deviceID: try reader.string(), algorithm: try reader.string())
         }
         claimant = try reader.optionalString()
     }
@@ -48,57 +51,58 @@ package struct ClaimKeys: CommandPayload {
     static func scope(of user: UserID) -> ByteString { "\(user)\u{0}keys" }
     package var scopes: [ByteString] {
         #if PLANTED_BUGS
-        if PlantedBug.claimsCross.isActive { return [] }
+        if PlantedBug.oneTimeKeyClaimedTwice.isActive { return [] }
         #endif
         return [Self.scope(of: userID)]
     }
 
-    /// Answers `{device: {name: key}}`.
+    /// Claims the keys. The result is JSON of the form `{device: {name: key}}`.
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         var claims: [KeysClaimed.Claim] = []
-        var answer = JSONWriter(reserving: 512 * wishes.count)
-        answer.beginObject()
-        for wish in wishes {
-            guard let (claim, key) = try claim(wish, in: decider) else { continue }
+        var response = JSONWriter(reserving: 512 * requests.count)
+        response.beginObject()
+        for request in requests {
+            guard let (claim, key) = try claim(request, in: decider) else { continue }
             if let claim { claims.append(claim) }
-            answer.key(wish.deviceID)
-            answer.beginObject()
-            answer.key(key.name)
-            answer.raw(key.content)
-            answer.endObject()
+            response.key(request.deviceID)
+            response.beginObject()
+            response.key(key.name)
+            response.raw(key.content)
+            response.endObject()
         }
-        answer.endObject()
-        let text = CommandAnswer.text(String(decoding: answer.finish(), as: UTF8.self))
+        response.endObject()
+        let text = CommandResult.text(String(decoding: response.finish(), as: UTF8.self))
         guard !claims.isEmpty else { return .repeated(text, after: .zero) }
         return .append([.keysClaimed(KeysClaimed(userID: userID, claims: claims))], text)
     }
 
-    /// The key, and what is to be recorded of it: nothing of a fallback key that somebody has already.
+    /// Returns the key for a request and the claim to record. The claim is nil for a fallback key
+    /// that is already marked as used.
     private func claim(
-        _ wish: Wish,
+        _ request: DeviceKeyRequest,
         in decider: Decider
     ) throws -> (KeysClaimed.Claim?, NamedKey)? {
         let rows = decider.rows
-        if let next = try rows.nextOneTimeKey(userID, wish.deviceID, wish.algorithm) {
+        if let next = try rows.nextOneTimeKey(userID, request.deviceID, request.algorithm) {
             let claim = KeysClaimed.Claim(
-                deviceID: wish.deviceID,
-                algorithm: wish.algorithm,
+                deviceID: request.deviceID,
+                algorithm: request.algorithm,
                 position: next.position
             )
             return (claim, next.key)
         }
-        let fallbacks = try rows.deviceKeys(userID, wish.deviceID)?.fallbacks ?? []
-        guard let key = fallbacks.first(where: { $0.algorithm == wish.algorithm }) else {
+        let fallbacks = try rows.deviceKeys(userID, request.deviceID)?.fallbacks ?? []
+        guard let key = fallbacks.first(where: { $0.algorithm == request.algorithm }) else {
             return nil
         }
-        let tally = try rows.deviceTally(userID, wish.deviceID)
-        guard tally.unusedFallbacks.contains(wish.algorithm) else { return (nil, key) }
+        let counts = try rows.deviceCounts(userID, request.deviceID)
+        guard counts.unusedFallbacks.contains(request.algorithm) else { return (nil, key) }
         let claim = KeysClaimed.Claim(
-            deviceID: wish.deviceID,
-            algorithm: wish.algorithm,
+            deviceID: request.deviceID,
+            algorithm: request.algorithm,
             position: .zero
         )
         return (claim, key)

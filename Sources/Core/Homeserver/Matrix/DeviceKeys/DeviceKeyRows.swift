@@ -3,11 +3,11 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// What a device published of itself.
+/// The identity keys and fallback keys that a device has published.
 package struct DeviceKeysRow: Row {
-    /// The identity keys as the device signed them: canonical JSON, or empty before it did.
+    /// The signed identity keys in canonical JSON, or empty if the device has not uploaded them.
     package var published: [UInt8]
-    /// One for each algorithm, handed out when no one-time key is left.
+    /// The fallback keys, one for each algorithm. They are returned when no one-time key is left.
     package var fallbacks: [NamedKey]
     package init(published: [UInt8] = [], fallbacks: [NamedKey] = []) {
         self.published = published
@@ -23,19 +23,21 @@ package struct DeviceKeysRow: Row {
     }
 }
 
-/// What every sync of a device tells of its keys, and whether messages wait for it.
-package struct DeviceTallyRow: Row, Hashable {
-    /// The log index that began it: what was there before a logout went with it.
+/// The counts of a device's keys and pending to-device messages, which every sync of the device
+/// reads.
+package struct DeviceCountsRow: Row, Hashable {
+    /// The log index at which this row was created. Older data belongs to an earlier login and was
+    /// deleted at logout.
     package var since: LogIndex
-    /// One-time keys that are left, by algorithm.
+    /// The number of unclaimed one-time keys for each algorithm.
     package var oneTime: [ByteString: UInt64] = [:]
-    /// Algorithms whose fallback key nobody was handed yet.
+    /// The algorithms whose fallback key has not been claimed yet.
     package var unusedFallbacks: [ByteString] = []
-    /// To-device messages.
+    /// The number of pending to-device messages.
     package var waiting: UInt64 = 0
-    /// Theirs.
+    /// The total size of the pending to-device messages, in bytes.
     package var waitingBytes: UInt64 = 0
-    /// To-device messages that had to make room for others, ever.
+    /// The total number of to-device messages that were dropped because the inbox was full.
     package var dropped: UInt64 = 0
 
     package init(since: LogIndex = .zero) { self.since = since }
@@ -64,11 +66,13 @@ package struct DeviceTallyRow: Row, Hashable {
     }
 }
 
-/// A one-time key's name stays known when the key was handed out: a device that never heard that its
-/// upload had come sends it again, and nobody may get the key twice.
+/// A row that remembers the name of a one-time key even after the key is claimed.
+///
+/// A device that did not receive the response to an upload sends the key again, and the key must
+/// not be claimed twice.
 package struct OneTimeKeyNameRow: Row {
     package var position: StreamPosition
-    /// Of the content: another key of the same name is refused.
+    /// A digest of the key's content, used to reject a different key with the same name.
     package var digest: UInt64
     package init(position: StreamPosition, digest: UInt64) {
         self.position = position
@@ -84,7 +88,7 @@ package struct OneTimeKeyNameRow: Row {
     }
 }
 
-/// A one-time key that nobody was handed yet.
+/// An unclaimed one-time key.
 package struct OneTimeKeyRow: Row {
     package var key: NamedKey
     package init(_ key: NamedKey) { self.key = key }
@@ -101,13 +105,13 @@ extension StateKeys {
     func deviceKeys(_ user: UserID) -> RowPrefix<DeviceKeysRow> {
         RowPrefix(key(.deviceKeys).text(user))
     }
-    func deviceTally(_ user: UserID, _ device: DeviceID) -> RowKey<DeviceTallyRow> {
-        RowKey(key(.deviceTally).text(user).last(device))
+    func deviceCounts(_ user: UserID, _ device: DeviceID) -> RowKey<DeviceCountsRow> {
+        RowKey(key(.deviceCounts).text(user).last(device))
     }
-    func deviceTallies(_ user: UserID) -> RowPrefix<DeviceTallyRow> {
-        RowPrefix(key(.deviceTally).text(user))
+    func allDeviceCounts(_ user: UserID) -> RowPrefix<DeviceCountsRow> {
+        RowPrefix(key(.deviceCounts).text(user))
     }
-    /// By algorithm, in the order in which they were uploaded.
+    /// One-time keys are sorted by algorithm and then by upload order.
     func oneTimeKey(
         _ user: UserID,
         _ device: DeviceID,
@@ -116,8 +120,8 @@ extension StateKeys {
     ) -> RowKey<OneTimeKeyRow> {
         RowKey(key(.oneTimeKey).text(user).text(device).text(algorithm).u64(position.raw))
     }
-    /// One that nobody is handed (`OneTimeKeysVoided`).
-    func heldKey(
+    /// The row of a one-time key that is counted but cannot be claimed. See `OneTimeKeysVoided`.
+    func placeholderKey(
         _ user: UserID,
         _ device: DeviceID,
         _ algorithm: ByteString
@@ -142,12 +146,14 @@ extension StateKeys {
     func oneTimeKeyNames(_ user: UserID, _ device: DeviceID) -> RowPrefix<OneTimeKeyNameRow> {
         RowPrefix(key(.oneTimeKeyName).text(user).text(device))
     }
-    /// The log index at which a user's devices last had a reason to look at somebody's keys again, other than
-    /// that rooms say so: at their own, or at those of people whom they signed.
-    func keyNews(_ user: UserID, of subject: UserID) -> RowKey<Counter> {
-        RowKey(key(.keyNews).text(user).last(subject))
+    /// The log index at which `user`'s devices last needed to query `subject`'s keys again.
+    ///
+    /// This covers changes that rooms do not report: changes to the user's own keys, and the user's
+    /// signatures of other users.
+    func keyUpdates(_ user: UserID, of subject: UserID) -> RowKey<Counter> {
+        RowKey(key(.keyUpdates).text(user).last(subject))
     }
-    func keyNews(_ user: UserID) -> RowPrefix<Counter> { RowPrefix(key(.keyNews).text(user)) }
+    func keyUpdates(_ user: UserID) -> RowPrefix<Counter> { RowPrefix(key(.keyUpdates).text(user)) }
 }
 
 extension StateReader {
@@ -155,22 +161,22 @@ extension StateReader {
         try self[keys.deviceKeys(user, device)]
     }
 
-    /// By device, those that published none left out.
+    /// Returns the identity keys of each device that has published them.
     package func publishedKeys(of user: UserID) throws -> [(deviceID: DeviceID, keys: [UInt8])] {
         try named(keys.deviceKeys(user)).compactMap {
             $0.row.published.isEmpty ? nil : ($0.name, $0.row.published)
         }
     }
 
-    package func deviceTally(_ user: UserID, _ device: DeviceID) throws -> DeviceTallyRow {
-        try self[keys.deviceTally(user, device)] ?? DeviceTallyRow()
+    package func deviceCounts(_ user: UserID, _ device: DeviceID) throws -> DeviceCountsRow {
+        try self[keys.deviceCounts(user, device)] ?? DeviceCountsRow()
     }
 
-    package func deviceTallies(of user: UserID) throws -> [DeviceID: DeviceTallyRow] {
-        Dictionary(try named(keys.deviceTallies(user)).map { ($0.name, $0.row) }) { $1 }
+    package func allDeviceCounts(of user: UserID) throws -> [DeviceID: DeviceCountsRow] {
+        Dictionary(try named(keys.allDeviceCounts(user)).map { ($0.name, $0.row) }) { $1 }
     }
 
-    /// The one-time key that is handed out next.
+    /// Returns the one-time key that the next claim receives.
     func nextOneTimeKey(
         _ user: UserID,
         _ device: DeviceID,
@@ -185,8 +191,11 @@ extension StateReader {
         return found
     }
 
-    /// By whose keys they are.
-    package func keyNews(for user: UserID) throws -> [UserID: LogIndex] {
-        Dictionary(try named(keys.keyNews(user)).map { ($0.name, LogIndex($0.row.value)) }) { $1 }
+    /// Returns the log index of the last key update that concerns `user`, for each owner of the
+    /// keys.
+    package func keyUpdates(for user: UserID) throws -> [UserID: LogIndex] {
+        Dictionary(try named(keys.keyUpdates(user)).map { ($0.name, LogIndex($0.row.value)) }) {
+            $1
+        }
     }
 }

@@ -3,17 +3,17 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// A device published keys: what is new of them.
+/// A fact that records the new keys that a device has uploaded.
 package struct DeviceKeysUploaded: FactPayload {
     package static var kind: UInt8 { 44 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var deviceID: DeviceID
-    /// Its identity keys; empty where they stay.
+    /// The identity keys, or empty if they are unchanged.
     package var published: [UInt8]
     package var oneTime: [NamedKey]
     package var fallbacks: [NamedKey]
-    /// Names of one-time keys that were handed out long ago.
+    /// The names of long-claimed one-time keys that no longer need to be remembered.
     package var forgotten: [ByteString]
 
     package init(
@@ -50,30 +50,30 @@ package struct DeviceKeysUploaded: FactPayload {
         forgotten = try reader.strings(limit: EntryBody.factsMax)
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
-        let device = DevicePlace(userID: userID, deviceID: deviceID)
-        var tally = try rows.tally(device) ?? DeviceTallyRow(since: place.index)
+        let device = UserDeviceID(userID: userID, deviceID: deviceID)
+        var counts = try rows.tally(device) ?? DeviceCountsRow(since: place.index)
         let key = rows.keys.deviceKeys(userID, deviceID)
         var row = try rows[key] ?? DeviceKeysRow()
         if !published.isEmpty {
             row.published = published
-            rows.put(rows.keys.keyNews(userID, of: userID), Counter(place.index.raw))
+            rows.put(rows.keys.keyUpdates(userID, of: userID), Counter(place.index.raw))
         }
         for fallback in fallbacks {
             row.fallbacks.removeAll { $0.algorithm == fallback.algorithm }
             row.fallbacks.append(fallback)
-            tally.unusedFallbacks.removeAll { $0 == fallback.algorithm }
-            tally.unusedFallbacks.append(fallback.algorithm)
+            counts.unusedFallbacks.removeAll { $0 == fallback.algorithm }
+            counts.unusedFallbacks.append(fallback.algorithm)
         }
         rows.put(key, row)
         for algorithm in Set(oneTime.map(\.algorithm)) {
-            let held = rows.keys.heldKey(userID, deviceID, algorithm)
-            guard try rows[held] != nil else { continue }
-            rows.delete(held)
-            tally.oneTime[algorithm] = nil
+            let placeholder = rows.keys.placeholderKey(userID, deviceID, algorithm)
+            guard try rows[placeholder] != nil else { continue }
+            rows.delete(placeholder)
+            counts.oneTime[algorithm] = nil
         }
         for (ordinal, one) in oneTime.enumerated() {
             let position = StreamPosition(place.index, ordinal)
@@ -86,16 +86,16 @@ package struct DeviceKeysUploaded: FactPayload {
                 rows.keys.oneTimeKeyName(userID, deviceID, one.name),
                 OneTimeKeyNameRow(position: position, digest: one.digest)
             )
-            tally.oneTime[algorithm, default: 0] += 1
+            counts.oneTime[algorithm, default: 0] += 1
         }
         for name in forgotten { rows.delete(rows.keys.oneTimeKeyName(userID, deviceID, name)) }
-        rows.putTally(tally, device)
-        rows.note(.user(userID: userID, .devices))
+        rows.putDeviceCounts(counts, device)
+        rows.notify(.user(userID: userID, .devices))
     }
 }
 
 extension NamedKey {
-    /// Tells it from others of the same name.
+    /// A digest of the content that distinguishes keys with the same name.
     var digest: UInt64 {
         Digest(of: content).withUnsafeBytes {
             UInt64(bigEndian: $0.loadUnaligned(fromByteOffset: 0, as: UInt64.self))
@@ -103,34 +103,38 @@ extension NamedKey {
     }
 }
 
-extension RowFolder {
-    /// A device logged out: its keys go, and what waits for it. Says whether others knew it by its keys.
+extension Projector {
+    /// Deletes the keys and pending to-device messages of a device that logged out.
+    ///
+    /// - Returns: Whether the device had published identity keys.
     mutating func deleteKeys(of device: DeviceID, of user: UserID) throws -> Bool {
         let key = keys.deviceKeys(user, device)
         let isKnown = try self[key]?.published.isEmpty == false
         delete(key)
-        let place = DevicePlace(userID: user, deviceID: device)
-        // An upload asks for them, perhaps before this is written.
+        let place = UserDeviceID(userID: user, deviceID: device)
+        // These rows are deleted individually because a later upload may read them before this
+        // batch is written.
         for algorithm in try tally(place)?.oneTime.keys.sorted() ?? [] {
-            delete(keys.heldKey(user, device, algorithm))
+            delete(keys.placeholderKey(user, device, algorithm))
         }
-        deleteTally(place)
-        deleteUnread(keys.oneTimeKeys(user, device))
-        deleteUnread(keys.oneTimeKeyNames(user, device))
-        deleteUnread(keys.toDevice(user, device))
-        // The same ID may come back with other keys.
-        deleteUnread(keys.signatures(user, of: user, ByteString(device)))
-        // What it signed nobody can check any more, and everybody who asks for the user's keys would read.
-        if let vouching = try self[keys.crossSigning(user)],
-            let master = CrossSigningKeys.id(of: vouching.master)
+        deleteDeviceCounts(place)
+        deleteBlind(keys.oneTimeKeys(user, device))
+        deleteBlind(keys.oneTimeKeyNames(user, device))
+        deleteBlind(keys.toDevice(user, device))
+        // A new device may reuse the ID with different keys.
+        deleteBlind(keys.signatures(user, of: user, ByteString(device)))
+        // The device's signature of the master key can no longer be verified, and every query for
+        // the user's keys would read it.
+        if let crossSigningKeys = try self[keys.crossSigning(user)],
+            let master = CrossSigningKeys.id(of: crossSigningKeys.master)
         {
-            let made = KeySignature(
+            let deviceSignature = KeySignature(
                 target: user,
                 targetID: master,
                 keyID: KeySignature.name(ByteString(device)),
                 signature: ""
             )
-            delete(keys.signature(user, made))
+            delete(keys.signature(user, deviceSignature))
         }
         return isKnown
     }

@@ -4,10 +4,11 @@ import MatrixRules
 package import Primitives
 package import Projections
 
-/// Tells a room that a member has other devices, or other keys, than before: who encrypts for them must look.
+/// A message that notifies a room that a member's devices or keys have changed, so that other
+/// members query the keys again.
 package struct DeviceListChanged: PartitionMessage {
     package static var kind: UInt8 { 66 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var roomID: RoomID
 
@@ -26,9 +27,9 @@ package struct DeviceListChanged: PartitionMessage {
         roomID = try reader.string()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         guard let room = try rows.room(roomID) else { return }
         let key = rows.keys.deviceList(room.number, userID)
@@ -37,19 +38,19 @@ package struct DeviceListChanged: PartitionMessage {
         }
         rows.put(key, Counter(place.index.raw))
         rows.put(rows.keys.deviceListLog(room.number, place.index, userID), .empty)
-        rows.note(.deviceLists(roomID: roomID, index: place.index))
+        rows.notify(.deviceLists(roomID: roomID, index: place.index))
     }
 
     package var scopes: [ByteString] { [] }
 
-    /// Nobody encrypts in a room that is not encrypted.
+    /// Records the change only if the room is encrypted and the user is joined or invited.
     package func receive(
         in decider: inout Decider,
         _ context: DecisionContext
-    ) throws -> Reception {
+    ) throws -> MessageDisposition {
         let encryption = StateSlot("m.room.encryption")
         let member = StateSlot("m.room.member", userID.raw)
-        guard let head = try decider.head(roomID, knowing: [encryption, member]),
+        guard let head = try decider.head(roomID, loading: [encryption, member]),
             head.event(at: encryption) != nil
         else { return .replaced([]) }
         switch head.membership(of: userID) {
@@ -60,16 +61,17 @@ package struct DeviceListChanged: PartitionMessage {
 }
 
 extension MembershipRow {
-    /// What is read to have rooms hear of a user's devices (`spreadDeviceList`): which rooms there are must not
-    /// change meanwhile, or one of them never hears of it.
+    /// Returns the scopes of a command that calls `broadcastDeviceList`. The user's set of rooms
+    /// must not change concurrently, or a room could miss the notification.
     static func scopes(ofDevicesOf user: UserID) -> [ByteString] {
         [ByteString(user), scope(of: user)]
     }
 }
 
 extension Decider {
-    /// Has all rooms hear of it where somebody may encrypt for the user.
-    func spreadDeviceList(of userID: UserID) throws -> [Fact] {
+    /// Returns facts that queue a `DeviceListChanged` for every room to which the user is joined or
+    /// invited.
+    func broadcastDeviceList(of userID: UserID) throws -> [Fact] {
         try rows.memberships(userID).filter { ["join", "invite"].contains($0.row.membership) }
             .map { roomID, _ in
                 DeviceListChanged(userID: userID, roomID: roomID)
@@ -77,14 +79,15 @@ extension Decider {
             }
     }
 
-    /// Logs devices out. Others hear of it where they may have encrypted for one of them.
+    /// Returns the facts that log devices out. The user's rooms are notified if any of the devices
+    /// had published keys.
     func remove(_ devices: [DeviceID], of userID: UserID) throws -> [Fact] {
         guard !devices.isEmpty else { return [] }
         let removed = Fact.devicesRemoved(DevicesRemoved(userID: userID, deviceIDs: devices))
         let wasKnown = try devices.contains {
             try rows.deviceKeys(userID, $0)?.published.isEmpty == false
         }
-        return [removed] + (wasKnown ? try spreadDeviceList(of: userID) : [])
+        return [removed] + (wasKnown ? try broadcastDeviceList(of: userID) : [])
     }
 }
 
@@ -92,7 +95,7 @@ extension StateKeys {
     func deviceList(_ room: UInt64, _ user: UserID) -> RowKey<Counter> {
         RowKey(key(.deviceList).u64(room).last(user))
     }
-    /// By the index that changed them: a sync reads those that are new and no others.
+    /// Changes are sorted by log index, so that a sync reads only the new ones.
     func deviceListLog(_ room: UInt64, _ index: LogIndex, _ user: UserID) -> RowKey<BareRow> {
         RowKey(key(.deviceListLog).u64(room).u64(index.raw).last(user))
     }
@@ -105,7 +108,7 @@ extension StateKeys {
 }
 
 extension StateReader {
-    /// Members whose devices changed after `index`, up to and including `last`.
+    /// Returns the members whose devices changed after `index`, up to and including `last`.
     package func deviceLists(
         in room: RoomRow,
         since index: LogIndex,

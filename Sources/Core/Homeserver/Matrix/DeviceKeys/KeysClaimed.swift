@@ -1,12 +1,13 @@
 package import MatrixModel
 package import Primitives
 
-/// Keys of a user's devices were handed out.
+/// A fact that records that keys of a user's devices were claimed.
 package struct KeysClaimed: FactPayload {
+    /// One claimed key.
     package struct Claim: Hashable, Sendable {
         package var deviceID: DeviceID
         package var algorithm: ByteString
-        /// Where the one-time key was uploaded; zero: it is the fallback key.
+        /// The position at which the one-time key was uploaded, or zero for the fallback key.
         package var position: StreamPosition
         package init(deviceID: DeviceID, algorithm: ByteString, position: StreamPosition) {
             self.deviceID = deviceID
@@ -16,7 +17,7 @@ package struct KeysClaimed: FactPayload {
     }
 
     package static var kind: UInt8 { 45 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var claims: [Claim]
 
@@ -46,26 +47,26 @@ package struct KeysClaimed: FactPayload {
         }
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         for claim in claims {
-            let device = DevicePlace(userID: userID, deviceID: claim.deviceID)
-            let isThere = try rows.changeTally(device) { tally in
+            let device = UserDeviceID(userID: userID, deviceID: claim.deviceID)
+            let deviceExists = try rows.changeDeviceCounts(device) { counts in
                 if claim.position == .zero {
-                    tally.unusedFallbacks.removeAll { $0 == claim.algorithm }
+                    counts.unusedFallbacks.removeAll { $0 == claim.algorithm }
                 } else {
-                    let left = tally.oneTime[claim.algorithm] ?? 0
-                    tally.oneTime[claim.algorithm] = left > 1 ? left - 1 : nil
+                    let left = counts.oneTime[claim.algorithm] ?? 0
+                    counts.oneTime[claim.algorithm] = left > 1 ? left - 1 : nil
                 }
             }
-            // Its device may have gone meanwhile.
-            guard isThere, claim.position != .zero else { continue }
+            // The device may have been removed in the meantime.
+            guard deviceExists, claim.position != .zero else { continue }
             rows.delete(
                 rows.keys.oneTimeKey(userID, claim.deviceID, claim.algorithm, claim.position)
             )
         }
-        rows.note(.user(userID: userID, .devices))
+        rows.notify(.user(userID: userID, .devices))
     }
 }

@@ -1,9 +1,9 @@
 package import Primitives
 
-/// A public key under the name that its device gave it: `signed_curve25519:AAAAHg`.
+/// A public key with the name that its device gave it, such as `signed_curve25519:AAAAHg`.
 package struct NamedKey: Hashable, Sendable {
     package var name: ByteString
-    /// What others are handed: canonical JSON.
+    /// The canonical JSON that a claim returns.
     package var content: [UInt8]
     package init(name: ByteString, content: [UInt8]) {
         self.name = name

@@ -1,14 +1,17 @@
 package import MatrixModel
 package import Primitives
 
-/// The cluster went on from a backup: one-time keys that are there may have been handed out after the moment that it
-/// holds, and nobody may be handed them again. Their devices see that hardly any is left, and upload others. Their
-/// names stay known, or a device that repeats an old upload would bring them back. A fallback key stays, taken for
-/// used: so it is replaced soon.
+/// A fact that invalidates a user's one-time keys after the cluster is restored from a backup.
 ///
-/// Of those that nobody had claimed, one is held until others come. matrix-nio takes a count of 0 for no news, and
-/// would never upload keys again.
+/// The stored keys may have been claimed after the restore point, and must not be claimed again.
+/// The devices see that almost no keys are left and upload new ones. The key names are retained, so
+/// that a repeated old upload cannot bring the keys back. Fallback keys remain but are marked as
+/// used, so that devices replace them soon.
+///
+/// One unclaimed key remains as a placeholder until new keys arrive, because matrix-nio treats a
+/// count of 0 as "unchanged" and would never upload keys again.
 package struct OneTimeKeysVoided: FactPayload {
+    /// A device whose one-time keys are invalidated.
     package struct Device: Hashable, Sendable {
         package var id: DeviceID
         /// The last one-time key that the device uploaded. It is unclaimed if any key is unclaimed.
@@ -21,7 +24,7 @@ package struct OneTimeKeysVoided: FactPayload {
 
     package static var kind: UInt8 { 58 }
     package static var version: UInt8 { 2 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var devices: [Device]
 
@@ -46,26 +49,26 @@ package struct OneTimeKeysVoided: FactPayload {
         }
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         for device in devices {
-            rows.deleteUnread(rows.keys.oneTimeKeys(userID, device.id))
-            let place = DevicePlace(userID: userID, deviceID: device.id)
-            guard var tally = try rows.tally(place) else { continue }
-            let left = tally.oneTime
-            tally.oneTime = [:]
-            tally.unusedFallbacks = []
+            rows.deleteBlind(rows.keys.oneTimeKeys(userID, device.id))
+            let place = UserDeviceID(userID: userID, deviceID: device.id)
+            guard var counts = try rows.tally(place) else { continue }
+            let left = counts.oneTime
+            counts.oneTime = [:]
+            counts.unusedFallbacks = []
             if let last = device.last, left[last.algorithm, default: 0] > 0 {
                 rows.put(
-                    rows.keys.heldKey(userID, device.id, last.algorithm),
+                    rows.keys.placeholderKey(userID, device.id, last.algorithm),
                     OneTimeKeyRow(last)
                 )
-                tally.oneTime[last.algorithm] = 1
+                counts.oneTime[last.algorithm] = 1
             }
-            rows.putTally(tally, place)
+            rows.putDeviceCounts(counts, place)
         }
-        rows.note(.user(userID: userID, .devices))
+        rows.notify(.user(userID: userID, .devices))
     }
 }

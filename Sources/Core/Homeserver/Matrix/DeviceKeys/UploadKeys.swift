@@ -8,18 +8,19 @@ extension MatrixError {
     )
 }
 
-/// Publishes keys of a device: those by which others know it, and those by which they begin to talk to it.
+/// A command that publishes a device's identity keys, one-time keys and fallback keys.
 package struct UploadKeys: CommandPayload {
-    /// Of one device that were not handed out yet; clients keep 50 to 100.
+    /// The maximum number of unclaimed one-time keys for one device. Clients maintain 50 to 100.
     package static let oneTimeMax = 1_000
-    /// Algorithms that one device has keys for; clients know two or three.
+    /// The maximum number of key algorithms for one device. Clients use two or three.
     package static let algorithmsMax = 10
-    /// Names that stay known behind their keys: more than one upload, with its repetitions.
+    /// The number of names of claimed keys that are remembered. It covers more than one upload and
+    /// its retries.
     static let namesMax = 500
 
     package var userID: UserID
     package var deviceID: DeviceID
-    /// Its identity keys as it signed them, canonical JSON; empty where it sends none.
+    /// The signed identity keys in canonical JSON, or empty if the upload contains none.
     package var published: [UInt8]
     package var oneTime: [NamedKey]
     package var fallbacks: [NamedKey]
@@ -56,20 +57,23 @@ package struct UploadKeys: CommandPayload {
     }
 
     package var bytesRecorded: Int {
-        (oneTime + fallbacks).reduce(published.count + Command.bytesAround) {
+        (oneTime + fallbacks).reduce(published.count + Command.entryOverheadBytes) {
             $0 + $1.content.count + $1.name.utf8.count
         }
     }
 
-    /// The device must not go meanwhile, and its keys not be handed out.
+    /// The device must not be removed, and its keys must not be claimed, while this command is in
+    /// flight.
     package var scopes: [ByteString] {
         let device =
             published.isEmpty ? [ByteString(userID)] : MembershipRow.scopes(ofDevicesOf: userID)
         return device + [ClaimKeys.scope(of: userID)]
     }
 
-    /// Answers with the name of a one-time key that is there with another content, if one is: the others
-    /// are taken, or the device could never upload again.
+    /// Stores the new keys.
+    ///
+    /// If a one-time key already exists with different content, the result is its name. The other
+    /// keys are still accepted, because otherwise the device could never upload again.
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext
@@ -97,23 +101,23 @@ package struct UploadKeys: CommandPayload {
         ) { $1 }
         let added = oneTime.filter { known[$0.name] == nil }
         let conflict = oneTime.first { known[$0.name].map(\.digest) ?? $0.digest != $0.digest }
-        let tally = try rows.deviceTally(userID, deviceID)
-        guard added.count + Int(tally.oneTime.values.reduce(0, +)) <= Self.oneTimeMax else {
+        let counts = try rows.deviceCounts(userID, deviceID)
+        guard added.count + Int(counts.oneTime.values.reduce(0, +)) <= Self.oneTimeMax else {
             return .rejected(
                 .limitReached("A device may have at most \(Self.oneTimeMax) one-time keys")
             )
         }
-        // Of two for one algorithm the last one counts.
+        // If the upload has two fallback keys for one algorithm, the last one wins.
         let fallbacks = Dictionary(self.fallbacks.map { ($0.algorithm, $0) }) { $1 }.values
             .filter { !stored.fallbacks.contains($0) }.sorted { $0.name < $1.name }
-        let algorithms = Set(tally.oneTime.keys)
+        let algorithms = Set(counts.oneTime.keys)
             .union((added + fallbacks + stored.fallbacks).map(\.algorithm))
         guard algorithms.count <= Self.algorithmsMax else {
             return .rejected(.tooManyAlgorithms)
         }
-        let answer = conflict.map { CommandAnswer.text($0.name.raw) } ?? .done
+        let result = conflict.map { CommandResult.text($0.name.raw) } ?? .done
         guard isNew || !added.isEmpty || !fallbacks.isEmpty else {
-            return .repeated(answer, after: .zero)
+            return .repeated(result, after: .zero)
         }
         let fact = DeviceKeysUploaded(
             userID: userID,
@@ -121,20 +125,20 @@ package struct UploadKeys: CommandPayload {
             published: isNew ? published : [],
             oneTime: added,
             fallbacks: fallbacks,
-            forgotten: try handedOut(known, rows).dropLast(Self.namesMax).map(\.name)
+            forgotten: try claimedKeys(known, rows).dropLast(Self.namesMax).map(\.name)
         )
-        let spread = isNew ? try decider.spreadDeviceList(of: userID) : []
-        return .append([.deviceKeysUploaded(fact)] + spread, answer)
+        let notifications = isNew ? try decider.broadcastDeviceList(of: userID) : []
+        return .append([.deviceKeysUploaded(fact)] + notifications, result)
     }
 
-    /// Names of keys that are not there any more, the oldest first.
-    private func handedOut(
+    /// Returns the names of the keys that have been claimed, oldest first.
+    private func claimedKeys(
         _ known: [ByteString: OneTimeKeyNameRow],
         _ rows: StateReader
     ) throws -> [(name: ByteString, position: StreamPosition)] {
         var next: [ByteString: StreamPosition] = [:]
         for algorithm in Set(known.keys.map(NamedKey.algorithm)) {
-            // Keys go in the order in which they came.
+            // Keys are claimed in upload order.
             next[algorithm] =
                 try rows.nextOneTimeKey(userID, deviceID, algorithm)?.position ?? .end
         }

@@ -2,17 +2,20 @@ import Encryption
 package import MatrixModel
 package import Primitives
 
-/// A device that logs in: its token arrives as a MAC, never in the clear. A known device stays what it
-/// was and gets a new token; one too many takes the place of the one that was not used for longest.
+/// A command that logs a device in. It carries the MAC of the access token, never the token itself.
+///
+/// An existing device keeps its data and gets a new token. If the user has reached the device
+/// limit, a new device replaces the least recently used one.
 package struct AddDevice: CommandPayload {
     package var userID: UserID
     package var deviceID: DeviceID
     package var tokenMAC: [UInt8]
     package var displayName: String?
-    /// When the gateway last heard of the user's other devices, by their IDs.
-    /// It may know nothing of some: those were used when they logged in.
+    /// The time at which the gateway last saw each of the user's other devices. For a device that
+    /// is not listed, its login time is used.
     package var lastSeen: [DeviceID: WallTime]
-    /// Where the login comes from, under a name that only the servers know; 0 for nowhere.
+    /// An opaque identifier of the network from which the login comes, which only the servers can
+    /// compute, or 0 for none.
     package var network: UInt64
     package init(
         userID: UserID,
@@ -76,13 +79,14 @@ package struct AddDevice: CommandPayload {
                 let same = fact(since: known.createdAt, known.sealedName, after: networks)
                 return .append([same], .device(deviceID))
             }
-            // Signatures name either by the same words: one could be taken for the other.
+            // Signatures use the same form of key ID for devices and cross-signing keys, so equal
+            // IDs would be ambiguous.
             guard try !decider.rows.isCrossSigningKey(deviceID, of: userID) else {
                 return .rejected(
                     .invalidParam("This device ID is already in use by a cross-signing key")
                 )
             }
-            let others = try decider.rows.loggedIn(userID)
+            let others = try decider.rows.loggedInDevices(userID)
             guard !others.contains(where: { $0.deviceID.isUnicodeEquivalent(to: deviceID) }) else {
                 return .rejected(
                     .invalidParam(
@@ -90,20 +94,22 @@ package struct AddDevice: CommandPayload {
                     )
                 )
             }
-            let unused = try leastUsed(
+            let unused = try devicesToEvict(
                 among: others,
                 sparing: { try decider.rows.signatures(by: userID, of: userID).map(\.targetID) },
                 leaving: decider.limits.devices - 1
             )
-            let room = try decider.remove(unused, of: userID)
+            let evictions = try decider.remove(unused, of: userID)
             let added = fact(in: &decider, key, context, after: networks)
-            return .append(room + [added], .device(deviceID))
+            return .append(evictions + [added], .device(deviceID))
         }
     }
 
-    /// Who has to go so that no more than `count` stay. Those that their owner vouched for are not among them, nor
-    /// can anybody else make many of them: they go where there are ten times as many.
-    private func leastUsed(
+    /// Returns the least recently used devices that must be removed so that at most `count` remain.
+    ///
+    /// Devices that their owner has signed are spared, since only the owner can create many of
+    /// them. They are removed only when there are more than ten times `count`.
+    private func devicesToEvict(
         among devices: [(deviceID: DeviceID, row: DeviceRow)],
         sparing signed: () throws -> [ByteString],
         leaving count: Int
@@ -111,17 +117,17 @@ package struct AddDevice: CommandPayload {
         guard devices.count > count else { return [] }
         let signed = Set(try signed())
         let oldest = devices.sorted { lastUse(of: $0) < lastUse(of: $1) }.map(\.deviceID)
-        let strangers = oldest.filter { !signed.contains(ByteString($0)) }
-        let owned = oldest.filter { signed.contains(ByteString($0)) }
-        let gone = strangers.prefix(devices.count - count)
-        return Array(gone) + owned.prefix(max(0, owned.count - 10 * max(count, 1)))
+        let unverified = oldest.filter { !signed.contains(ByteString($0)) }
+        let verified = oldest.filter { signed.contains(ByteString($0)) }
+        let evicted = unverified.prefix(devices.count - count)
+        return Array(evicted) + verified.prefix(max(0, verified.count - 10 * max(count, 1)))
     }
 
     private func lastUse(of device: (deviceID: DeviceID, row: DeviceRow)) -> WallTime {
         max(device.row.createdAt, lastSeen[device.deviceID] ?? .zero)
     }
 
-    /// The device as it is recorded, also beside a new account.
+    /// Returns the fact that adds this device. It is also used when an account is created.
     func fact(
         in decider: inout Decider,
         _ key: UserKey,
@@ -129,12 +135,14 @@ package struct AddDevice: CommandPayload {
         after networks: [UInt64] = []
     ) -> Fact {
         let sealedName = displayName.map {
-            decider.seal(Array($0.utf8), .device(userID, deviceID), key)
+            decider.encrypt(Array($0.utf8), .device(userID, deviceID), key)
         }
         return fact(since: context.now, sealedName ?? [], after: networks)
     }
 
-    /// - Parameter networks: that the account logged in from before.
+    /// Builds the `DeviceAdded` fact.
+    ///
+    /// - Parameter networks: The networks from which the user has logged in before.
     private func fact(
         since createdAt: WallTime,
         _ sealedName: [UInt8],

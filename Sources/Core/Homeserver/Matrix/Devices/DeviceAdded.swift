@@ -1,11 +1,11 @@
 package import MatrixModel
 package import Primitives
 
-/// A device logged in, or an existing one got a new token.
+/// A fact that records that a device logged in, or that an existing device got a new token.
 package struct DeviceAdded: FactPayload {
     package static var kind: UInt8 { 33 }
     package static var version: UInt8 { 2 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var deviceID: DeviceID
     package var tokenMAC: [UInt8]
@@ -48,14 +48,14 @@ package struct DeviceAdded: FactPayload {
         networks = try reader.networks()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         let key = rows.keys.device(userID, deviceID)
         if let before = try rows[key] {
             rows.delete(rows.keys.accessToken(before.tokenMAC))
-            rows.note(.tokensVoided(userID: userID, deviceIDs: [deviceID]))
+            rows.notify(.tokensRevoked(userID: userID, deviceIDs: [deviceID]))
         }
         rows.put(key, DeviceRow(tokenMAC: tokenMAC, createdAt: createdAt, sealedName: sealedName))
         rows.put(rows.keys.accessToken(tokenMAC), TokenRow(userID: userID, deviceID: deviceID))

@@ -1,10 +1,10 @@
 package import MatrixModel
 package import Primitives
 
-/// A device has a new display name, sealed.
+/// A fact that records a device's new display name, encrypted.
 package struct DeviceRenamed: FactPayload {
     package static var kind: UInt8 { 34 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var deviceID: DeviceID
     package var sealedName: [UInt8]
@@ -27,9 +27,9 @@ package struct DeviceRenamed: FactPayload {
         sealedName = Array(try reader.blob())
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         try rows.change(rows.keys.device(userID, deviceID)) { $0.sealedName = sealedName }
     }

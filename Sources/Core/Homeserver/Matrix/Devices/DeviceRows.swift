@@ -4,6 +4,7 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
+/// A stored device: the MAC of its access token, its creation time and its encrypted display name.
 package struct DeviceRow: Row {
     package var tokenMAC: [UInt8]
     package var createdAt: WallTime
@@ -25,37 +26,38 @@ package struct DeviceRow: Row {
     }
 }
 
-/// Whose token a MAC belongs to.
+/// The user and device that own an access token, stored under the token's MAC.
 package struct TokenRow: Row {
     package var userID: UserID
     package var deviceID: DeviceID
-    /// Of tokens that are renewed: the latest renewal whose tokens the client uses (`Renewal`).
-    package var renewal: UInt64
-    /// When it began to.
-    package var renewedAt: WallTime
+    /// For refreshable tokens, the latest generation that the client has used. See
+    /// `RefreshGeneration`.
+    package var refreshGeneration: UInt64
+    /// The time at which the client first used that generation.
+    package var refreshedAt: WallTime
     package init(
         userID: UserID,
         deviceID: DeviceID,
-        renewal: UInt64 = 0,
-        renewedAt: WallTime = .zero
+        refreshGeneration: UInt64 = 0,
+        refreshedAt: WallTime = .zero
     ) {
         self.userID = userID
         self.deviceID = deviceID
-        self.renewal = renewal
-        self.renewedAt = renewedAt
+        self.refreshGeneration = refreshGeneration
+        self.refreshedAt = refreshedAt
     }
     package static var version: UInt8 { 3 }
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
         writer.string(deviceID)
-        writer.varint(renewal)
-        writer.varint(renewedAt)
+        writer.varint(refreshGeneration)
+        writer.varint(refreshedAt)
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         deviceID = try reader.string()
-        renewal = try reader.varint()
-        renewedAt = try reader.wallTime()
+        refreshGeneration = try reader.varint()
+        refreshedAt = try reader.wallTime()
     }
 }
 

@@ -2,10 +2,10 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// Devices logged out; their tokens are void.
+/// A fact that records that devices logged out, which revokes their tokens.
 package struct DevicesRemoved: FactPayload {
     package static var kind: UInt8 { 35 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var deviceIDs: [DeviceID]
 
@@ -24,12 +24,14 @@ package struct DevicesRemoved: FactPayload {
         deviceIDs = try reader.strings(limit: EntryBody.factsMax)
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
-        let asleep = rows.keys.dehydratedDevice(userID)
-        if let row = try rows[asleep], deviceIDs.contains(row.deviceID) { rows.delete(asleep) }
+        let dehydratedKey = rows.keys.dehydratedDevice(userID)
+        if let row = try rows[dehydratedKey], deviceIDs.contains(row.deviceID) {
+            rows.delete(dehydratedKey)
+        }
         for device in deviceIDs {
             let key = rows.keys.device(userID, device)
             if let row = try rows[key], !row.tokenMAC.isEmpty {
@@ -37,10 +39,10 @@ package struct DevicesRemoved: FactPayload {
             }
             rows.delete(key)
             if try rows.deleteKeys(of: device, of: userID) {
-                rows.put(rows.keys.keyNews(userID, of: userID), Counter(place.index.raw))
+                rows.put(rows.keys.keyUpdates(userID, of: userID), Counter(place.index.raw))
             }
         }
-        rows.note(.user(userID: userID, .devices))
-        rows.note(.tokensVoided(userID: userID, deviceIDs: deviceIDs))
+        rows.notify(.user(userID: userID, .devices))
+        rows.notify(.tokensRevoked(userID: userID, deviceIDs: deviceIDs))
     }
 }

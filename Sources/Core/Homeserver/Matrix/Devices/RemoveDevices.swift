@@ -1,8 +1,10 @@
 package import MatrixModel
 package import Primitives
 
-/// Logs devices out: those named, or when none is all that somebody logged in with, and whatever was about to log
-/// in.
+/// A command that logs devices out.
+///
+/// If `deviceIDs` is empty, it logs out all devices except the dehydrated device, and also cancels
+/// pending logins.
 package struct RemoveDevices: CommandPayload {
     package var userID: UserID
     package var deviceIDs: [DeviceID]
@@ -24,7 +26,7 @@ package struct RemoveDevices: CommandPayload {
     }
 
     package var scopes: [ByteString] { MembershipRow.scopes(ofDevicesOf: userID) }
-    package var relieves: Bool { true }
+    package var isAllowedOnLowDisk: Bool { true }
 
     package func decide(
         in decider: inout Decider,
@@ -33,10 +35,10 @@ package struct RemoveDevices: CommandPayload {
         let rows = decider.rows
         let gone =
             try deviceIDs.isEmpty
-            ? rows.loggedIn(userID).map(\.deviceID)
+            ? rows.loggedInDevices(userID).map(\.deviceID)
             : deviceIDs.filter { try rows.device(userID, $0) != nil }
-        // Browsers may be logged in where no device is.
-        let ended = try deviceIDs.isEmpty ? decider.confirmationsEnded(of: userID) : []
+        // A user without devices may still have browser sessions.
+        let ended = try deviceIDs.isEmpty ? decider.invalidateConfirmations(of: userID) : []
         guard !gone.isEmpty || !ended.isEmpty else { return .repeated(.done, after: .zero) }
         return .append(try decider.remove(gone, of: userID) + ended, .done)
     }

@@ -2,7 +2,7 @@ import Encryption
 package import MatrixModel
 package import Primitives
 
-/// Gives a device another display name.
+/// A command that changes the display name of a device.
 package struct RenameDevice: CommandPayload {
     package var userID: UserID
     package var deviceID: DeviceID
@@ -37,7 +37,7 @@ package struct RenameDevice: CommandPayload {
             guard try decider.rows.device(userID, deviceID) != nil else {
                 return .rejected(.notFound("Device not found"))
             }
-            let sealed = decider.seal(Array(name.utf8), .device(userID, deviceID), key)
+            let sealed = decider.encrypt(Array(name.utf8), .device(userID, deviceID), key)
             let fact = DeviceRenamed(userID: userID, deviceID: deviceID, sealedName: sealed)
             return .append([.deviceRenamed(fact)], .done)
         }

@@ -1,41 +1,42 @@
 package import Primitives
 
-/// A client uses the tokens that a renewal gave it: of the refresh tokens before, only the last one still holds.
+/// A fact that records that a client uses the tokens from a refresh. Of the earlier refresh tokens,
+/// only the most recent stays valid.
 package struct TokensRenewed: FactPayload {
     package static var kind: UInt8 { 53 }
     package static var version: UInt8 { 2 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var tokenMAC: [UInt8]
-    package var renewal: UInt64
-    package var takenUpAt: WallTime
+    package var generation: UInt64
+    package var confirmedAt: WallTime
 
-    package init(tokenMAC: [UInt8], renewal: UInt64, takenUpAt: WallTime) {
+    package init(tokenMAC: [UInt8], generation: UInt64, confirmedAt: WallTime) {
         self.tokenMAC = tokenMAC
-        self.renewal = renewal
-        self.takenUpAt = takenUpAt
+        self.generation = generation
+        self.confirmedAt = confirmedAt
     }
 
     package func encode(into writer: inout ByteWriter) {
         writer.blob(tokenMAC)
-        writer.varint(renewal)
-        writer.varint(takenUpAt)
+        writer.varint(generation)
+        writer.varint(confirmedAt)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         tokenMAC = Array(try reader.blob())
-        renewal = try reader.varint()
-        takenUpAt = try reader.wallTime()
+        generation = try reader.varint()
+        confirmedAt = try reader.wallTime()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
-        // None where the device was logged out meanwhile.
+        // The row is absent if the device was logged out in the meantime.
         try rows.change(rows.keys.accessToken(tokenMAC)) {
-            guard Renewal.isLater(renewal, than: $0.renewal) else { return }
-            $0.renewal = renewal
-            $0.renewedAt = takenUpAt
+            guard RefreshGeneration.isLater(generation, than: $0.refreshGeneration) else { return }
+            $0.refreshGeneration = generation
+            $0.refreshedAt = confirmedAt
         }
     }
 }

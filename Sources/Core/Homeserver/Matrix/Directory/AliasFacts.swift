@@ -2,10 +2,11 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// An alias is held for a room until `expiresAt` unless confirmed.
+/// A fact that reserves an alias for a room. The reservation lapses at `expiresAt` unless it is
+/// confirmed.
 package struct AliasReserved: FactPayload {
     package static var kind: UInt8 { 50 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var alias: RoomAlias
     package var roomID: RoomID
     package var creator: UserID
@@ -32,9 +33,9 @@ package struct AliasReserved: FactPayload {
         expiresAt = try reader.wallTime()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         let row = AliasRow(
             roomID: roomID,
@@ -46,10 +47,10 @@ package struct AliasReserved: FactPayload {
     }
 }
 
-/// An alias points to a room.
+/// A fact, also sent between partitions, that makes an alias point to a room.
 package struct AliasConfirmed: PartitionMessage {
     package static var kind: UInt8 { 51 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var alias: RoomAlias
     package var roomID: RoomID
     package var creator: UserID
@@ -72,9 +73,9 @@ package struct AliasConfirmed: PartitionMessage {
         creator = try reader.string()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         try rows.unlist(alias)
         let row = AliasRow(roomID: roomID, creator: creator, isConfirmed: true, expiresAt: .zero)
@@ -87,23 +88,24 @@ package struct AliasConfirmed: PartitionMessage {
     package func receive(
         in decider: inout Decider,
         _ context: DecisionContext
-    ) throws -> Reception {
-        // A confirmation that comes after its reservation has lapsed may find another owner, or another's
-        // reservation: what these were promised holds, and the room does without.
+    ) throws -> MessageDisposition {
+        // If the reservation has expired, the alias may belong to, or be reserved for, another
+        // room. That claim takes precedence, and this room does not get the alias.
         guard let known = try decider.rows.alias(alias) else { return .recorded }
         let isOurs =
             known.isConfirmed
             ? known.roomID == roomID
-                // The reservation may name a placeholder for the room, so its creator tells whose it is.
+                // The reservation may contain a placeholder room ID, so it is identified by its
+                // creator.
             : known.creator == creator || known.expiresAt <= context.now
         return isOurs ? .recorded : .replaced([])
     }
 }
 
-/// An alias is free again.
+/// A fact that records the removal of an alias.
 package struct AliasRemoved: FactPayload {
     package static var kind: UInt8 { 52 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var alias: RoomAlias
 
     package init(alias: RoomAlias) {
@@ -118,17 +120,17 @@ package struct AliasRemoved: FactPayload {
         alias = try reader.string()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         try rows.unlist(alias)
         rows.delete(rows.keys.alias(alias))
     }
 }
 
-extension RowFolder {
-    /// Takes an alias out of the list of its room.
+extension Projector {
+    /// Removes an alias from its room's list of aliases.
     fileprivate mutating func unlist(_ alias: RoomAlias) throws {
         guard let row = try self[keys.alias(alias)], row.isConfirmed else { return }
         delete(keys.aliasOfRoom(row.roomID, alias))

@@ -3,6 +3,7 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
+/// A stored room alias, either reserved or confirmed.
 package struct AliasRow: Row {
     package var roomID: RoomID
     package var creator: UserID
@@ -42,7 +43,7 @@ extension StateKeys {
 extension StateReader {
     package func alias(_ alias: RoomAlias) throws -> AliasRow? { try self[keys.alias(alias)] }
 
-    /// Confirmed aliases of this partition that stand for a room, sorted.
+    /// Returns this partition's confirmed aliases for a room, sorted.
     package func aliases(of roomID: RoomID) throws -> [RoomAlias] {
         try named(keys.aliases(ofRoom: roomID), as: RoomAlias.self).map(\.name)
     }

@@ -1,7 +1,8 @@
 package import MatrixModel
 package import Primitives
 
-/// Has an alias stand for the room that takes another one's place. At no moment is it free for others.
+/// A command that atomically points an alias at the room that replaces its current room, so that no
+/// other user can take the alias in between.
 package struct MoveAlias: CommandPayload {
     package var alias: RoomAlias
     package var from: RoomID

@@ -2,7 +2,7 @@ package import MatrixModel
 import MatrixRules
 package import Primitives
 
-/// Lists a room in the public directory, or takes it off.
+/// A command that adds a room to the public room directory or removes it.
 package struct PublishRoom: CommandPayload {
     package var roomID: RoomID
     package var userID: UserID
@@ -27,7 +27,7 @@ package struct PublishRoom: CommandPayload {
         isPublic = try reader.bool()
     }
 
-    /// The room's head stands for its rows.
+    /// No scope is needed, because the `RoomHead` includes changes that are in flight.
     package var scopes: [ByteString] { [] }
 
     package func decide(

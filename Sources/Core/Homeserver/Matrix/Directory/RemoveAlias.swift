@@ -1,7 +1,7 @@
 package import MatrixModel
 package import Primitives
 
-/// Frees an alias, also one that is only reserved.
+/// A command that removes an alias, whether confirmed or only reserved.
 package struct RemoveAlias: CommandPayload {
     package var alias: RoomAlias
     package init(alias: RoomAlias) { self.alias = alias }
@@ -17,7 +17,7 @@ package struct RemoveAlias: CommandPayload {
     }
 
     package var scopes: [ByteString] { [ByteString(alias)] }
-    package var relieves: Bool { true }
+    package var isAllowedOnLowDisk: Bool { true }
 
     package func decide(
         in decider: inout Decider,

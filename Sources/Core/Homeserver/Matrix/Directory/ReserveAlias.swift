@@ -1,15 +1,16 @@
 package import MatrixModel
 package import Primitives
 
-/// Holds an alias for a room, or gives it to one that exists.
+/// A command that reserves an alias for a room that is being created, or assigns it to an existing
+/// room.
 package struct ReserveAlias: CommandPayload {
-    /// How long an alias is held for a room that is being created, in milliseconds.
+    /// The duration of a reservation, in milliseconds.
     package static let reservationMilliseconds: UInt64 = 60_000
 
     package var alias: RoomAlias
     package var roomID: RoomID
     package var creator: UserID
-    /// The room exists: the alias is its own from now on.
+    /// Whether the room already exists, in which case the alias is assigned immediately.
     package var confirm: Bool
     package init(alias: RoomAlias, roomID: RoomID, creator: UserID, confirm: Bool) {
         self.alias = alias

@@ -2,10 +2,10 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// A room was listed in, or taken off, the public directory.
+/// A fact that records that a room was added to or removed from the public room directory.
 package struct RoomPublished: FactPayload {
     package static var kind: UInt8 { 3 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var roomID: RoomID
     package var isPublic: Bool
 
@@ -24,9 +24,9 @@ package struct RoomPublished: FactPayload {
         isPublic = try reader.bool()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         guard let room = try rows.room(roomID), var head = try rows.head(room.number) else {
             return

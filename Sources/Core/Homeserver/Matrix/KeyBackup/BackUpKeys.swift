@@ -3,11 +3,13 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// Puts keys into a backup, where they are better than what is there.
+/// A command that adds keys to a key backup or removes them. An existing key is replaced only by a
+/// better one.
 package struct BackUpKeys: CommandPayload {
+    /// One key to store or remove.
     package struct Key: Hashable, Sendable {
         package var id: BackedUpKeyID
-        /// Nil: it is taken out of the backup.
+        /// The key to store, or nil to remove the key from the backup.
         package var row: BackedUpKeyRow?
         package init(id: BackedUpKeyID, row: BackedUpKeyRow?) {
             self.id = id
@@ -24,14 +26,16 @@ package struct BackUpKeys: CommandPayload {
         }
     }
 
-    /// Of one command: as much as goes into one turn of the host without others noticing.
+    /// The maximum number of keys in one command, chosen so that one iteration of the Raft
+    /// scheduler does not noticeably delay other work.
     package static let keysMax = 100
-    /// Of one backup: a session for each device and week in each encrypted room.
+    /// The maximum number of keys in one backup. Expect one session per device per week in each
+    /// encrypted room.
     package static let countMax: UInt64 = 50_000
 
     package var userID: UserID
     package var version: UInt64
-    /// Each once.
+    /// The keys, without duplicates.
     package var keys: [Key]
     package init(userID: UserID, version: UInt64, keys: [Key]) {
         self.userID = userID
@@ -54,12 +58,12 @@ package struct BackUpKeys: CommandPayload {
     }
 
     package var bytesRecorded: Int {
-        keys.reduce(Command.bytesAround) { $0 + 256 + ($1.row?.data.count ?? 0) }
+        keys.reduce(Command.entryOverheadBytes) { $0 + 256 + ($1.row?.data.count ?? 0) }
     }
 
     package var scopes: [ByteString] { [SetKeyBackup.scope(of: userID)] }
-    /// Takes keys out, and brings none.
-    package var relieves: Bool { keys.allSatisfy { $0.row == nil } }
+    /// True if the command only removes keys.
+    package var isAllowedOnLowDisk: Bool { keys.allSatisfy { $0.row == nil } }
 
     package func decide(
         in decider: inout Decider,
@@ -71,7 +75,8 @@ package struct BackUpKeys: CommandPayload {
             case .success(let backup): count = backup.count
             case .failure(let error): return .rejected(error)
             }
-            // Sealing costs more than looking, and is not done for what is refused.
+            // Encryption costs more than a lookup, so keys are encrypted only after they are
+            // accepted.
             var changed: [Key] = []
             var added: UInt64 = 0
             for key in keys {
@@ -83,7 +88,7 @@ package struct BackUpKeys: CommandPayload {
                 guard stored.map({ row.isBetter(than: $0) }) ?? true else { continue }
                 if stored == nil {
                     added += 1
-                    // A full backup still takes better keys, and gives keys up.
+                    // A full backup still accepts better keys and removals.
                     guard count + added <= Self.countMax else {
                         return .rejected(
                             .limitReached("A key backup may contain at most \(Self.countMax) keys")
@@ -95,7 +100,7 @@ package struct BackUpKeys: CommandPayload {
             guard !changed.isEmpty else { return .repeated(.done, after: .zero) }
             for (place, key) in changed.enumerated() {
                 guard let data = key.row?.data else { continue }
-                changed[place].row?.data = decider.seal(
+                changed[place].row?.data = decider.encrypt(
                     data,
                     .backedUpKey(userID, key.id),
                     secret
@@ -106,7 +111,8 @@ package struct BackUpKeys: CommandPayload {
         }
     }
 
-    /// Keys go into the newest backup only; they may be taken out of each.
+    /// Returns the backup to modify. Keys can be added only to the newest backup, but can be
+    /// removed from any.
     private func backup(
         among rows: StateReader
     ) throws -> Result<KeyBackupRow, MatrixError> {
@@ -114,7 +120,7 @@ package struct BackUpKeys: CommandPayload {
             return .failure(.noKeyBackup)
         }
         if newest.version == version { return .success(newest.row) }
-        if relieves {
+        if isAllowedOnLowDisk {
             return try rows.keyBackup(of: userID, version).map { .success($0) }
                 ?? .failure(.noKeyBackup)
         }
@@ -129,10 +135,10 @@ package struct BackUpKeys: CommandPayload {
     }
 }
 
-/// Keys of a backup are others than before.
+/// A fact that records keys added to, replaced in or removed from a key backup.
 package struct KeysBackedUp: FactPayload {
     package static var kind: UInt8 { 55 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var version: UInt64
     package var keys: [BackUpKeys.Key]
@@ -155,19 +161,19 @@ package struct KeysBackedUp: FactPayload {
         keys = try reader.backedUpKeys()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         let backupKey = rows.keys.keyBackup(userID, version)
         guard var backup = try rows[backupKey] else { return }
         for key in keys {
             let rowKey = rows.keys.backedUpKey(userID, version, key.id)
-            let isThere = try rows[rowKey] != nil
+            let exists = try rows[rowKey] != nil
             if let row = key.row {
                 rows.put(rowKey, row)
-                if !isThere { backup.count += 1 }
-            } else if isThere {
+                if !exists { backup.count += 1 }
+            } else if exists {
                 rows.delete(rowKey)
                 backup.count -= min(backup.count, 1)
             }

@@ -4,14 +4,16 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// A backup of somebody's message keys, which their devices encrypt and the server cannot read. Its version is a
-/// number that grows, and that no other has.
+/// The metadata of a backup of a user's message keys, which clients encrypt and the server cannot
+/// read.
+///
+/// Backup versions are increasing numbers and are never reused.
 package struct KeyBackupRow: Row, Hashable {
     package var algorithm: ByteString
-    /// A JSON object that means something to clients.
+    /// A JSON object that is opaque to the server.
     package var authData: [UInt8]
     package var count: UInt64
-    /// Grows with each change.
+    /// A counter that increases with each change to the keys.
     package var changes: UInt64
     package init(algorithm: ByteString, authData: [UInt8], count: UInt64 = 0, changes: UInt64 = 0) {
         self.algorithm = algorithm
@@ -33,7 +35,7 @@ package struct KeyBackupRow: Row, Hashable {
     }
 }
 
-/// Which key of a backup: the session that it opens, and the room where that was used.
+/// The identifier of a key in a backup: its room and its session.
 package struct BackedUpKeyID: Hashable, Sendable {
     package var roomID: RoomID
     package var sessionID: ByteString
@@ -52,12 +54,13 @@ package struct BackedUpKeyID: Hashable, Sendable {
     }
 }
 
-/// One key of a backup. Of two for the same session the better one stays.
+/// One key in a key backup. Of two keys for the same session, the better one is retained.
 package struct BackedUpKeyRow: Row, Hashable {
     package var firstMessageIndex: UInt64
     package var forwardedCount: UInt64
     package var isVerified: Bool
-    /// `session_data`, a JSON object. Sealed as well, so that it goes with its owner.
+    /// The `session_data` JSON object. The server encrypts it again, so that erasing the user also
+    /// erases the key.
     package var data: [UInt8]
     package init(
         firstMessageIndex: UInt64,
@@ -84,6 +87,8 @@ package struct BackedUpKeyRow: Row, Hashable {
         data = Array(try reader.blob())
     }
 
+    /// Returns whether this key should replace `other`. A verified key wins, then the lower first
+    /// message index, then the lower forwarded count.
     func isBetter(than other: BackedUpKeyRow) -> Bool {
         if isVerified != other.isVerified { return isVerified }
         return (firstMessageIndex, forwardedCount)
@@ -130,7 +135,7 @@ extension StateReader {
         try self[keys.keyBackup(user, version)]
     }
 
-    /// Versions, the oldest first.
+    /// Returns the user's backup versions, oldest first.
     func keyBackups(of user: UserID) throws -> [UInt64] {
         var found: [UInt64] = []
         try scan(keys.keyBackups(user)) { key, _ in
@@ -157,7 +162,8 @@ extension StateReader {
         _ id: BackedUpKeyID
     ) throws -> BackedUpKeyRow? { try self[keys.backedUpKey(user, version, id)] }
 
-    /// By room, of one room where it is named; those behind `last`. `body` returns false to stop.
+    /// Calls `body` for each key after `last`, ordered by room, until `body` returns false. If
+    /// `room` is given, only that room's keys are visited.
     package func backedUpKeys(
         of user: UserID,
         _ version: UInt64,
@@ -167,10 +173,10 @@ extension StateReader {
     ) throws {
         let first = last.map { keys.backedUpKey(user, version, $0) }
         try rows(keys.backedUpKeys(user, version, in: room), from: first) { key, row in
-            guard let place = room ?? key.text(as: RoomID.self),
+            guard let roomID = room ?? key.text(as: RoomID.self),
                 let session = key.last(as: ByteString.self)
             else { return false }
-            let id = BackedUpKeyID(roomID: place, sessionID: session)
+            let id = BackedUpKeyID(roomID: roomID, sessionID: session)
             return try id == last || body(id, row)
         }
     }

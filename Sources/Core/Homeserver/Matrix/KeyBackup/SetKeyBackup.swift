@@ -2,13 +2,13 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// Begins a backup of message keys, changes what clients know of one, or gives one up.
+/// A command that creates a key backup, updates its `auth_data` or deletes it.
 package struct SetKeyBackup: CommandPayload {
-    /// Those that are there: clients delete the one before.
+    /// The maximum number of backups for one user. Clients normally delete the previous backup.
     package static let countMax = 20
 
     package var userID: UserID
-    /// 0: a new one.
+    /// The version to modify, or 0 to create a backup.
     package var version: UInt64
     package var algorithm: ByteString
     /// A JSON object; empty to delete the backup with all its keys.
@@ -36,14 +36,14 @@ package struct SetKeyBackup: CommandPayload {
         authData = Array(try reader.blob())
     }
 
-    package var bytesRecorded: Int { authData.count + Command.bytesAround }
-    package var relieves: Bool { authData.isEmpty }
+    package var bytesRecorded: Int { authData.count + Command.entryOverheadBytes }
+    package var isAllowedOnLowDisk: Bool { authData.isEmpty }
 
     static func scope(of user: UserID) -> ByteString { "\(user)\u{0}backup" }
-    /// The account must not end meanwhile.
+    /// The account must not be deactivated while this command is in flight.
     package var scopes: [ByteString] { [ByteString(userID), Self.scope(of: userID)] }
 
-    /// Answers with the version.
+    /// Validates the change. The result is the backup's version.
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext
@@ -66,9 +66,10 @@ package struct SetKeyBackup: CommandPayload {
                 return .rejected(.invalidParam("The algorithm of a key backup cannot be changed"))
             }
         }
-        // After a restore no number comes again, which a client may remember from what is lost.
+        // The version is derived from the time, so that a restore does not reuse a lost version
+        // that a client may remember.
         let newest = try decider.rows.newestKeyBackup(of: userID)?.version ?? 0
-        let number = isNew ? max(context.recordTime.milliseconds, newest + 1) : version
+        let number = isNew ? max(context.logTime.milliseconds, newest + 1) : version
         let fact = KeyBackupSet(
             userID: userID,
             version: number,
@@ -83,14 +84,14 @@ extension MatrixError {
     package static let noKeyBackup = MatrixError.notFound("Key backup version not found")
 }
 
-/// A backup of message keys began, is described anew, or is gone.
+/// A fact that records that a key backup was created, updated or deleted.
 package struct KeyBackupSet: FactPayload {
     package static var kind: UInt8 { 54 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var version: UInt64
     package var algorithm: ByteString
-    /// Empty: it was deleted.
+    /// The backup's `auth_data`, or empty if the backup was deleted.
     package var authData: [UInt8]
 
     package init(userID: UserID, version: UInt64, algorithm: ByteString, authData: [UInt8]) {
@@ -100,7 +101,7 @@ package struct KeyBackupSet: FactPayload {
         self.authData = authData
     }
 
-    /// It is deleted.
+    /// Creates a fact that deletes a backup.
     init(withoutVersion version: UInt64, of userID: UserID) {
         self.init(userID: userID, version: version, algorithm: "", authData: [])
     }
@@ -119,15 +120,15 @@ package struct KeyBackupSet: FactPayload {
         authData = Array(try reader.blob())
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         let key = rows.keys.keyBackup(userID, version)
         guard !authData.isEmpty else {
             rows.delete(key)
-            // No version comes twice, so nobody reads them again.
-            return rows.deleteUnread(rows.keys.backedUpKeys(userID, version))
+            // Versions are never reused, so these rows are never read again.
+            return rows.deleteBlind(rows.keys.backedUpKeys(userID, version))
         }
         var row = try rows[key] ?? KeyBackupRow(algorithm: algorithm, authData: authData)
         row.authData = authData

@@ -1,9 +1,9 @@
 package import MatrixModel
 package import Primitives
 
-/// Gives a file an ID before it is uploaded.
+/// A command that reserves a media ID for a later upload.
 package struct AwaitMedia: CommandPayload {
-    /// Of one user, at a time.
+    /// The maximum number of pending uploads for one user.
     package static let perUserMax = 100
 
     package var userID: UserID
@@ -37,7 +37,7 @@ package struct AwaitMedia: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         try decider.withKey(userID) { decider, _ in
-            let awaited = try decider.rows.mediaTally(of: userID).awaited
+            let awaited = try decider.rows.mediaUsage(of: userID).awaited
             let now = context.now
             let expired = awaited.filter { $0.until <= now }
             guard awaited.count - expired.count < Self.perUserMax else {

@@ -3,15 +3,15 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// A file has an ID, and is to be uploaded later.
+/// A fact that reserves a media ID for a later upload.
 package struct MediaAwaited: FactPayload {
     package static var kind: UInt8 { 110 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var mediaID: String
     package var createdAt: WallTime
     package var until: WallTime
-    /// IDs of the same user that nothing came for in time.
+    /// The same user's reserved IDs that expired without an upload.
     package var expired: [String]
 
     package init(
@@ -44,21 +44,21 @@ package struct MediaAwaited: FactPayload {
         expired = try reader.strings(limit: AwaitMedia.perUserMax)
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
-        var tally = try rows[rows.keys.mediaTally(userID)] ?? MediaTallyRow()
-        tally.awaited.removeAll { expired.contains($0.mediaID) }
-        tally.awaited.append(.init(mediaID: mediaID, until: until))
-        rows.put(rows.keys.mediaTally(userID), tally)
+    package func apply(into rows: inout Projector, at place: FactPosition) throws {
+        var usage = try rows[rows.keys.mediaUsage(userID)] ?? MediaUsageRow()
+        usage.awaited.removeAll { expired.contains($0.mediaID) }
+        usage.awaited.append(.init(mediaID: mediaID, until: until))
+        rows.put(rows.keys.mediaUsage(userID), usage)
         for id in expired { rows.delete(rows.keys.media(id)) }
         let row = MediaRow(userID: userID, createdAt: createdAt, content: .awaited(until: until))
         rows.put(rows.keys.media(mediaID), row)
     }
 }
 
-/// A file was uploaded. Its ciphertext is on the disks of a majority.
+/// A fact that records an uploaded file. Its ciphertext is already durable on a majority of nodes.
 package struct MediaStored: FactPayload {
     package static var kind: UInt8 { 111 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var userID: UserID
     package var mediaID: String
     package var storedAt: WallTime
@@ -100,25 +100,25 @@ package struct MediaStored: FactPayload {
         sealed = Array(try reader.blob())
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
-        var tally = try rows[rows.keys.mediaTally(userID)] ?? MediaTallyRow()
-        tally.awaited.removeAll { $0.mediaID == mediaID }
-        tally.files += 1
-        tally.bytes += size
-        rows.put(rows.keys.mediaTally(userID), tally)
+    package func apply(into rows: inout Projector, at place: FactPosition) throws {
+        var usage = try rows[rows.keys.mediaUsage(userID)] ?? MediaUsageRow()
+        usage.awaited.removeAll { $0.mediaID == mediaID }
+        usage.files += 1
+        usage.bytes += size
+        rows.put(rows.keys.mediaUsage(userID), usage)
         let stored = StoredMedia(blob: blob, size: size, index: place.index, sealed: sealed)
         let row = MediaRow(userID: userID, createdAt: storedAt, content: .stored(stored))
         rows.put(rows.keys.media(mediaID), row)
         rows.put(rows.keys.mediaOfUser(userID, mediaID), .empty)
-        rows.put(rows.keys.blobNote(place.index, blob), BlobNoteRow(size: size))
-        rows.note(.media(mediaID: mediaID))
+        rows.put(rows.keys.blobChange(place.index, blob), BlobChangeRow(size: size))
+        rows.notify(.media(mediaID: mediaID))
     }
 }
 
-/// Files of one user are gone, from every node and every backup.
+/// A fact that removes files of one user from every node and every backup.
 package struct MediaRemoved: FactPayload {
     package static var kind: UInt8 { 112 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var userID: UserID
     package var mediaIDs: [String]
 
@@ -137,33 +137,33 @@ package struct MediaRemoved: FactPayload {
         mediaIDs = try reader.strings(limit: RemoveMedia.countMax)
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
-        var tally = try rows[rows.keys.mediaTally(userID)] ?? MediaTallyRow()
+    package func apply(into rows: inout Projector, at place: FactPosition) throws {
+        var usage = try rows[rows.keys.mediaUsage(userID)] ?? MediaUsageRow()
         for id in mediaIDs {
             guard let row = try rows[rows.keys.media(id)], row.userID == userID else { continue }
             rows.delete(rows.keys.media(id))
             rows.delete(rows.keys.mediaOfUser(userID, id))
-            tally.awaited.removeAll { $0.mediaID == id }
+            usage.awaited.removeAll { $0.mediaID == id }
             if case .stored(let media) = row.content {
-                tally.files -= min(tally.files, 1)
-                tally.bytes -= min(tally.bytes, media.size)
-                rows.delete(rows.keys.blobNote(media.index, media.blob))
-                rows.put(rows.keys.blobNote(place.index, media.blob), BlobNoteRow(size: nil))
+                usage.files -= min(usage.files, 1)
+                usage.bytes -= min(usage.bytes, media.size)
+                rows.delete(rows.keys.blobChange(media.index, media.blob))
+                rows.put(rows.keys.blobChange(place.index, media.blob), BlobChangeRow(size: nil))
             }
-            rows.note(.media(mediaID: id))
+            rows.notify(.media(mediaID: id))
         }
-        if tally == MediaTallyRow() {
-            rows.delete(rows.keys.mediaTally(userID))
+        if usage == MediaUsageRow() {
+            rows.delete(rows.keys.mediaUsage(userID))
         } else {
-            rows.put(rows.keys.mediaTally(userID), tally)
+            rows.put(rows.keys.mediaUsage(userID), usage)
         }
     }
 }
 
-/// Nobody gets a file any more, or everybody does again.
+/// A fact that quarantines a file or releases it from quarantine.
 package struct MediaQuarantined: FactPayload {
     package static var kind: UInt8 { 113 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var mediaID: String
     package var isQuarantined: Bool
 
@@ -182,8 +182,8 @@ package struct MediaQuarantined: FactPayload {
         isQuarantined = try reader.bool()
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
+    package func apply(into rows: inout Projector, at place: FactPosition) throws {
         try rows.change(rows.keys.media(mediaID)) { $0.isQuarantined = isQuarantined }
-        rows.note(.media(mediaID: mediaID))
+        rows.notify(.media(mediaID: mediaID))
     }
 }

@@ -1,14 +1,16 @@
 import MatrixModel
 package import Primitives
 
-/// Names a file that somebody uploaded, as in `mxc://SERVER/ID`. It leads to the rows of its owner's
-/// account, and cannot be guessed: 18 bytes in base64url.
+/// The ID of an uploaded file, as in `mxc://SERVER/ID`.
+///
+/// The ID is 18 bytes in base64url: the partition of the owner's account, followed by random bytes
+/// that make it unguessable.
 package struct MediaID: Hashable, Sendable {
     package static let randomCount = 16
     package static let textCount = 24
 
     package let text: String
-    /// Of the account.
+    /// The partition of the owner's account.
     package let partition: PartitionID
 
     /// - Parameter random: 16 fresh random bytes.
@@ -21,7 +23,7 @@ package struct MediaID: Hashable, Sendable {
         self.partition = partition
     }
 
-    /// Nil for what is no ID of this kind.
+    /// Parses an ID. Returns nil if the text is not a valid media ID.
     package init?(_ text: String) {
         guard text.utf8.count == Self.textCount,
             let bytes = Base64.decode(text.utf8, urlSafe: true), bytes.count == 2 + Self.randomCount

@@ -4,8 +4,9 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// A file that somebody uploaded, or is about to.
+/// The metadata of an uploaded file or of a pending upload.
 package struct MediaRow: Row {
+    /// The upload state of a file.
     package enum Content: Sendable, Hashable {
         /// The media ID is reserved, and the upload must arrive before `until`.
         case awaited(until: WallTime)
@@ -14,7 +15,7 @@ package struct MediaRow: Row {
 
     package var userID: UserID
     package var createdAt: WallTime
-    /// Nobody gets it until somebody says otherwise.
+    /// Whether downloads are blocked until the file is released from quarantine.
     package var isQuarantined: Bool
     package var content: Content
 
@@ -50,15 +51,16 @@ package struct MediaRow: Row {
     }
 }
 
-/// Where a file is, and what opens it.
+/// The location of a file's ciphertext and the encrypted details needed to decrypt it.
 package struct StoredMedia: Sendable, Hashable {
-    /// What encrypts it is called by its own SHA-256 (`Specs/Reference/Formats/Blob.md`).
+    /// The SHA-256 digest of the ciphertext, which names the blob. See
+    /// `Specs/Reference/Formats/Blob.md`.
     package var blob: Digest
-    /// Bytes as they were uploaded.
+    /// The size of the plaintext, in bytes.
     package var size: UInt64
-    /// Log index that stored it.
+    /// The index of the log entry that stored the file.
     package var index: LogIndex
-    /// Its key, type and name (`MediaDetails`), under the key of its owner.
+    /// The file's `MediaDetails`, encrypted with the owner's key.
     package var sealed: [UInt8]
 
     package init(blob: Digest, size: UInt64, index: LogIndex, sealed: [UInt8]) {
@@ -83,12 +85,12 @@ package struct StoredMedia: Sendable, Hashable {
     }
 }
 
-/// What only those who may read a file are told of it.
+/// The key, content type and name of a file, which only users who may read the file receive.
 package struct MediaDetails: Versioned {
-    /// Opens this file and no other.
+    /// The key that decrypts this file only.
     package var key: [UInt8]
     package var type: String
-    /// Empty for none.
+    /// The file name, or empty if there is none.
     package var name: String
 
     package init(key: [UInt8], type: String, name: String) {
@@ -110,8 +112,9 @@ package struct MediaDetails: Versioned {
     }
 }
 
-/// What somebody has uploaded, in all.
-package struct MediaTallyRow: Row {
+/// A user's total media usage and pending uploads.
+package struct MediaUsageRow: Row {
+    /// A reserved media ID and its expiry time.
     package struct Awaited: Sendable, Hashable {
         package var mediaID: String
         package var until: WallTime
@@ -123,7 +126,7 @@ package struct MediaTallyRow: Row {
 
     package var files: UInt64 = 0
     package var bytes: UInt64 = 0
-    /// What has an ID and has not come, the oldest first.
+    /// The reserved IDs whose upload has not arrived, oldest first.
     package var awaited: [Awaited] = []
 
     package init() {}
@@ -147,9 +150,10 @@ package struct MediaTallyRow: Row {
     }
 }
 
-/// What an entry said of a file's ciphertext: where copies are kept, this tells what came and what is to go.
-package struct BlobNoteRow: Row {
-    /// Bytes of the file as it was uploaded; nil where it is gone.
+/// A row that records that a log entry added or removed a blob. Stores of blob copies use these
+/// rows to find what to copy and what to delete.
+package struct BlobChangeRow: Row {
+    /// The size of the plaintext in bytes, or nil if the blob was removed.
     package var size: UInt64?
     package init(size: UInt64?) { self.size = size }
     package func encode(into writer: inout ByteWriter) {
@@ -157,9 +161,9 @@ package struct BlobNoteRow: Row {
         writer.varint(size ?? 0)
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        let isThere = try reader.bool()
+        let exists = try reader.bool()
         let size = try reader.varint()
-        self.size = isThere ? size : nil
+        self.size = exists ? size : nil
     }
 }
 
@@ -171,17 +175,17 @@ extension StateKeys {
     func mediaOfUser(_ user: UserID) -> RowPrefix<BareRow> {
         RowPrefix(key(.mediaOfUser).text(user))
     }
-    func mediaTally(_ user: UserID) -> RowKey<MediaTallyRow> {
-        RowKey(key(.mediaTally).last(user))
+    func mediaUsage(_ user: UserID) -> RowKey<MediaUsageRow> {
+        RowKey(key(.mediaCounts).last(user))
     }
-    var mediaTallies: RowPrefix<MediaTallyRow> { RowPrefix(key(.mediaTally)) }
-    func blobNote(_ index: LogIndex, _ blob: Digest) -> RowKey<BlobNoteRow> {
+    var allMediaUsage: RowPrefix<MediaUsageRow> { RowPrefix(key(.mediaCounts)) }
+    func blobChange(_ index: LogIndex, _ blob: Digest) -> RowKey<BlobChangeRow> {
         RowKey(key(.blobLog).u64(index.raw).raw(blob.bytes))
     }
-    func blobNotes(from index: LogIndex) -> RowKey<BlobNoteRow> {
+    func blobChanges(from index: LogIndex) -> RowKey<BlobChangeRow> {
         RowKey(key(.blobLog).u64(index.raw))
     }
-    var blobNotes: RowPrefix<BlobNoteRow> { RowPrefix(key(.blobLog)) }
+    var blobChanges: RowPrefix<BlobChangeRow> { RowPrefix(key(.blobLog)) }
 }
 
 extension ItemBinding {
@@ -190,27 +194,27 @@ extension ItemBinding {
     }
 }
 
-/// A file's ciphertext that came, or is gone.
-package struct BlobNote: Sendable, Hashable {
+/// The addition or removal of a blob at a log index.
+package struct BlobChange: Sendable, Hashable {
     package var index: LogIndex
     package var blob: Digest
-    /// Nil where it is gone.
+    /// The size of the plaintext in bytes, or nil if the blob was removed.
     package var size: UInt64?
 }
 
 extension StateReader {
     package func media(_ id: String) throws -> MediaRow? { try self[keys.media(id)] }
 
-    package func mediaTally(of user: UserID) throws -> MediaTallyRow {
-        try self[keys.mediaTally(user)] ?? MediaTallyRow()
+    package func mediaUsage(of user: UserID) throws -> MediaUsageRow {
+        try self[keys.mediaUsage(user)] ?? MediaUsageRow()
     }
 
-    /// Whoever has uploaded anything that is still there, or is about to.
-    package func mediaTallies() throws -> [(name: UserID, row: MediaTallyRow)] {
-        try named(keys.mediaTallies)
+    /// Returns the usage of every user who has stored files or pending uploads.
+    package func allMediaUsage() throws -> [(name: UserID, row: MediaUsageRow)] {
+        try named(keys.allMediaUsage)
     }
 
-    /// IDs of a user's files, some at a time.
+    /// Returns up to `limit` IDs of a user's files that follow `id`.
     package func mediaIDs(of user: UserID, after id: String = "", limit: Int) throws -> [String] {
         var found: [String] = []
         try rows(keys.mediaOfUser(user), from: keys.mediaOfUser(user, id)) { key, _ in
@@ -220,14 +224,15 @@ extension StateReader {
         return found
     }
 
-    /// What came and went behind an index, in order, some at a time: all of an entry, or nothing of it.
-    package func blobNotes(behind index: LogIndex, limit: Int) throws -> [BlobNote] {
-        var found: [BlobNote] = []
-        try rows(keys.blobNotes, from: keys.blobNotes(from: index.next)) { key, row in
+    /// Returns the blob changes after `index`, in order. The result may exceed `limit`, because the
+    /// changes of one log entry are never split.
+    package func blobChanges(after index: LogIndex, limit: Int) throws -> [BlobChange] {
+        var found: [BlobChange] = []
+        try rows(keys.blobChanges, from: keys.blobChanges(from: index.next)) { key, row in
             guard let at = key.u64(), let blob = key.raw(Digest.count) else { return true }
-            let note = BlobNote(index: LogIndex(at), blob: Digest(blob), size: row.size)
-            if found.count >= limit, found.last?.index != note.index { return false }
-            found.append(note)
+            let change = BlobChange(index: LogIndex(at), blob: Digest(blob), size: row.size)
+            if found.count >= limit, found.last?.index != change.index { return false }
+            found.append(change)
             return true
         }
         return found

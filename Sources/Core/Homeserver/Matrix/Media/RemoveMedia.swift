@@ -1,7 +1,7 @@
 package import MatrixModel
 package import Primitives
 
-/// Removes files of one user, everywhere and for good.
+/// A command that permanently removes files of one user from all nodes and backups.
 package struct RemoveMedia: CommandPayload {
     package static let countMax = 500
 
@@ -25,7 +25,7 @@ package struct RemoveMedia: CommandPayload {
     }
 
     package var scopes: [ByteString] { [AwaitMedia.scope(of: userID)] }
-    package var relieves: Bool { true }
+    package var isAllowedOnLowDisk: Bool { true }
     package static var isUrgent: Bool { true }
 
     package func decide(
@@ -38,7 +38,7 @@ package struct RemoveMedia: CommandPayload {
     }
 }
 
-/// Has nobody get a file any more, or everybody again.
+/// A command that quarantines a file or releases it from quarantine.
 package struct QuarantineMedia: CommandPayload {
     package var mediaID: String
     package var isQuarantined: Bool
@@ -60,7 +60,7 @@ package struct QuarantineMedia: CommandPayload {
     }
 
     package var scopes: [ByteString] { ["media \(mediaID)"] }
-    package var relieves: Bool { true }
+    package var isAllowedOnLowDisk: Bool { true }
 
     package func decide(
         in decider: inout Decider,

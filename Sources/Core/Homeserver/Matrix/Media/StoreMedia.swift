@@ -2,11 +2,12 @@ package import Encryption
 package import MatrixModel
 package import Primitives
 
-/// Records a file that was uploaded, once its ciphertext is on the disks of a majority.
+/// A command that records an uploaded file once its ciphertext is durable on a majority of nodes.
 package struct StoreMedia: CommandPayload {
     package var userID: UserID
     package var mediaID: String
-    /// The ID was given out before: only its owner may use it, in time and once.
+    /// Whether the ID was reserved earlier. Only its owner may use a reserved ID, once and before
+    /// it expires.
     package var isAwaited: Bool
     package var blob: Digest
     package var size: UInt64
@@ -59,7 +60,7 @@ package struct StoreMedia: CommandPayload {
             if let refusal = Self.refusal(of: userID, row, isAwaited: isAwaited, at: now) {
                 return .rejected(refusal)
             }
-            let used = try decider.rows.mediaTally(of: userID)
+            let used = try decider.rows.mediaUsage(of: userID)
             let limit = decider.limits.mediaBytes
             guard size <= limit, used.bytes <= limit - size,
                 used.files < Self.filesMax(within: limit)
@@ -72,16 +73,18 @@ package struct StoreMedia: CommandPayload {
                 storedAt: now,
                 blob: blob,
                 size: size,
-                sealed: decider.seal(details.withVersion(), .media(userID, mediaID), key)
+                sealed: decider.encrypt(details.withVersion(), .media(userID, mediaID), key)
             )
             return .append([.mediaStored(fact)], .done)
         }
     }
 
-    /// An empty file takes a block and an inode, too, on every node and in every backup.
+    /// Returns the maximum number of files for a quota of `bytes`. Even an empty file uses a block
+    /// and an inode on every node and in every backup.
     private static func filesMax(within bytes: UInt64) -> UInt64 { max(100, bytes / (64 << 10)) }
 
-    /// Why a user may not upload a file under an ID; asked before the upload, too.
+    /// Returns the error that prevents a user from uploading under an ID, or nil if the upload is
+    /// allowed. This is also checked before the upload.
     package static func refusal(
         of userID: UserID,
         _ row: MediaRow?,

@@ -1,7 +1,7 @@
 package import MatrixModel
 package import Primitives
 
-/// Takes a room that the user is not in out of their sight.
+/// A command that hides a room that the user has left or was banned from.
 package struct ForgetRoom: CommandPayload {
     package var userID: UserID
     package var roomID: RoomID
@@ -23,7 +23,7 @@ package struct ForgetRoom: CommandPayload {
     }
 
     package var scopes: [ByteString] { [ByteString(userID), MembershipRow.scope(of: userID)] }
-    package var relieves: Bool { true }
+    package var isAllowedOnLowDisk: Bool { true }
 
     package func decide(
         in decider: inout Decider,

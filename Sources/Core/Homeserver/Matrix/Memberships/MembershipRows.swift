@@ -3,12 +3,12 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// A user's relation to a room, as their account's partition was told it.
+/// A user's membership in a room, as last reported to the account's partition.
 package struct MembershipRow: Row {
-    /// Log index (of the account's partition) that noted it.
+    /// The index of the entry in the account's partition that recorded the membership.
     package var index: LogIndex
-    /// The log index that noted how the user last came in; kept after they left, zero for never.
-    /// A sync whose token is older sends the room as a new one.
+    /// The log index of the user's latest join, or zero if the user never joined. It is retained
+    /// after the user leaves. A sync with an older token sends the room as newly joined.
     package var entered: LogIndex
     package var membership: String
     /// The membership before this one; empty for none.
@@ -19,7 +19,7 @@ package struct MembershipRow: Row {
     package var position: StreamPosition
     package var isForgotten: Bool
     package var isDirect: Bool
-    /// For invites and knocks: the room's stripped state, sealed as in the room.
+    /// For invitations and knocks, the room's stripped state, encrypted as it is in the room.
     package var strippedState: [StoredEvent]
 
     package init(
@@ -78,7 +78,7 @@ package struct MembershipRow: Row {
         }
     }
 
-    /// Of commands that read which rooms a user is in.
+    /// Returns the scope for commands that read a user's set of rooms.
     static func scope(of userID: UserID) -> ByteString { "rooms of \(userID)" }
 }
 
@@ -96,7 +96,7 @@ extension StateReader {
         try self[keys.membership(user, roomID)]
     }
 
-    /// In the order of room IDs.
+    /// Returns the user's memberships, sorted by room ID.
     package func memberships(_ user: UserID) throws -> [(roomID: RoomID, row: MembershipRow)] {
         try named(keys.memberships(user), as: RoomID.self).map { ($0.name, $0.row) }
     }

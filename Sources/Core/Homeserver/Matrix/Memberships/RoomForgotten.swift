@@ -1,10 +1,10 @@
 package import MatrixModel
 package import Primitives
 
-/// The user forgot a room they are not in.
+/// A fact that records that a user forgot a room that they are no longer in.
 package struct RoomForgotten: FactPayload {
     package static var kind: UInt8 { 40 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var userID: UserID
     package var roomID: RoomID
 
@@ -23,14 +23,14 @@ package struct RoomForgotten: FactPayload {
         roomID = try reader.string()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         guard var row = try rows[rows.keys.membership(userID, roomID)] else { return }
         row.isForgotten = true
         row.index = place.index
         rows.put(rows.keys.membership(userID, roomID), row)
-        rows.note(.user(userID: userID, .memberships))
+        rows.notify(.user(userID: userID, .memberships))
     }
 }

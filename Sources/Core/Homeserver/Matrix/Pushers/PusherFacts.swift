@@ -2,16 +2,16 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// A pusher is as a client wants it from here on, or gone.
+/// A fact that creates, updates or removes a pusher.
 package struct PusherSet: FactPayload {
     package static var kind: UInt8 { 56 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var id: PusherID
     /// Nil if the pusher is removed.
     package var deviceID: DeviceID?
     package var setAt: WallTime
-    /// Empty: it is gone.
+    /// The encrypted configuration, or empty if the pusher is removed.
     package var sealed: [UInt8]
 
     package init(
@@ -44,24 +44,25 @@ package struct PusherSet: FactPayload {
         sealed = Array(try reader.blob())
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
+    package func apply(into rows: inout Projector, at place: FactPosition) throws {
         let key = rows.keys.pusher(userID, id)
         if let deviceID, !sealed.isEmpty {
             rows.put(key, PusherRow(deviceID: deviceID, setAt: setAt, sealed: sealed))
-            rows.putUnread(rows.keys.pusherOwner(id, userID), .empty)
+            rows.putBlind(rows.keys.pusherOwner(id, userID), .empty)
         } else {
             rows.delete(key)
             rows.delete(rows.keys.pusherOwner(id, userID))
-            rows.deleteUnread(rows.keys.pushed(userID, id))
+            rows.deleteBlind(rows.keys.pushed(userID, id))
         }
-        rows.note(.user(userID: userID, .pushers))
+        rows.notify(.user(userID: userID, .pushers))
     }
 }
 
-/// A push gateway took what happened in a partition's rooms up to an event.
+/// A fact that records the position up to which a push gateway has accepted the events of a
+/// partition's rooms.
 package struct EventsPushed: FactPayload {
     package static var kind: UInt8 { 57 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var id: PusherID
     package var partition: UInt16
@@ -89,8 +90,8 @@ package struct EventsPushed: FactPayload {
         position = try reader.u64()
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
+    package func apply(into rows: inout Projector, at place: FactPosition) throws {
         guard try rows[rows.keys.pusher(userID, id)] != nil else { return }
-        rows.putUnread(rows.keys.pushed(userID, id, PartitionID(partition)), Counter(position))
+        rows.putBlind(rows.keys.pushed(userID, id, PartitionID(partition)), Counter(position))
     }
 }

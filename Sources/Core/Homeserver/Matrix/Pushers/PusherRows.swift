@@ -4,12 +4,12 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// One of a user's pushers: an app on a device that wants to hear of news while it sleeps.
+/// The identifier of a user's pusher, which delivers push notifications to an app on one device.
 package struct PusherID: Hashable, Sendable, Comparable {
     package static let count = 16
     package let bytes: [UInt8]
 
-    /// The same app and push key are the same pusher.
+    /// Derives the ID from the app ID and push key, which together identify a pusher.
     package init(app: ByteString, pushKey: ByteString) {
         var writer = ByteWriter(reserving: 128)
         writer.string(app)
@@ -30,11 +30,12 @@ package struct PusherID: Hashable, Sendable, Comparable {
     }
 }
 
+/// A stored pusher with its encrypted configuration.
 package struct PusherRow: Row {
-    /// That set it. It is silent once the device is logged out.
+    /// The device that set the pusher. The pusher is inactive once this device is logged out.
     package var deviceID: DeviceID
     package var setAt: WallTime
-    /// What the client said of it, a JSON object.
+    /// The client's configuration of the pusher, as an encrypted JSON object.
     package var sealed: [UInt8]
     package init(deviceID: DeviceID, setAt: WallTime, sealed: [UInt8]) {
         self.deviceID = deviceID
@@ -68,7 +69,7 @@ extension StateKeys {
     package func pusherOwners(_ id: PusherID) -> RowPrefix<BareRow> {
         RowPrefix(key(.pusherOwner).raw(id.bytes))
     }
-    /// Up to where a room's partition was told to a pusher.
+    /// The position up to which a partition's events have been sent to a pusher.
     package func pushed(
         _ user: UserID,
         _ id: PusherID,
@@ -89,7 +90,7 @@ extension ItemBinding {
 }
 
 extension StateReader {
-    /// Those of devices that are logged in, the oldest first.
+    /// Returns the pushers of the user's logged-in devices, oldest first.
     package func pushers(of user: UserID) throws -> [(id: PusherID, row: PusherRow)] {
         try allPushers(of: user).filter { try device(user, $0.row.deviceID) != nil }
     }
@@ -103,7 +104,7 @@ extension StateReader {
         return found.sorted { ($0.row.setAt, $0.id) < ($1.row.setAt, $1.id) }
     }
 
-    /// Users of the partition with pushers.
+    /// Returns the users in this partition who have pushers.
     package func usersWithPushers() throws -> [UserID] {
         var found: [UserID] = []
         try scan(keys.pushers) { key, _ in
@@ -113,7 +114,7 @@ extension StateReader {
         return found
     }
 
-    /// Users of the partition who have this very pusher.
+    /// Returns the users in this partition who have the pusher with this ID.
     package func owners(of id: PusherID) throws -> [UserID] {
         var found: [UserID] = []
         try scan(keys.pusherOwners(id)) { key, _ in
@@ -123,7 +124,7 @@ extension StateReader {
         return found
     }
 
-    /// Up to where each partition's rooms were told to a pusher.
+    /// Returns, for each partition, the position up to which events have been sent to a pusher.
     package func pushed(to id: PusherID, of user: UserID) throws -> [PartitionID: StreamPosition] {
         var found: [PartitionID: StreamPosition] = [:]
         try rows(keys.pushed(user, id)) { key, row in

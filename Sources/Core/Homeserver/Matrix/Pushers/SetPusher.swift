@@ -3,15 +3,15 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// Sets a pusher as a client wants it, or removes it.
+/// A command that creates, updates or removes a pusher.
 package struct SetPusher: CommandPayload {
-    /// One more takes the place of the oldest.
+    /// The maximum number of pushers for one user. A further pusher replaces the oldest.
     package static let perUserMax = 32
 
     package var userID: UserID
     package var deviceID: DeviceID
     package var id: PusherID
-    /// A JSON object; empty: remove it.
+    /// The configuration as a JSON object, or empty to remove the pusher.
     package var content: [UInt8]
     package init(userID: UserID, deviceID: DeviceID, id: PusherID, content: [UInt8]) {
         self.userID = userID
@@ -38,22 +38,22 @@ package struct SetPusher: CommandPayload {
 
     static func scope(of user: UserID) -> ByteString { "pushers\u{0}\(user)" }
     package var scopes: [ByteString] { [Self.scope(of: userID)] }
-    package var relieves: Bool { content.isEmpty }
-    package var bytesRecorded: Int { content.count + Command.bytesAround }
+    package var isAllowedOnLowDisk: Bool { content.isEmpty }
+    package var bytesRecorded: Int { content.count + Command.entryOverheadBytes }
 
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let all = try decider.rows.allPushers(of: userID)
-        func gone(_ id: PusherID) -> Fact { .pusherSet(PusherSet(userID: userID, id: id)) }
+        func removal(_ id: PusherID) -> Fact { .pusherSet(PusherSet(userID: userID, id: id)) }
         guard !content.isEmpty else {
             return all.contains { $0.id == id }
-                ? .append([gone(id)], .done) : .repeated(.done, after: .zero)
+                ? .append([removal(id)], .done) : .repeated(.done, after: .zero)
         }
         return try decider.withKey(userID) { decider, key in
             let binding = ItemBinding.pusher(userID, id)
-            // Apps say at each start what they said before.
+            // Apps set the same pusher again at every launch.
             if let known = all.first(where: { $0.id == id })?.row, known.deviceID == deviceID,
                 (try? ItemSealer.open(known.sealed, for: binding, with: key)) == content
             {
@@ -63,41 +63,43 @@ package struct SetPusher: CommandPayload {
             var facts: [Fact] = []
             for other in others
             where try decider.rows.device(userID, other.row.deviceID) == nil {
-                facts.append(gone(other.id))
+                facts.append(removal(other.id))
                 others.removeAll { $0.id == other.id }
             }
             for other in others.prefix(max(0, others.count + 1 - Self.perUserMax)) {
-                facts.append(gone(other.id))
+                facts.append(removal(other.id))
             }
             let set = PusherSet(
                 userID: userID,
                 id: id,
                 deviceID: deviceID,
                 setAt: context.now,
-                sealed: decider.seal(content, binding, key)
+                sealed: decider.encrypt(content, binding, key)
             )
             return .append(facts + [.pusherSet(set)], .done)
         }
     }
 }
 
-/// Notes up to where a push gateway took what happened: whoever pushes next goes on behind it.
-package struct NotePushed: CommandPayload {
+/// A command that records the position up to which a push gateway has accepted events, so that
+/// delivery resumes from there on any node.
+package struct RecordPushProgress: CommandPayload {
     package var pushed: EventsPushed
     package init(_ pushed: EventsPushed) { self.pushed = pushed }
 
     package static var kind: UInt8 { 45 }
-    /// The same again does no harm.
-    package static var isRemembered: Bool { false }
+    /// The command is idempotent.
+    package static var storesResult: Bool { false }
 
     package func encode(into writer: inout ByteWriter) { pushed.encode(into: &writer) }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         pushed = try EventsPushed(from: &reader)
     }
 
-    /// It goes forward only, whatever is under way: one node pushes at a time.
+    /// No scope is needed: only one node pushes at a time, so the position only advances, whatever
+    /// is in flight.
     package var scopes: [ByteString] { [] }
-    package var relieves: Bool { true }
+    package var isAllowedOnLowDisk: Bool { true }
 
     package func decide(
         in decider: inout Decider,

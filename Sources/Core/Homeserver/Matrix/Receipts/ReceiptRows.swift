@@ -33,7 +33,7 @@ extension StateKeys {
     package func receipts(_ room: UInt64, _ user: UserID) -> RowPrefix<ReceiptRow> {
         RowPrefix(key(.receipt).u64(room).text(user))
     }
-    /// Of one type: the unthreaded one, then those for threads.
+    /// A user's receipts of one type: the unthreaded receipt first, then the threaded ones.
     package func receipts(
         _ room: UInt64,
         _ user: UserID,
@@ -41,7 +41,7 @@ extension StateKeys {
     ) -> RowPrefix<ReceiptRow> {
         RowPrefix(key(.receipt).u64(room).text(user).text(type))
     }
-    /// Receipts by the index that set them: a sync reads those that are new and no others.
+    /// Receipts are sorted by the log index that set them, so that a sync reads only the new ones.
     package func receiptLog(_ room: UInt64, _ row: ReceiptRow) -> RowKey<ReceiptRow> {
         RowKey(
             key(.receiptLog).u64(room).u64(row.index.raw).text(row.receipt.userID)
@@ -57,7 +57,7 @@ extension StateKeys {
 }
 
 extension StateReader {
-    /// Receipts set after `index`, in the order in which they were.
+    /// Returns the receipts set after `index`, in the order in which they were set.
     package func receipts(in room: RoomRow, since index: LogIndex) throws -> [Receipt] {
         var found: [Receipt] = []
         let first = keys.receiptLog(room.number, from: index.next)

@@ -4,10 +4,10 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// Receipts of one room; `thread` is empty for unthreaded ones.
+/// A fact that sets read receipts in one room.
 package struct ReceiptsSet: FactPayload {
     package static var kind: UInt8 { 20 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var roomID: RoomID
     package var receipts: [Receipt]
 
@@ -30,55 +30,60 @@ package struct ReceiptsSet: FactPayload {
         }
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         guard let room = try rows.room(roomID), var head = try rows.head(room.number) else {
             return
         }
-        var isNews = false
+        var hasChanged = false
         var grown: [RowPrefix<ReceiptRow>: Receipt] = [:]
         for receipt in receipts {
             let key = rows.keys.receipt(room.number, receipt.userID, receipt.type, receipt.thread)
             let before = try rows[key]
             if let before {
-                // What was read stays read, in whatever order two devices say so.
+                // A receipt never moves backwards, regardless of the order in which devices send
+                // receipts.
                 guard before.receipt.position < receipt.position else { continue }
                 rows.delete(rows.keys.receiptLog(room.number, before))
             }
             let row = ReceiptRow(index: place.index, receipt: receipt)
             rows.put(key, row)
             rows.put(rows.keys.receiptLog(room.number, row), row)
-            isNews = true
+            hasChanged = true
             if receipt.thread.isEmpty {
                 try rows.dropThreads(readWith: receipt, in: room.number)
             } else if before == nil {
                 let all = rows.keys.receipts(room.number, receipt.userID, receipt.type)
-                rows.threadsAhead[all, default: []].insert(receipt.thread)
+                rows.unwrittenThreads[all, default: []].insert(receipt.thread)
                 rows.threadCounts[all]? += 1
                 grown[all] = receipt
             }
         }
         for receipt in grown.values { try rows.limitThreads(of: receipt, in: room.number) }
-        guard isNews else { return }
+        guard hasChanged else { return }
         head.lastReceipt = place.index
         rows.setHead(room.number, head)
-        rows.note(.receipts(roomID: roomID, index: place.index))
+        rows.notify(.receipts(roomID: roomID, index: place.index))
     }
 }
 
-extension RowFolder {
-    /// Whoever read a room as a whole has read its threads up to there.
-    fileprivate mutating func dropThreads(readWith whole: Receipt, in room: UInt64) throws {
-        guard try countThreads(of: whole, in: room) > 0 else { return }
-        for row in try threads(of: whole, in: room) where row.receipt.position <= whole.position {
+extension Projector {
+    /// Deletes the threaded receipts that an unthreaded receipt covers.
+    fileprivate mutating func dropThreads(readWith unthreaded: Receipt, in room: UInt64) throws {
+        guard try countThreads(of: unthreaded, in: room) > 0 else { return }
+        for row in try threads(of: unthreaded, in: room)
+        where row.receipt.position <= unthreaded.position {
             drop(row, in: room)
         }
     }
 
-    /// Everybody in the room is told of every receipt, so nobody has them for thousands of threads. Of too many
-    /// those furthest back go, and all up to there counts as read, so that their threads stay so.
+    /// Limits a user's threaded receipts to `Receipt.threadsMax`, because every receipt is sent to
+    /// all members of the room.
+    ///
+    /// The receipts with the oldest positions are deleted. The unthreaded receipt advances to the
+    /// last of them, so that their threads remain read.
     fileprivate mutating func limitThreads(of reader: Receipt, in room: UInt64) throws {
         guard try countThreads(of: reader, in: room) > Receipt.threadsMax else { return }
         let threads = try threads(of: reader, in: room)
@@ -90,10 +95,11 @@ extension RowFolder {
         guard var furthest = oldest.last else { return }
         furthest.receipt.thread = ""
         let key = keys.receipt(room, reader.userID, reader.type, "")
-        if let said = try self[key] {
-            guard said.receipt.position < furthest.receipt.position else { return }
-            // By its index, the next one finds what others were told.
-            furthest.index = said.index
+        if let existing = try self[key] {
+            guard existing.receipt.position < furthest.receipt.position else { return }
+            // The index is preserved, so that the next receipt finds the receipt log row that other
+            // users were sent.
+            furthest.index = existing.index
         }
         put(key, furthest)
     }
@@ -105,7 +111,8 @@ extension RowFolder {
         threadCounts[keys.receipts(room, receipt.userID, receipt.type)]? -= 1
     }
 
-    /// For how many threads a reader has receipts of one type: counted when it is first asked, and kept from then on.
+    /// Returns the number of a user's threaded receipts of one type. The count is computed on first
+    /// use and then cached.
     fileprivate mutating func countThreads(of reader: Receipt, in room: UInt64) throws -> Int {
         let all = keys.receipts(room, reader.userID, reader.type)
         if let known = threadCounts[all] { return known }
@@ -114,10 +121,10 @@ extension RowFolder {
         return count
     }
 
-    /// A reader's receipts of one type for threads, in no order.
+    /// Returns a user's threaded receipts of one type, in no particular order.
     private func threads(of reader: Receipt, in room: UInt64) throws -> [ReceiptRow] {
         let all = keys.receipts(room, reader.userID, reader.type)
-        var threads = threadsAhead[all] ?? []
+        var threads = unwrittenThreads[all] ?? []
         try store.scan(from: all.bytes, to: all.end, in: .state, reverse: false) { key, _ in
             var rest = KeyParser(key, skipping: all.bytes.count)
             if let thread = rest.last(as: ByteString.self), !thread.isEmpty {
@@ -131,9 +138,9 @@ extension RowFolder {
     }
 }
 
-/// One receipt: `user` has read up to `eventID`.
+/// A read receipt, which states that a user has read up to an event.
 package struct Receipt: Sendable, Hashable {
-    /// Threads of a room that one reader has receipts for, of each type.
+    /// The maximum number of threaded receipts for each user, room and receipt type.
     package static let threadsMax = 1_000
 
     package var userID: UserID

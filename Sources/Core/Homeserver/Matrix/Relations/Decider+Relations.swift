@@ -3,7 +3,7 @@ import MatrixModel
 import Primitives
 import Projections
 
-/// What somebody says of an event with `m.annotation`: a reaction, mostly.
+/// An `m.annotation` relation from a user to an event, usually a reaction.
 struct Annotation: Hashable, Sendable {
     var target: EventID
     var sender: UserID
@@ -13,7 +13,7 @@ struct Annotation: Hashable, Sendable {
     /// The maximum length of `key`. Clients send one emoji, a short text or an `mxc://` URI.
     static let keyByteLimit = 1_024
 
-    /// Nil for what is none, or has no key.
+    /// Returns nil if the relation is not an annotation or has no key.
     init?(_ relation: Relation?, type: ByteString, by sender: UserID, content: [UInt8]) {
         guard let relation, relation.kind == Relation.annotation,
             let content = try? JSONDocument(parsing: content).root,
@@ -27,7 +27,7 @@ struct Annotation: Hashable, Sendable {
 }
 
 extension Decider {
-    /// Why an event may not relate to another as it says; nil where it may.
+    /// Validates the relation of a new event. Returns nil if the relation is allowed.
     mutating func refusal(
         of draft: EventIntent,
         by sender: UserID,
@@ -36,11 +36,11 @@ extension Decider {
         guard let relation = draft.relation else { return nil }
         switch relation.kind {
         case Relation.thread:
-            guard try placed(relation.eventID, in: head.roomID)?.isRelated == true else {
+            guard try findEvent(relation.eventID, in: head.roomID)?.isRelated == true else {
                 return nil
             }
-            let why = "Cannot start a thread from an event that has a relation"
-            return .rejected(MatrixError(.unknown, why, status: 400))
+            let message = "Cannot start a thread from an event that has a relation"
+            return .rejected(MatrixError(.unknown, message, status: 400))
         case Relation.annotation:
             guard
                 let annotation = Annotation(
@@ -62,17 +62,17 @@ extension Decider {
         }
     }
 
-    /// Nobody says the same of an event twice.
+    /// Rejects an annotation that the same user has already made on the event.
     private mutating func refusal(of annotation: Annotation, in head: RoomHead) throws -> Refusal? {
         let duplicate = Refusal.rejected(
             MatrixError(.duplicateAnnotation, "You have already sent this reaction to this event")
         )
-        // What was taken back a moment ago may still be in the rows.
-        let redacted = Set(eventsUnderWay.values.compactMap(\.redacts))
-        let isUnderWay = eventsUnderWay.contains {
+        // A recently redacted annotation may still be in the state store.
+        let redacted = Set(inFlightEvents.values.compactMap(\.redacts))
+        let isInFlight = inFlightEvents.contains {
             $0.value.annotation == annotation && !redacted.contains($0.key)
         }
-        if isUnderWay { return duplicate }
+        if isInFlight { return duplicate }
         for event in try annotations(like: annotation, in: head.roomID) {
             guard !redacted.contains(event.eventID) else { continue }
             let key: ContentKey
@@ -87,22 +87,24 @@ extension Decider {
                 type: event.type.raw,
                 schema: SealedSchema.sender
             )
-            // What does not open says nothing that could be said again.
+            // An annotation that cannot be decrypted cannot be duplicated.
             guard let text = try? ContentSealer.open(event.senderSealed, for: binding, with: key)
             else { continue }
-            let said = Annotation(
+            let existing = Annotation(
                 event.relation,
                 type: event.type,
                 by: event.sender,
                 content: Array(text.dropFirst(PDU.saltCount))
             )
-            if said == annotation { return duplicate }
+            if existing == annotation { return duplicate }
         }
         return nil
     }
 
-    /// What one person said of an event in the same way, the latest first. Somebody with more to say than that
-    /// may repeat themselves: clients count it once.
+    /// Returns the sender's annotations of the same event type on the same target, newest first.
+    ///
+    /// The search is bounded, so a user with many annotations can create a duplicate. Clients count
+    /// duplicates once.
     private func annotations(
         like annotation: Annotation,
         in roomID: RoomID

@@ -3,20 +3,23 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// One event among those that relate to another, directly or over up to two others.
+/// An index row for an event that relates to another event, directly or through up to two
+/// intermediate events.
 package struct RelationRow: Row {
     package var kind: ByteString
     package var type: ByteString
     package var sender: UserID
     package var eventID: EventID
-    /// Position of the event that it relates to directly.
+    /// The position of the event to which this event relates directly.
     package var parent: StreamPosition
-    /// Root of the thread that it is in by what it relates to, whatever becomes of that; nil for none, and for an
-    /// event that names its thread itself.
+    /// The root of the thread that this event belongs to through its ancestors, even if they are
+    /// later redacted.
+    ///
+    /// Nil if there is no such thread, or if the event has a thread relation itself.
     package var thread: ByteString?
-    /// Whether the summary of its parent counts it.
+    /// Whether the parent's `RelationSummaryRow` counts this event.
     package var isCounted = false
-    /// Positions of the events before and after it in its thread; zero for none.
+    /// The positions of the previous and next events in the thread, or zero if there is none.
     package var previous = StreamPosition.zero
     package var next = StreamPosition.zero
 
@@ -52,14 +55,15 @@ package struct RelationRow: Row {
     }
 }
 
-/// What an event's readers are told with it of the events that relate to it. No row: nothing.
+/// The counts of an event's relations, used for its bundled aggregations. An event without counted
+/// relations has no row.
 package struct RelationSummaryRow: Row {
-    /// Edits of it by its sender.
+    /// The number of edits by the event's sender.
     package var replacements: UInt64 = 0
     package var references: UInt64 = 0
-    /// Events of the thread that it is the root of.
+    /// The number of events in the thread of which this event is the root.
     package var threaded: UInt64 = 0
-    /// The latest of them; zero for none.
+    /// The position of the latest event in the thread, or zero if there is none.
     package var latest = StreamPosition.zero
 
     package init() {}
@@ -92,7 +96,7 @@ extension StateKeys {
     package func relations(_ room: UInt64, _ target: StreamPosition) -> RowPrefix<RelationRow> {
         RowPrefix(key(.relation).u64(room).u64(target.raw))
     }
-    /// Of what relates to an event directly: who says so, and as what.
+    /// An index of an event's direct relations by relation type and sender.
     package func relation(
         _ room: UInt64,
         _ target: StreamPosition,
@@ -125,7 +129,8 @@ extension StateKeys {
     ) -> RowKey<RelationSummaryRow> {
         RowKey(key(.relationSummary).u64(room).u64(target.raw))
     }
-    /// Threads by the latest event of each. Holds the root's position.
+    /// An index of threads by the position of their latest event. The value is the position of the
+    /// thread root.
     package func thread(_ room: UInt64, _ latest: StreamPosition) -> RowKey<Counter> {
         RowKey(key(.threadOrder).u64(room).u64(latest.raw))
     }
@@ -135,7 +140,8 @@ extension StateKeys {
 }
 
 extension StateReader {
-    /// Positions of what one person says of an event directly, as one kind of relation, the latest first.
+    /// Calls `body` with the position of each direct relation of one type from `sender` to an
+    /// event, newest first, until `body` returns false.
     package func relations(
         to target: StreamPosition,
         _ kind: ByteString,

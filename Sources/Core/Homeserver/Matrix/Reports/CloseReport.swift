@@ -1,12 +1,13 @@
 package import MatrixModel
 package import Primitives
 
-/// Somebody has seen to a report: it is forgotten.
+/// A command that deletes a report after an administrator has handled it.
 package struct CloseReport: CommandPayload {
     package var roomID: ByteString
     package var eventID: EventID?
     package var userID: UserID
-    /// The report that was read: one that took its place meanwhile stays.
+    /// The log index of the report that was reviewed. A newer report that replaced it is not
+    /// closed.
     package var index: LogIndex
     package init(roomID: ByteString, eventID: EventID?, userID: UserID, index: LogIndex) {
         self.roomID = roomID
@@ -41,7 +42,7 @@ package struct CloseReport: CommandPayload {
     }
 
     package var scopes: [ByteString] { ["reports of \(roomID)"] }
-    package var relieves: Bool { true }
+    package var isAllowedOnLowDisk: Bool { true }
 
     package func decide(
         in decider: inout Decider,

@@ -4,20 +4,24 @@ import MatrixRules
 package import Primitives
 import Projections
 
-/// Tells whoever runs the server that a room, an event in it, or a person is not as they should be. A
-/// second report of the same by the same user takes the place of the first.
+/// A command that reports a room, an event or a user to the administrators. A second report of the
+/// same subject by the same user replaces the first.
 package struct ReportContent: CommandPayload {
-    /// Open reports of a room or a person: each waits for a person, so more would help nobody.
+    /// The maximum number of open reports about one room or user. Each needs manual review, so more
+    /// would not be useful.
     package static let perRoomMax = 500
-    /// Of those, how many one user may have, so that nobody fills the list alone.
+    /// The maximum number of those reports from one user, so that a single user cannot fill the
+    /// list.
     package static let perUserMax = 20
 
-    /// Or the ID of the user who is reported. Then the account's partition keeps the report.
+    /// The ID of the reported room or user. A report about a user is stored in that account's
+    /// partition.
     package var roomID: ByteString
-    /// Nil for the room or the person as a whole.
+    /// The reported event, or nil if the report is about the whole room or user.
     package var eventID: EventID?
     package var userID: UserID
-    /// Seals what the user wrote: it goes when they are erased.
+    /// The ID of the key that encrypts the reason, so that erasing the reporter also erases the
+    /// reason.
     package var userKeyID: UInt64
     package var reason: String
     package init(
@@ -52,14 +56,16 @@ package struct ReportContent: CommandPayload {
         reason = try reader.string()
     }
 
-    /// Reports under way are not counted by the rows.
+    /// The scope is needed because the state store does not include reports that are in flight.
     package var scopes: [ByteString] { ["reports of \(roomID)"] }
 
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        if let unknown = try unknown(to: &decider) { return .rejected(.notFound(unknown)) }
+        if let notFoundMessage = try notFoundMessage(to: &decider) {
+            return .rejected(.notFound(notFoundMessage))
+        }
         guard try hasSpace(in: decider.rows) else {
             return .rejected(
                 .limitReached("Too many reports about this user or room are waiting for review")
@@ -69,11 +75,11 @@ package struct ReportContent: CommandPayload {
         if !reason.isEmpty {
             switch decider.userKey(userKeyID) {
             case .absent: return .parked
-            // Nothing that this user writes can be kept any more.
+            // The reporter's key is unavailable, so the report is stored without its reason.
             case .destroyed, .lost: break
             case .found(let key):
                 let binding = ItemBinding.report(userID, roomID, eventID)
-                sealedReason = decider.seal(Array(reason.utf8), binding, key)
+                sealedReason = decider.encrypt(Array(reason.utf8), binding, key)
             }
         }
         let fact = ContentReported(
@@ -86,8 +92,8 @@ package struct ReportContent: CommandPayload {
         return .append([.contentReported(fact)], .done)
     }
 
-    /// Why there is nothing to report, if there is not.
-    private func unknown(to decider: inout Decider) throws -> String? {
+    /// Returns an error message if the reported user, room or event is not found.
+    private func notFoundMessage(to decider: inout Decider) throws -> String? {
         guard !OpenReport.isUser(roomID) else {
             let account = try decider.rows.account(UserID(trusted: roomID.raw))
             return account == nil ? "User not found on this server" : nil
@@ -99,7 +105,7 @@ package struct ReportContent: CommandPayload {
         guard let eventID else { return nil }
         let isKnown =
             try room.membership(of: userID) == .join
-            && decider.placed(eventID, in: roomID) != nil
+            && decider.findEvent(eventID, in: roomID) != nil
         return isKnown ? nil : "Event not found, or you are not a member of the room"
     }
 

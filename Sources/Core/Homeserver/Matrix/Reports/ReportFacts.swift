@@ -1,17 +1,18 @@
 package import MatrixModel
 package import Primitives
 
-/// A user reported a room, an event in it, or another user; the reason is sealed under their key.
+/// A fact that records a report about a room, an event or a user. The reason is encrypted with the
+/// reporter's key.
 package struct ContentReported: FactPayload {
     package static var kind: UInt8 { 21 }
-    package static var retention: Retention { .passing }
-    /// Or the ID of the user who was reported.
+    package static var retention: Retention { .compactable }
+    /// The ID of the reported room or user.
     package var roomID: ByteString
-    /// Nil for the room or the user as a whole.
+    /// The reported event, or nil if the report is about the whole room or user.
     package var eventID: EventID?
     package var userID: UserID
     package var reportedAt: WallTime
-    /// Empty for none.
+    /// The encrypted reason, or empty if there is none.
     package var sealedReason: [UInt8]
 
     package init(
@@ -44,7 +45,7 @@ package struct ContentReported: FactPayload {
         sealedReason = Array(try reader.blob())
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
+    package func apply(into rows: inout Projector, at place: FactPosition) throws {
         rows.put(
             rows.keys.report(roomID, eventID, userID),
             ReportRow(index: place.index, reportedAt: reportedAt, sealedReason: sealedReason)
@@ -52,10 +53,10 @@ package struct ContentReported: FactPayload {
     }
 }
 
-/// Somebody saw to a report.
+/// A fact that records that a report was handled.
 package struct ReportClosed: FactPayload {
     package static var kind: UInt8 { 22 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var roomID: ByteString
     package var eventID: EventID?
     package var userID: UserID
@@ -78,7 +79,7 @@ package struct ReportClosed: FactPayload {
         userID = try reader.string()
     }
 
-    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
+    package func apply(into rows: inout Projector, at place: FactPosition) throws {
         rows.delete(rows.keys.report(roomID, eventID, userID))
     }
 }

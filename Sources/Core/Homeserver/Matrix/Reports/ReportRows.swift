@@ -4,9 +4,9 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// A report that nobody has seen to yet. Its key says who reported what.
+/// An open report. The row's key identifies the reporter and the subject.
 package struct ReportRow: Row {
-    /// Log index that set it: names the report within its partition.
+    /// The log index that stored the report, which identifies it within its partition.
     package var index: LogIndex
     package var reportedAt: WallTime
     package var sealedReason: [UInt8]
@@ -47,16 +47,16 @@ extension ItemBinding {
     }
 }
 
-/// A report with what its key says.
+/// An open report together with its reporter and subject.
 package struct OpenReport: Sendable, Hashable {
-    /// Or the ID of the user who was reported.
+    /// The ID of the reported room or user.
     package var roomID: ByteString
-    /// Nil for the room or the user as a whole.
+    /// The reported event, or nil if the report is about the whole room or user.
     package var eventID: EventID?
     package var userID: UserID
     package var row: ReportRow
 
-    /// Whether what was reported is a person.
+    /// Whether the report is about a user.
     package var isOfUser: Bool { Self.isUser(roomID) }
     static func isUser(_ id: ByteString) -> Bool { id.raw.hasPrefix("@") }
 }
@@ -66,7 +66,8 @@ extension StateReader {
         try self[keys.report(room, event, user)]
     }
 
-    /// Of one room or user, or of all of the partition.
+    /// Returns the open reports about one room or user, or all reports in the partition if `roomID`
+    /// is nil.
     package func reports(of roomID: ByteString? = nil) throws -> [OpenReport] {
         var found: [OpenReport] = []
         try rows(roomID.map { keys.reports($0) } ?? keys.reports) { key, row in

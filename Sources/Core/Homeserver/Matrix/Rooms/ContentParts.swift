@@ -1,10 +1,14 @@
 package import MatrixModel
 package import Primitives
 
-/// What of an event's content stays readable, because authorization or visibility needs it or the
-/// server may act on it, and what is sealed under whose key (architecture 2.6).
+/// An event's content, split by how it is stored.
+///
+/// The clear part stays readable, because authorisation or visibility checks need it or the server
+/// acts on it. The other parts are encrypted with the key of the sender or of the subject of a
+/// member event.
 package struct ContentParts: Hashable, Sendable {
-    /// Canonical JSON objects; `subject` is empty unless it holds something.
+    /// The three parts are canonical JSON objects, except that `subject` is empty if it has no
+    /// members.
     package var clear: [UInt8]
     package var sender: [UInt8]
     package var subject: [UInt8]
@@ -15,13 +19,16 @@ package struct ContentParts: Hashable, Sendable {
         "m.room.history_visibility", "m.room.server_acl", "m.room.tombstone",
         "m.room.third_party_invite",
     ]
-    /// All that a redaction leaves of a member event is among them, or its ID could not be told any more.
+    /// These include all keys that a redaction preserves in a member event, because the event ID
+    /// could not be computed without them.
     private static let clearMemberKeys: Set<ByteString> = [
         "membership", "join_authorised_via_users_server", "third_party_invite",
     ]
     private static let subjectMemberKeys: Set<ByteString> = ["displayname", "avatar_url"]
 
-    /// - Parameter content: canonical JSON object.
+    /// Splits an event's content.
+    ///
+    /// - Parameter content: A canonical JSON object.
     package init(
         type: ByteString,
         sender: UserID,
@@ -38,7 +45,7 @@ package struct ContentParts: Hashable, Sendable {
         } else if type == "m.room.redaction" {
             self.init(splitting: content, clear: ["redacts"]) { _ in false }
         } else if type == "m.room.aliases", version.keptContent[type.raw] != nil {
-            // What a redaction keeps must be there without a key.
+            // Content that survives a redaction must be readable without a key.
             self.init(splitting: content, clear: ["aliases"]) { _ in false }
         } else {
             self.init(clear: Self.emptyObject, sender: content)
@@ -88,7 +95,8 @@ package struct ContentParts: Hashable, Sendable {
     }
 }
 
-/// The layouts of sealed parts: bound into what is sealed, so that one cannot pass for another.
+/// The layout identifiers of encrypted content parts. They are authenticated with the ciphertext,
+/// so that one part cannot be substituted for another.
 package enum SealedSchema {
     /// 16 bytes of salt, then a JSON object.
     package static let sender: UInt16 = 1

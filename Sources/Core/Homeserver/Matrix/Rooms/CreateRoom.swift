@@ -4,20 +4,23 @@ package import MatrixModel
 import MatrixRules
 package import Primitives
 
-/// A whole room in one entry: it is there complete, or not at all.
+/// A command that creates a room with all its initial events atomically, in one log entry.
 package struct CreateRoom: CommandPayload {
-    /// Tries until the create event's hash falls into this partition: 1 in `map.count` does.
+    /// The number of salts to try, per partition, for a room ID that maps to this partition. One in
+    /// `map.count` attempts succeeds.
     private static let saltTriesPerPartition = 40
 
     package var creator: Member
     package var version: RoomVersion
-    /// Minted by the gateway so that it belongs to this partition; nil for versions whose room ID
-    /// comes from the create event, where the leader finds one that does.
+    /// The room ID, which the gateway generates so that it maps to this partition. Nil for room
+    /// versions that derive the ID from the create event, for which the leader searches for a
+    /// suitable ID.
     package var roomID: RoomID?
-    /// In order: create, the creator's join, power levels, …, invitations.
+    /// The initial events in order: the create event, the creator's join, the power levels, other
+    /// state and the invitations.
     package var events: [EventIntent]
     package var isPublic: Bool
-    /// Reserved before; confirmed by the outbox once the room exists.
+    /// An alias that is already reserved. It is confirmed through the outbox once the room exists.
     package var alias: RoomAlias?
     package var isDirect: Bool
 
@@ -64,11 +67,11 @@ package struct CreateRoom: CommandPayload {
         isDirect = try reader.bool()
     }
 
-    /// Its room is new, and what it takes of keys is counted in memory.
+    /// No scope is needed, because the room is new and key allocation is tracked in memory.
     package var scopes: [ByteString] { [] }
     package var largestContent: Int { events.lazy.map(\.content.count).max() ?? 0 }
     package var bytesRecorded: Int {
-        events.reduce(0) { $0 + $1.content.count + Command.bytesAround }
+        events.reduce(0) { $0 + $1.content.count + Command.entryOverheadBytes }
     }
 
     package func decide(
@@ -150,7 +153,8 @@ package struct CreateRoom: CommandPayload {
         return .append(facts, .room(roomID))
     }
 
-    /// A salt for the create event whose hash, the room ID, belongs to this partition.
+    /// Searches for a salt that gives the create event a hash, and thus a room ID, that maps to
+    /// this partition.
     private func findRoomID(
         _ draft: EventIntent,
         in decider: inout Decider,

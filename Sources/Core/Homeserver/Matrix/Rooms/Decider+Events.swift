@@ -4,11 +4,11 @@ import MatrixModel
 import MatrixRules
 import Primitives
 
-/// Why an event of a command was not made.
+/// The reason why a command did not create an event.
 enum Refusal: Error {
     case rejected(MatrixError)
     case parked
-    /// The state is so already, by this event.
+    /// The state already has the requested value, set by this event.
     case unchanged(EventID)
 
     func decision(in head: RoomHead) -> Decision {
@@ -20,20 +20,22 @@ enum Refusal: Error {
     }
 }
 
-/// Who sends, and by which device.
+/// The sender of a new event, with the device and transaction that sent it.
 struct EventAuthor {
     var sender: UserID
     var senderKeyID: UInt64
     var deviceID: DeviceID?
     var transactionID: ByteString?
     var isDirect = false
-    /// Whether state that is so already is answered with the event that made it so.
+    /// Whether setting state to its current value returns the existing event instead of creating
+    /// one.
     var mayRepeat = false
 }
 
 extension Decider {
-    /// Authorizes, builds, signs and seals one event, moves the head past it, and returns its
-    /// facts: the event, and for a member event the note to the member's account.
+    /// Authorises, builds, signs and encrypts one event, and advances the room head.
+    ///
+    /// - Returns: The event's fact and, for a member event, a message to the member's account.
     mutating func append(
         _ draft: EventIntent,
         by author: EventAuthor,
@@ -71,12 +73,12 @@ extension Decider {
             roomID: namesRoom ? nil : head.roomID.raw
         )
         let authSlots = authEventSlots(for: authorizable, in: head.version)
-        head.forget(upTo: context.visible)
-        try rows.recall(authSlots, in: &head)
+        head.evict(upTo: context.visible)
+        try rows.loadState(authSlots, in: &head)
         if let denial = authorize(authorizable, in: head.version, state: head).denial {
             return .failure(.rejected(.forbidden(denial.description)))
         }
-        if let refusal = try takeIn(draft, by: author, &head) { return .failure(refusal) }
+        if let refusal = try validate(draft, by: author, &head) { return .failure(refusal) }
         let authEvents = authSlots.compactMap { head.event(at: $0)?.eventID }
         guard let builder = eventBuilder() else { return .failure(.parked) }
         let salt = givenSalt ?? random.bytes(PDU.saltCount)
@@ -107,37 +109,40 @@ extension Decider {
         case .success(let sealed): event = sealed
         }
         head.advance(event, at: context.nextIndex)
-        var underWay = EventUnderWay(event, in: head.roomID, at: context.nextIndex)
-        underWay.annotation = Annotation(
+        var inFlight = InFlightEvent(event, in: head.roomID, at: context.nextIndex)
+        inFlight.annotation = Annotation(
             event.relation,
             type: event.type,
             by: event.sender,
             content: draft.content
         )
-        eventsUnderWay[event.eventID] = underWay
+        inFlightEvents[event.eventID] = inFlight
         var facts: [Fact] = [.eventAppended(EventAppended(roomID: head.roomID, event: event))]
         if event.type == "m.room.member",
             let member = event.stateKey.map({ UserID(trusted: $0.raw) }), isLocal(member)
         {
             let position = StreamPosition(context.nextIndex, ordinal)
-            facts.append(try note(event, member, in: &head, at: position, author.isDirect))
+            facts.append(
+                try membershipMessage(event, member, in: &head, at: position, author.isDirect)
+            )
         }
         return .success(facts)
     }
 
-    /// Looks up what an event replaces or redacts, and says why the room does not take it.
-    private mutating func takeIn(
+    /// Loads the state that an event replaces or redacts, and returns the reason if the room does
+    /// not accept the event.
+    private mutating func validate(
         _ draft: EventIntent,
         by author: EventAuthor,
         _ head: inout RoomHead
     ) throws -> Refusal? {
-        if let target = draft.redacts, let slot = try placed(target, in: head.roomID)?.slot {
-            try rows.recall([slot], in: &head)
+        if let target = draft.redacts, let slot = try findEvent(target, in: head.roomID)?.slot {
+            try rows.loadState([slot], in: &head)
         }
         if let refusal = try refusal(of: draft, by: author.sender, in: head) { return refusal }
         guard let stateKey = draft.stateKey else { return nil }
         let slot = StateSlot(draft.type.raw, stateKey.raw)
-        try rows.recall([slot], in: &head)
+        try rows.loadState([slot], in: &head)
         let before = head.event(at: slot)
         if let before, isRepeat(draft, by: author, of: before, in: head) {
             return .unchanged(before.eventID)
@@ -146,7 +151,7 @@ extension Decider {
             .map { .rejected($0) }
     }
 
-    /// Whether somebody sets a state key to what they had set it to.
+    /// Returns whether a user is setting a state key to the value that the same user set before.
     private mutating func isRepeat(
         _ draft: EventIntent,
         by author: EventAuthor,
@@ -163,7 +168,7 @@ extension Decider {
             content: draft.content,
             in: head.version
         )
-        // What another user's key seals is not compared.
+        // Content that is encrypted with another user's key is not compared.
         guard parts.clear == before.clear, parts.subject.isEmpty, before.subjectSealed.isEmpty,
             case .found(let key) = contentKey(room: head.keyID, user: before.senderKeyID),
             let text = try? ContentSealer.open(
@@ -180,14 +185,14 @@ extension Decider {
         return text.dropFirst(PDU.saltCount).elementsEqual(parts.sender)
     }
 
-    /// The same for an event that has its entry to itself, in a room that is there.
+    /// Appends an event that is the only one in its log entry to an existing room.
     mutating func append(
         _ draft: EventIntent,
         by author: EventAuthor,
         to head: inout RoomHead,
         _ context: DecisionContext
     ) throws -> Result<[Fact], Refusal> {
-        // The head is taken out while it changes: a copy in the table would double it.
+        // Removing the head from the dictionary while it changes avoids a copy-on-write.
         rooms[head.roomID] = nil
         let made = try append(draft, by: author, to: &head, ordinal: 0, context)
         if case .success = made { head.lastIndex = context.nextIndex }
@@ -195,15 +200,15 @@ extension Decider {
         return made
     }
 
-    /// A member event that a partition of the member's asked for. Where the room's rules refuse it,
-    /// there is nothing to show.
+    /// Appends a member event that the member's partition requested. If the room rejects the event,
+    /// nothing is recorded.
     mutating func changeMember(
         _ user: UserID,
         keyID: UInt64,
         to content: [UInt8],
         in head: inout RoomHead,
         _ context: DecisionContext
-    ) throws -> Reception {
+    ) throws -> MessageDisposition {
         let draft = EventIntent(type: "m.room.member", stateKey: ByteString(user), content: content)
         let author = EventAuthor(sender: user, senderKeyID: keyID)
         return switch try append(draft, by: author, to: &head, context) {
@@ -217,7 +222,8 @@ extension Decider {
         userID.serverName == server.raw
     }
 
-    private func note(
+    /// Returns a queued message that reports a member event to the member's account.
+    private func membershipMessage(
         _ event: StoredEvent,
         _ member: UserID,
         in head: inout RoomHead,
@@ -227,23 +233,24 @@ extension Decider {
         let membership = head.membership(of: member)
         var stripped: [StoredEvent] = []
         if membership == .invite || membership == .knock {
-            try rows.recall(RoomHead.strippedTypes.map { StateSlot($0) }, in: &head)
+            try rows.loadState(RoomHead.strippedTypes.map { StateSlot($0) }, in: &head)
             stripped = head.strippedState + [event]
         }
-        let message = MembershipNoted(
+        let message = MembershipChanged(
             userID: member,
             roomID: head.roomID,
-            membership: membership.word,
+            membership: membership.name,
             eventID: event.eventID,
             sender: event.sender,
             roomPartition: partition.raw,
             position: position.raw,
             strippedState: stripped,
-            directTo: isDirect
+            isDirect: isDirect
         )
         return message.queued(for: map.partition(of: member))
     }
 
+    /// Encrypts the content of an event and returns its stored form.
     private mutating func seal(
         _ pdu: PDU,
         _ draft: EventIntent,
@@ -264,7 +271,7 @@ extension Decider {
             if case .lost = keys.key(head.keyID) {
                 return .failure(.rejected(.keyLost("this room")))
             }
-            // A departure says nothing that would have to be sealed.
+            // A plain leave event has no content to encrypt, so it is still allowed.
             guard parts.sender == ContentParts.emptyObject else {
                 return .failure(.rejected(.keyLost("this account")))
             }
@@ -272,7 +279,7 @@ extension Decider {
             if case .destroyed = keys.key(head.keyID) {
                 return .failure(.rejected(.forbidden("This room has been erased")))
             }
-        // The sender was erased: what stays is what redaction keeps.
+        // The sender was erased, so only the content that survives a redaction is stored.
         case .found(let key):
             senderSealed = ContentSealer.seal(
                 pdu.salt + parts.sender,

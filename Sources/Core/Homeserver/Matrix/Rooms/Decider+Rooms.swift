@@ -5,81 +5,82 @@ import Primitives
 import Projections
 
 extension StateReader {
-    /// The room as its leader sees it when it decides, knowing what rules it and what `slots` hold.
-    package func roomHead(_ roomID: RoomID, knowing slots: [StateSlot] = []) throws -> RoomHead? {
+    /// Builds a room's head from the state store, with its authorisation state and `slots` loaded.
+    package func roomHead(_ roomID: RoomID, loading slots: [StateSlot] = []) throws -> RoomHead? {
         guard let room = try room(roomID), let row = try head(room),
             let version = RoomVersion(rawValue: room.version)
         else { return nil }
         var head = RoomHead(roomID: roomID, version: version, room: room, head: row)
-        try recall(RoomHead.rulingSlots + slots, in: &head)
+        try loadState(RoomHead.pinnedSlots + slots, in: &head)
         return head
     }
 
-    /// Reads what a head does not know yet of these.
-    func recall(_ slots: [StateSlot], in head: inout RoomHead) throws {
-        for slot in slots where !head.knows(slot) {
+    /// Loads the given state slots into a head, unless they are already loaded.
+    func loadState(_ slots: [StateSlot], in head: inout RoomHead) throws {
+        for slot in slots where !head.isLoaded(slot) {
             let key = keys.currentState(head.number, ByteString(slot.type), ByteString(slot.key))
-            head.learn(slot, try self[key]?.event)
+            head.load(slot, try self[key]?.event)
         }
     }
 }
 
 extension Decider {
-    /// The room's head in memory, or from its rows, knowing what `slots` hold.
-    mutating func head(_ roomID: RoomID, knowing slots: [StateSlot] = []) throws -> RoomHead? {
+    /// Returns a room's head from the cache or the state store, with `slots` loaded.
+    mutating func head(_ roomID: RoomID, loading slots: [StateSlot] = []) throws -> RoomHead? {
         uses += 1
-        // Taken out while it changes: a copy in the table would double it.
+        // Removing the head from the dictionary while it changes avoids a copy-on-write.
         guard
             var head = try rooms.removeValue(forKey: roomID)
-                ?? rows.roomHead(roomID, knowing: slots)
+                ?? rows.roomHead(roomID, loading: slots)
         else { return nil }
         head.lastUse = uses
         defer { rooms[roomID] = head }
-        try rows.recall(slots, in: &head)
+        try rows.loadState(slots, in: &head)
         return head
     }
 
-    /// What is held of a room, and nothing that was not asked for.
-    package func heldRoom(_ roomID: RoomID) -> RoomHead? { rooms[roomID] }
+    /// Returns a room's cached head without loading anything.
+    package func cachedRoom(_ roomID: RoomID) -> RoomHead? { rooms[roomID] }
 
-    /// The same, knowing who is what in it.
+    /// Returns a room's head with the memberships of `members` loaded.
     mutating func head(_ roomID: RoomID, members: [UserID]) throws -> RoomHead? {
-        try head(roomID, knowing: members.map { StateSlot("m.room.member", $0.raw) })
+        try head(roomID, loading: members.map { StateSlot("m.room.member", $0.raw) })
     }
 
-    /// Forgets rooms whose rows say all, if many are held: those first that were not used for longest.
-    mutating func forgetRooms(upTo index: LogIndex) {
-        guard rooms.count > Self.roomsMax || passes % 64 == 0 && isHoldingTooMuch else { return }
+    /// Evicts the less recently used half of the heads that have no changes after `index`, if the
+    /// cache is too large.
+    mutating func evictRooms(upTo index: LogIndex) {
+        guard rooms.count > Self.roomsMax || passes % 64 == 0 && exceedsMemoryLimit else { return }
         let idle = rooms.values.lazy.filter { $0.lastIndex <= index }.map(\.lastUse).sorted()
         guard !idle.isEmpty else { return }
         let middle = idle[idle.count / 2]
         rooms = rooms.filter { $0.value.lastIndex > index || $0.value.lastUse > middle }
     }
 
-    private var isHoldingTooMuch: Bool {
+    private var exceedsMemoryLimit: Bool {
         rooms.values.reduce(0) { $0 + $1.bytesHeld } > Self.roomBytesMax
     }
 
-    /// Who sent an event of the room, in its rows or under way, and which state key it set.
-    func placed(_ eventID: EventID, in roomID: RoomID) throws -> EventUnderWay? {
-        if let known = eventsUnderWay[eventID] {
+    /// Looks up an event of the room among the in-flight events and in the state store.
+    func findEvent(_ eventID: EventID, in roomID: RoomID) throws -> InFlightEvent? {
+        if let known = inFlightEvents[eventID] {
             return known.roomID == roomID ? known : nil
         }
         guard let room = try rows.room(roomID), let event = try rows.event(eventID, in: room)?.event
         else { return nil }
-        return EventUnderWay(event, in: roomID, at: .zero)
+        return InFlightEvent(event, in: roomID, at: .zero)
     }
 }
 
-/// What a command may ask of an event whose row is not there yet.
-struct EventUnderWay: Sendable {
+/// The properties of an event that commands need, available even before the event has been applied.
+struct InFlightEvent: Sendable {
     var roomID: RoomID
     var sender: UserID
     var slot: StateSlot?
     var index: LogIndex
     var isRelated: Bool
     var redacts: EventID?
-    /// Known of events under way only.
+    /// The event's annotation. It is set only for events that are in flight.
     var annotation: Annotation?
 
     init(_ event: StoredEvent, in roomID: RoomID, at index: LogIndex) {

@@ -2,10 +2,10 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// An event joined a room's timeline.
+/// A fact that appends an event to a room's timeline.
 package struct EventAppended: FactPayload {
     package static var kind: UInt8 { 2 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var roomID: RoomID
     package var event: StoredEvent
 
@@ -24,9 +24,9 @@ package struct EventAppended: FactPayload {
         event = try StoredEvent(from: &reader)
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         guard let room = try rows.room(roomID), var head = try rows.head(room.number) else {
             return
@@ -46,7 +46,7 @@ package struct EventAppended: FactPayload {
         if event.relation != nil { try rows.relate(event, at: position, in: room, &head) }
         if let target = event.redacts { try redact(target, at: position, in: room, &head, &rows) }
         rows.setHead(room.number, head)
-        rows.note(.room(roomID: roomID, position: position))
+        rows.notify(.room(roomID: roomID, position: position))
     }
 
     private func setState(
@@ -54,44 +54,44 @@ package struct EventAppended: FactPayload {
         at position: StreamPosition,
         in room: RoomRow,
         _ head: inout RoomHeadRow,
-        _ rows: inout RowFolder
+        _ rows: inout Projector
     ) throws {
         let key = rows.keys.currentState(room.number, event.type, stateKey)
-        let word = historyWord(event)
+        let word = historyValue(event)
         head.counts.replace(try rows[key]?.event, by: event)
         if event.type == "m.room.member" {
             let member = UserID(trusted: stateKey.raw)
-            rows.note(.membership(userID: member, roomID: roomID, membership: word))
+            rows.notify(.membership(userID: member, roomID: roomID, membership: word))
         }
         rows.put(key, StateRow(position: position, event: event))
-        rows.putUnread(
+        rows.putBlind(
             rows.keys.stateHistory(room.number, event.type, stateKey, position),
             StateHistoryRow(eventID: event.eventID, word: word)
         )
-        rows.putUnread(
+        rows.putBlind(
             rows.keys.stateLog(room.number, position),
             StateLogRow(type: event.type, stateKey: stateKey)
         )
     }
 
-    /// Strips an event on every path at once: its timeline row, and its state row if it is the
-    /// current one. The sealed body stays in the log until its segment is written anew.
+    /// Redacts an event in its timeline row and, if it is current state, in its state row. The
+    /// encrypted content remains in the log until its segment is rewritten.
     private func redact(
         _ target: EventID,
         at position: StreamPosition,
         in room: RoomRow,
         _ head: inout RoomHeadRow,
-        _ rows: inout RowFolder
+        _ rows: inout Projector
     ) throws {
         guard let location = try rows[rows.keys.event(target)], location.room == room.number,
             let version = RoomVersion(rawValue: room.version),
-            let whole = try rows[rows.keys.timeline(room.number, location.position)]?.event,
-            whole.redactedBy == nil
+            let original = try rows[rows.keys.timeline(room.number, location.position)]?.event,
+            original.redactedBy == nil
         else { return }
-        let stripped = whole.redacted(by: event.eventID, in: version)
+        let stripped = original.redacted(by: event.eventID, in: version)
         rows.put(rows.keys.timeline(room.number, location.position), TimelineRow(stripped))
-        rows.note(.redaction(roomID: roomID, index: position.index))
-        if whole.relation != nil { try rows.unrelate(whole, at: location.position, in: room) }
+        rows.notify(.redaction(roomID: roomID, index: position.index))
+        if original.relation != nil { try rows.unrelate(original, at: location.position, in: room) }
         guard let stateKey = stripped.stateKey else { return }
         let key = rows.keys.currentState(room.number, stripped.type, stateKey)
         if let current = try rows[key], current.event.eventID == target {
@@ -101,15 +101,15 @@ package struct EventAppended: FactPayload {
     }
 }
 
-/// `membership` of a member event, from its clear part.
-package func membershipWord(_ event: StoredEvent) -> String {
+/// Returns the `membership` of a member event, read from its unencrypted content.
+package func membershipValue(_ event: StoredEvent) -> String {
     word("membership", in: event) ?? "leave"
 }
 
-/// The word that visibility reads of a state event.
-private func historyWord(_ event: StoredEvent) -> String {
+/// Returns the value of a state event that history visibility checks need, or an empty string.
+private func historyValue(_ event: StoredEvent) -> String {
     switch event.type {
-    case "m.room.member": membershipWord(event)
+    case "m.room.member": membershipValue(event)
     case "m.room.history_visibility": word("history_visibility", in: event) ?? "shared"
     default: ""
     }

@@ -1,7 +1,7 @@
 package import MatrixModel
 package import Primitives
 
-/// A member whose profile goes into a member event, and whose key seals it.
+/// A room member's profile for a member event, with the ID of the key that encrypts it.
 package struct Member: Sendable, Hashable {
     package var userID: UserID
     package var keyID: UInt64
@@ -29,15 +29,15 @@ package struct Member: Sendable, Hashable {
     }
 }
 
-/// An event to be: what the leader completes with depth, references, hashes and signature.
+/// A request for a new event. The leader adds the depth, references, hashes and signature.
 package struct EventIntent: Hashable, Sendable {
     package var type: ByteString
     package var stateKey: ByteString?
-    /// Canonical JSON object.
+    /// The content as a canonical JSON object.
     package var content: [UInt8]
     package var relation: Relation?
     package var redacts: EventID?
-    /// For member events: whose profile is in the content.
+    /// For member events, the user whose profile is in the content.
     package var subject: Member?
 
     package init(

@@ -1,8 +1,10 @@
 package import MatrixModel
 package import Primitives
 
-/// A stored event as far as readers need it: what only federation, hashing and folding look at
-/// is skipped, and the sealed parts stay slices of the row.
+/// A partially decoded stored event for readers.
+///
+/// It skips the fields that only federation, hashing and applying need. The encrypted parts are
+/// slices of the row, not copies.
 package struct EventRow {
     package let eventID: EventID
     package let type: ByteString
@@ -18,7 +20,9 @@ package struct EventRow {
     package let device: DeviceID?
     package let transactionID: ByteString?
 
-    /// - Parameter bytes: what `StoredEvent.encode` wrote.
+    /// Decodes an event.
+    ///
+    /// - Parameter bytes: The output of `StoredEvent.encode`.
     package init(_ bytes: ArraySlice<UInt8>) throws(DecodeError) {
         var reader = ByteReader(bytes)
         let version = try reader.u8()
@@ -66,14 +70,15 @@ package struct EventRow {
     }
 }
 
-/// Type, state key and sender of a stored event, read in place: enough to pass over it.
-package struct EventGlance {
+/// A zero-copy view of the leading fields of a stored event, sufficient to decide whether to skip
+/// the event.
+package struct EventHeaderView {
     package let type: UnsafeRawBufferPointer
     package let sender: UnsafeRawBufferPointer
     package let isState: Bool
     private let rest: Cursor
 
-    /// Nil for bytes that no stored event begins with.
+    /// Returns nil if the bytes do not begin with a valid stored event.
     package init?(_ bytes: UnsafeRawBufferPointer) {
         var cursor = Cursor(bytes: bytes, offset: 1)
         guard cursor.text() != nil, let type = cursor.text(), let isState = cursor.flag() else {
@@ -93,8 +98,9 @@ package struct EventGlance {
 
     package func isSent(by user: UserID) -> Bool { sender.elementsEqual(user.utf8) }
 
-    /// A user who is ignored is heard no more, but for the state that they set.
-    package func isUnwanted(ignoring users: Set<UserID>) -> Bool {
+    /// Returns whether the event is hidden because its sender is ignored. State events are never
+    /// hidden.
+    package func isHidden(ignoring users: Set<UserID>) -> Bool {
         !users.isEmpty && !isState && users.contains(senderText)
     }
 
@@ -107,17 +113,18 @@ package struct EventGlance {
         return cursor.number().map { WallTime(milliseconds: UInt64(clamping: $0)) }
     }
 
-    /// What says whether somebody has read an event. Nil for bytes that no stored event goes on with.
-    package var standing: Standing? {
+    /// The fields needed to decide whether a user has read the event, or nil if the remaining bytes
+    /// are malformed.
+    package var relationStatus: RelationStatus? {
         var cursor = rest
         cursor.skipNumbers(2)  // timestamp, depth
         for _ in 0..<2 {  // previous and auth events
             guard let count = cursor.number(), count <= 20 else { return nil }
             cursor.skipTexts(count)
         }
-        cursor.skipTexts(5)  // content hash, signature, signing key ID, clear, sealed by the sender
+        cursor.skipTexts(5)  // content hash, signature, signing key ID, clear content, sender's content
         cursor.skipNumbers(1)
-        cursor.skipTexts(1)  // sealed by the subject
+        cursor.skipTexts(1)  // content encrypted with the subject's key
         cursor.skipNumbers(1)
         var relation: Relation?
         guard let isRelated = cursor.flag() else { return nil }
@@ -131,17 +138,19 @@ package struct EventGlance {
         guard let redacts = cursor.flag() else { return nil }
         if redacts { cursor.skipTexts(1) }
         guard let isRedacted = cursor.flag() else { return nil }
-        return Standing(relation: relation, isRedacted: isRedacted)
+        return RelationStatus(relation: relation, isRedacted: isRedacted)
     }
 
-    package struct Standing: Hashable, Sendable {
+    /// An event's relation and whether the event is redacted.
+    package struct RelationStatus: Hashable, Sendable {
         package let relation: Relation?
         package let isRedacted: Bool
     }
 }
 
-extension EventGlance {
-    /// Goes over a stored event field by field. What is not there reads as nil, and so does all after it.
+extension EventHeaderView {
+    /// A reader of a stored event's fields. Once a field is missing or malformed, it and all later
+    /// fields read as nil.
     private struct Cursor {
         let bytes: UnsafeRawBufferPointer
         var offset: Int

@@ -1,10 +1,11 @@
 package import MatrixModel
 package import Primitives
 
-/// A room began. Its number is the position of its create event.
+/// A fact that records the creation of a room. The room's number is the position of its create
+/// event.
 package struct RoomCreated: FactPayload {
     package static var kind: UInt8 { 1 }
-    package static var retention: Retention { .kept }
+    package static var retention: Retention { .permanent }
     package var roomID: RoomID
     package var version: String
     package var keyID: UInt64
@@ -31,9 +32,9 @@ package struct RoomCreated: FactPayload {
         creator = try reader.string()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         let row = RoomRow(
             number: StreamPosition(place.index, 0).raw,

@@ -3,7 +3,7 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// An event at its place in a room.
+/// An event with its position in the room's timeline.
 package struct PlacedEvent: Sendable, Hashable {
     package var position: StreamPosition
     package var event: StoredEvent
@@ -19,7 +19,7 @@ extension StateReader {
         try self[keys.roomHead(room.number)]
     }
 
-    /// Room IDs this partition lists in the public directory.
+    /// Returns the IDs of this partition's rooms that are in the public room directory.
     package func publicRooms() throws -> [RoomID] {
         var found: [RoomID] = []
         try scan(keys.publicRooms) { _, value in
@@ -31,7 +31,7 @@ extension StateReader {
         return found
     }
 
-    // MARK: Events
+    // MARK: =
 
     package func location(of eventID: EventID) throws -> EventLocationRow? {
         try self[keys.event(eventID)]
@@ -71,7 +71,7 @@ extension StateReader {
         }
     }
 
-    // MARK: State as it is
+    // MARK: Current state
 
     package func state(
         _ type: ByteString,
@@ -83,8 +83,8 @@ extension StateReader {
         }
     }
 
-    /// The current state events of a room, in the order of type and state key; only those of
-    /// `type` when given.
+    /// Calls `body` for each current state event of a room, ordered by type and state key, until
+    /// `body` returns false. If `type` is given, only events of that type are visited.
     package func states(
         of room: RoomRow,
         type: ByteString? = nil,
@@ -95,7 +95,7 @@ extension StateReader {
         }
     }
 
-    // MARK: State as it was
+    // MARK: State history
 
     /// The event that set a state key, as of `position` inclusive.
     package func state(

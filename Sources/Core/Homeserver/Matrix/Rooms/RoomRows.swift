@@ -3,8 +3,8 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// What never changes about a room. `number` is the position of its create event: the room's
-/// short name inside the partition.
+/// The immutable properties of a room. `number` is the position of its create event and serves as a
+/// short ID within the partition.
 package struct RoomRow: Row {
     package var number: UInt64
     package var version: String
@@ -31,7 +31,7 @@ package struct RoomRow: Row {
     }
 }
 
-/// What changes with every event of a room.
+/// The mutable summary of a room, updated with every event.
 package struct RoomHeadRow: Row {
     package var lastEventID: EventID?
     package var depth: UInt64
@@ -40,7 +40,7 @@ package struct RoomHeadRow: Row {
     package var lastReceipt: LogIndex
     package var counts = RoomCounts()
     package var isPublic: Bool
-    /// The last event that is told with others that relate to it; zero for none.
+    /// The position of the latest event that has bundled aggregations, or zero if there is none.
     package var lastRelated = StreamPosition.zero
 
     package static let version: UInt8 = 3
@@ -72,7 +72,7 @@ package struct RoomHeadRow: Row {
     }
 }
 
-/// An event at its place in a timeline, as sealed as it is in the log.
+/// An event in a room's timeline, encrypted as it is in the log.
 package struct TimelineRow: Row {
     package var event: StoredEvent
     package init(_ event: StoredEvent) { self.event = event }
@@ -91,7 +91,7 @@ extension TimelineRow {
     }
 }
 
-/// Where an event stands.
+/// The room and timeline position of an event.
 package struct EventLocationRow: Row {
     package var room: UInt64
     package var position: StreamPosition
@@ -109,7 +109,8 @@ package struct EventLocationRow: Row {
     }
 }
 
-/// The event a state key has now, with the bytes of the event beside it (sealed as in the log).
+/// The current event for a state key, with its position. The row contains a copy of the event,
+/// encrypted as it is in the log.
 package struct StateRow: Row {
     package var position: StreamPosition
     package var event: StoredEvent
@@ -139,8 +140,8 @@ extension StateRow {
     }
 }
 
-/// What a state key was set to at a position: the event, and the one word visibility needs
-/// (`membership` of a member event, the setting of a history visibility event).
+/// The value of a state key at a position: the event ID and the one string that visibility checks
+/// need (the `membership` or the history visibility setting).
 package struct StateHistoryRow: Row {
     package var eventID: EventID
     package var word: String
@@ -158,7 +159,7 @@ package struct StateHistoryRow: Row {
     }
 }
 
-/// Which state key the event at a position set.
+/// The type and state key of the state event at a position.
 package struct StateLogRow: Row {
     package var type: ByteString
     package var stateKey: ByteString
@@ -213,7 +214,7 @@ extension StateKeys {
     ) -> RowKey<StateHistoryRow> {
         RowKey(key(.stateHistory).u64(room).text(type).text(stateKey).u64(position.raw))
     }
-    /// What one state key ever held.
+    /// The history of one state key.
     package func stateHistory(
         _ room: UInt64,
         _ type: ByteString,
@@ -221,7 +222,7 @@ extension StateKeys {
     ) -> RowPrefix<StateHistoryRow> {
         RowPrefix(key(.stateHistory).u64(room).text(type).text(stateKey))
     }
-    /// What all state keys of a room ever held, or those of one type.
+    /// The history of all state keys of a room, or of those of one type.
     package func stateHistory(_ room: UInt64, type: ByteString? = nil) -> RowPrefix<StateHistoryRow>
     {
         let all = key(.stateHistory).u64(room)
@@ -233,7 +234,7 @@ extension StateKeys {
     package func stateLog(_ room: UInt64) -> RowPrefix<StateLogRow> {
         RowPrefix(key(.stateLog).u64(room))
     }
-    /// Holds the room's ID.
+    /// The value is the room's ID.
     package func publicRoom(_ room: UInt64) -> RowKey<BareRow> {
         RowKey(key(.publicRoom).u64(room))
     }

@@ -2,7 +2,8 @@ package import MatrixModel
 package import MatrixRules
 package import Primitives
 
-/// One event for one room: a message, a state event, a redaction, or a change of membership.
+/// A command that sends one event to a room: a message, a state event, a redaction or a membership
+/// change.
 package struct SendEvent: CommandPayload {
     package var roomID: RoomID
     package var sender: UserID
@@ -10,11 +11,12 @@ package struct SendEvent: CommandPayload {
     package var deviceID: DeviceID?
     package var transactionID: ByteString?
     package var draft: EventIntent
-    /// Answer with the room (join, leave, …) instead of the event.
-    package var answersRoom: Bool
-    /// An invitation to a direct chat.
+    /// Whether the result is the room ID (as for a join or leave) instead of the event ID.
+    package var returnsRoomID: Bool
+    /// Whether the event is an invitation to a direct chat.
     package var isDirect: Bool
-    /// For member events: what the target must be now; empty for no further demand.
+    /// For member events, the memberships of which the target must currently have one. Empty means
+    /// no restriction.
     package var requiredMemberships: [Membership]
 
     package init(
@@ -24,7 +26,7 @@ package struct SendEvent: CommandPayload {
         deviceID: DeviceID? = nil,
         transactionID: ByteString? = nil,
         draft: EventIntent,
-        answersRoom: Bool = false,
+        returnsRoomID: Bool = false,
         isDirect: Bool = false,
         requiredMemberships: [Membership] = []
     ) {
@@ -34,7 +36,7 @@ package struct SendEvent: CommandPayload {
         self.deviceID = deviceID
         self.transactionID = transactionID
         self.draft = draft
-        self.answersRoom = answersRoom
+        self.returnsRoomID = returnsRoomID
         self.isDirect = isDirect
         self.requiredMemberships = requiredMemberships
     }
@@ -48,7 +50,7 @@ package struct SendEvent: CommandPayload {
         writer.optional(deviceID)
         writer.optional(transactionID)
         draft.encode(into: &writer)
-        writer.bool(answersRoom)
+        writer.bool(returnsRoomID)
         writer.bool(isDirect)
         writer.varint(requiredMemberships.count)
         for each in requiredMemberships { writer.u8(each.rawValue) }
@@ -61,7 +63,7 @@ package struct SendEvent: CommandPayload {
         deviceID = try reader.optionalString()
         transactionID = try reader.optionalString()
         draft = try EventIntent(from: &reader)
-        answersRoom = try reader.bool()
+        returnsRoomID = try reader.bool()
         isDirect = try reader.bool()
         requiredMemberships = try reader.list(limit: Command.itemsMax) {
             reader throws(DecodeError) in
@@ -69,9 +71,9 @@ package struct SendEvent: CommandPayload {
         }
     }
 
-    /// The room's head stands for its rows.
+    /// No scope is needed, because the `RoomHead` includes changes that are in flight.
     package var scopes: [ByteString] { [] }
-    package var relieves: Bool { draft.redacts != nil }
+    package var isAllowedOnLowDisk: Bool { draft.redacts != nil }
     package var largestContent: Int { draft.content.count }
 
     package func decide(
@@ -97,12 +99,12 @@ package struct SendEvent: CommandPayload {
             deviceID: deviceID,
             transactionID: transactionID,
             isDirect: isDirect,
-            mayRepeat: !answersRoom
+            mayRepeat: !returnsRoomID
         )
         switch try decider.append(draft, by: author, to: &head, context) {
         case .failure(let refusal): return refusal.decision(in: head)
         case .success(let facts):
-            guard !answersRoom, let eventID = head.lastEventID else {
+            guard !returnsRoomID, let eventID = head.lastEventID else {
                 return .append(facts, .room(roomID))
             }
             return .append(facts, .event(eventID))
@@ -134,7 +136,7 @@ package struct SendEvent: CommandPayload {
         guard head.membership(of: sender) == .join || changesOnlyOwnMembership
         else { return .refused(.forbidden("You are not a member of this room")) }
         if let target = draft.redacts {
-            guard let event = try decider.placed(target, in: roomID) else {
+            guard let event = try decider.findEvent(target, in: roomID) else {
                 return .refused(.notFound("The event to redact was not found in this room"))
             }
             guard
@@ -164,10 +166,10 @@ package struct SendEvent: CommandPayload {
         let now = head.membership(of: UserID(trusted: target.raw))
         if !requiredMemberships.isEmpty, !requiredMemberships.contains(now) {
             return .refused(
-                .forbidden("This action is not allowed while the user's membership is \(now.word)")
+                .forbidden("This action is not allowed while the user's membership is \(now.name)")
             )
         }
-        if answersRoom, target == ByteString(sender), now == .join,
+        if returnsRoomID, target == ByteString(sender), now == .join,
             let content = try? JSONDocument(parsing: draft.content).root,
             content["membership"]?.isString("join") == true
         {

@@ -2,12 +2,14 @@ package import MatrixModel
 import Primitives
 
 extension StoredEvent {
-    /// What stays of the event once another redacted it: its envelope and, of what is clear, the
-    /// keys that the room version keeps.
-    /// - Parameter reason: the ID of the event that redacts it.
+    /// Returns the redacted form of the event: its envelope and the unencrypted content keys that
+    /// the room version preserves.
+    ///
+    /// - Parameter reason: The ID of the redaction event.
     package func redacted(by reason: EventID, in version: RoomVersion) -> StoredEvent {
         var event = self
-        // What is clear was parsed when it was decided; an unreadable rest is nothing to keep.
+        // The unencrypted content was parsed when the event was accepted. If it cannot be parsed
+        // now, it is discarded.
         event.clear =
             (try? version.redactedContent(type: type.raw, content: clear))
             ?? ContentParts.emptyObject

@@ -1,8 +1,8 @@
 package import MatrixModel
 package import Primitives
 
-/// A reference from one event to another (`m.relates_to`), extracted by the leader so that no
-/// fold needs the content.
+/// A reference from one event to another (`m.relates_to`). The leader extracts it, so that applying
+/// an event does not require its content.
 package struct Relation: Hashable, Sendable {
     package var kind: ByteString
     package var eventID: EventID
@@ -12,8 +12,10 @@ package struct Relation: Hashable, Sendable {
     }
 }
 
-/// One event as it lies in the log: envelope in the clear, content in up to three parts
-/// (architecture 2.6). All byte parts are canonical JSON objects or sealed forms of them.
+/// An event as stored in the log: an unencrypted envelope, and content in up to three parts (see
+/// `ContentParts`).
+///
+/// Each part is a canonical JSON object or its encrypted form.
 package struct StoredEvent: Hashable, Sendable {
     package var eventID: EventID
     package var type: ByteString
@@ -26,26 +28,29 @@ package struct StoredEvent: Hashable, Sendable {
     package var authEvents: [EventID]
     /// SHA-256 of the event without hashes and signatures.
     package var contentHash: [UInt8]
-    /// Ed25519 over the redacted event; 64 bytes.
+    /// The 64-byte Ed25519 signature of the redacted event.
     package var signature: [UInt8]
     package var signingKeyID: ByteString
-    /// What authorization needs to read: a JSON object, `{}` when nothing is clear.
+    /// The unencrypted content that authorisation needs, as a JSON object. It is `{}` if there is
+    /// none.
     package var clear: [UInt8]
-    /// Salt and content sealed under the sender's key; empty when only clear parts exist.
+    /// The salt and content, encrypted with the sender's key. Empty if the event has only
+    /// unencrypted content.
     package var senderSealed: [UInt8]
     package var senderKeyID: UInt64
-    /// For member events: profile fields sealed under the state key user's key.
+    /// For member events, the profile fields, encrypted with the key of the user in the state key.
     package var subjectSealed: [UInt8]
     package var subjectKeyID: UInt64
     package var relation: Relation?
     /// The event this one redacts (`m.room.redaction`).
     package var redacts: EventID?
-    /// Set once another event redacted this one: only `clear`, itself redacted, is served then.
+    /// The event that redacted this one. Once it is set, only the redacted `clear` content is
+    /// served.
     package var redactedBy: EventID?
-    /// The device and transaction that sent it: echoed to that device only.
+    /// The device that sent the event. The transaction ID is echoed only to this device.
     package var device: DeviceID?
     package var transactionID: ByteString?
-    /// Bytes of the content before sealing.
+    /// The size of the content before encryption, in bytes.
     package var contentSize: UInt32
 
     package init(
@@ -127,7 +132,7 @@ package struct StoredEvent: Hashable, Sendable {
         writer.varint(UInt64(contentSize))
     }
 
-    /// About how long it is, encoded.
+    /// The approximate encoded size, in bytes.
     package var sizeHint: Int { 384 + clear.count + senderSealed.count + subjectSealed.count }
 
     package var encoded: [UInt8] {

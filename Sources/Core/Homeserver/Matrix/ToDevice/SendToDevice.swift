@@ -2,24 +2,30 @@ import Encryption
 package import MatrixModel
 package import Primitives
 
-/// Sends a message to devices of one user. Whoever sends to several sends one of these to each, so that
-/// one who cannot be reached stands in nobody's way.
+/// A command that sends to-device messages to the devices of one user.
+///
+/// A request with several recipients uses one command for each, so that an unreachable recipient
+/// does not block the others.
 package struct SendToDevice: CommandPayload {
-    /// Messages that wait for one device at most. One more takes the place of the oldest of whoever sent most.
+    /// The maximum number of pending messages for one device. Further messages displace the oldest
+    /// messages of the sender that occupies most of the inbox.
     package static let waitingMax: UInt64 = 10_000
-    /// The same for their bytes.
+    /// The maximum total size of the pending messages for one device, in bytes.
     package static let waitingBytesMax: UInt64 = 20 << 20
-    /// So many go at once.
-    private static let droppedTogether = 500
-    /// Of one command: what is left has to make room the next time.
+    /// The number of messages that are dropped from a full inbox at once.
+    private static let dropBatchSize = 500
+    /// The limit on messages dropped by one command. Remaining full inboxes are trimmed by a later
+    /// command.
     private static let droppedMax = 5_000
-    /// What a message to every device counts for, whose number nobody has looked up yet.
+    /// The number of devices assumed when estimating the size of a message to all devices, before
+    /// they are looked up.
     private static let everyDeviceCost = 10
-    /// Of one command: each has a place of its own in the entry.
+    /// The maximum number of messages in one command. Each needs its own position in the log entry.
     package static let messagesMax = 1_000
-    /// To every device that the user has.
+    /// The wildcard that addresses all of the user's devices.
     package static let everyDevice = DeviceID(trusted: "*")
 
+    /// The content for one device, or for all devices.
     package struct Message: Hashable, Sendable {
         package var deviceID: DeviceID
         /// A JSON object.
@@ -64,50 +70,52 @@ package struct SendToDevice: CommandPayload {
     }
 
     package var bytesRecorded: Int {
-        messages.reduce(Command.bytesAround) {
+        messages.reduce(Command.entryOverheadBytes) {
             let count = $1.deviceID == Self.everyDevice ? Self.everyDeviceCost : 1
             return $0 + ($1.content.count + 128) * count
         }
     }
 
-    /// What is under way is not counted yet: a few may pass the cap together.
+    /// No scope is used. In-flight messages are not counted yet, so concurrent commands may
+    /// slightly exceed the limit.
     package var scopes: [ByteString] { [] }
 
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        // Nobody who is gone is written to, and nobody is told that they are.
-        let nobody = Decision.repeated(.done, after: .zero)
-        guard let keyID = try decider.recipientKeyID(target) else { return nobody }
+        // Messages to a missing or deactivated user are discarded without revealing this to the
+        // sender.
+        let noDelivery = Decision.repeated(.done, after: .zero)
+        guard let keyID = try decider.recipientKeyID(target) else { return noDelivery }
         let key: UserKey
         switch decider.userKey(keyID) {
         case .found(let found): key = found
         case .absent: return .parked
-        case .destroyed, .lost: return nobody
+        case .destroyed, .lost: return noDelivery
         }
         var deliveries: [ToDeviceSent.Delivery] = []
-        var loads: [DeviceID: Recipients.Load] = [:]
+        var loads: [DeviceID: RecipientCache.Load] = [:]
         for message in messages {
             let devices =
                 if message.deviceID == Self.everyDevice {
                     try decider.rows.devices(target).map(\.deviceID)
                 } else {
-                    try decider.hasInbox(DevicePlace(userID: target, deviceID: message.deviceID))
+                    try decider.hasInbox(UserDeviceID(userID: target, deviceID: message.deviceID))
                         ? [message.deviceID] : []
                 }
             guard !devices.isEmpty else { continue }
-            let sealed = decider.seal(message.content, .toDevice(target, type), key)
+            let sealed = decider.encrypt(message.content, .toDevice(target, type), key)
             for device in devices {
-                loads[device, default: Recipients.Load()].add(sealed.count)
+                loads[device, default: RecipientCache.Load()].add(sealed.count)
             }
             deliveries.append(ToDeviceSent.Delivery(deviceIDs: devices, sealed: sealed))
         }
-        guard !deliveries.isEmpty else { return nobody }
-        var dropped: [ToDevicePlace] = []
+        guard !deliveries.isEmpty else { return noDelivery }
+        var dropped: [ToDevicePosition] = []
         for (device, load) in loads.sorted(by: { $0.key < $1.key })
         where dropped.count < Self.droppedMax {
-            dropped += try tooMany(for: device, load, in: &decider)
+            dropped += try messagesToDrop(for: device, load, in: &decider)
         }
         let sent = ToDeviceSent(
             userID: target,
@@ -119,45 +127,48 @@ package struct SendToDevice: CommandPayload {
         return .append([.toDeviceSent(sent)], .done)
     }
 
-    /// What makes room: the oldest messages of whoever fills most of the inbox.
-    private func tooMany(
+    /// Returns the messages to drop if a device's inbox is full: the oldest messages of the sender
+    /// that occupies most of it.
+    private func messagesToDrop(
         for device: DeviceID,
-        _ load: Recipients.Load,
+        _ load: RecipientCache.Load,
         in decider: inout Decider
-    ) throws -> [ToDevicePlace] {
-        let place = DevicePlace(userID: target, deviceID: device)
+    ) throws -> [ToDevicePosition] {
+        let place = UserDeviceID(userID: target, deviceID: device)
         if decider.recipients.take(load, for: place) { return [] }
-        var left = Recipients.Load(leftBy: try decider.rows.deviceTally(target, device))
-        guard left.isNothing else {
-            decider.recipients.note(left, for: place)
+        var left = RecipientCache.Load(leftBy: try decider.rows.deviceCounts(target, device))
+        guard left.isExhausted else {
+            decider.recipients.setCapacity(left, for: place)
             _ = decider.recipients.take(load, for: place)
             return []
         }
-        // All are looked at: the oldest may be a friend's, with a stranger's flood behind them.
+        // The whole inbox is scanned, because the oldest messages may be legitimate and be followed
+        // by a flood from another sender.
         var senders: [UserID: Sender] = [:]
         try decider.rows.toDevice(target, device) { position, row in
             senders[row.sender, default: Sender()].add(position, bytes: row.sealed.count)
         }
         let most = senders.max { ($0.value.all.share, $0.key) < ($1.value.all.share, $1.key) }
         guard let most = most?.value else { return [] }
-        // Those who come before this is in the rows do not look through it all again.
+        // The freed capacity is cached, so that commands decided before this one is applied do not
+        // scan the inbox again.
         left.messages += most.freed.messages - load.messages
         left.bytes += most.freed.bytes - load.bytes
-        decider.recipients.note(left, for: place)
-        return most.oldest.map { ToDevicePlace(deviceID: device, position: $0) }
+        decider.recipients.setCapacity(left, for: place)
+        return most.oldest.map { ToDevicePosition(deviceID: device, position: $0) }
     }
 
-    /// What one sender has in an inbox.
+    /// The messages of one sender in an inbox.
     private struct Sender {
-        var all = Recipients.Load()
+        var all = RecipientCache.Load()
         var oldest: [StreamPosition] = []
-        /// When the oldest go.
-        var freed = Recipients.Load()
+        /// The capacity gained by dropping `oldest`.
+        var freed = RecipientCache.Load()
 
-        /// Returns whether anybody else may have sent more.
+        /// Counts a message. Returns whether another sender could still have sent more.
         mutating func add(_ position: StreamPosition, bytes: Int) -> Bool {
             all.add(bytes)
-            if oldest.count < SendToDevice.droppedTogether {
+            if oldest.count < SendToDevice.dropBatchSize {
                 oldest.append(position)
                 freed.add(bytes)
             }

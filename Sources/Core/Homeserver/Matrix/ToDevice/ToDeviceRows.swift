@@ -4,11 +4,11 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// A message that waits for one device.
+/// A pending to-device message for one device.
 package struct ToDeviceRow: Row {
     package var sender: UserID
     package var type: ByteString
-    /// The content, under the key of whom it is for.
+    /// The content, encrypted with the recipient's key.
     package var sealed: [UInt8]
     package init(sender: UserID, type: ByteString, sealed: [UInt8]) {
         self.sender = sender
@@ -29,7 +29,7 @@ package struct ToDeviceRow: Row {
 }
 
 extension StateKeys {
-    /// In the order in which they came.
+    /// Messages are sorted in order of arrival.
     func toDevice(
         _ user: UserID,
         _ device: DeviceID,
@@ -49,7 +49,7 @@ extension ItemBinding {
 }
 
 extension StateReader {
-    /// What waits for a device, the oldest first. `body` returns false to stop.
+    /// Calls `body` for each pending message of a device, oldest first, until `body` returns false.
     package func toDevice(
         _ user: UserID,
         _ device: DeviceID,
@@ -61,8 +61,8 @@ extension StateReader {
         }
     }
 
-    /// How many bytes those of these messages have that are still there. They lie side by side, or nearly: one walk
-    /// over them costs far less than to look each of them up.
+    /// Returns the size in bytes of each of the given messages that is still stored. The messages
+    /// are adjacent or nearly so, so one scan is much cheaper than individual lookups.
     func toDeviceBytes(
         _ user: UserID,
         _ device: DeviceID,

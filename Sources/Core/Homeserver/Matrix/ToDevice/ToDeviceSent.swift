@@ -2,8 +2,8 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// One message among those that wait for a user's devices.
-package struct ToDevicePlace: Hashable, Sendable {
+/// The device and position that identify a pending to-device message of a user.
+package struct ToDevicePosition: Hashable, Sendable {
     package var deviceID: DeviceID
     package var position: StreamPosition
     package init(deviceID: DeviceID, position: StreamPosition) {
@@ -13,9 +13,9 @@ package struct ToDevicePlace: Hashable, Sendable {
 }
 
 extension ByteWriter {
-    mutating func places(_ places: [ToDevicePlace]) {
-        varint(places.count)
-        for place in places {
+    mutating func toDevicePositions(_ toDevicePositions: [ToDevicePosition]) {
+        varint(toDevicePositions.count)
+        for place in toDevicePositions {
             string(place.deviceID)
             u64(place.position.raw)
         }
@@ -23,9 +23,9 @@ extension ByteWriter {
 }
 
 extension ByteReader {
-    mutating func places() throws(DecodeError) -> [ToDevicePlace] {
+    mutating func toDevicePositions() throws(DecodeError) -> [ToDevicePosition] {
         try list(limit: EntryBody.factsMax) { reader throws(DecodeError) in
-            ToDevicePlace(
+            ToDevicePosition(
                 deviceID: try reader.string(),
                 position: StreamPosition(try reader.u64())
             )
@@ -33,8 +33,10 @@ extension ByteReader {
     }
 }
 
-/// Messages for devices of one user, each sealed under that user's key.
+/// A fact that stores to-device messages for the devices of one user, each encrypted with that
+/// user's key.
 package struct ToDeviceSent: FactPayload {
+    /// One encrypted message and the devices that receive it.
     package struct Delivery: Hashable, Sendable {
         package var deviceIDs: [DeviceID]
         package var sealed: [UInt8]
@@ -45,20 +47,20 @@ package struct ToDeviceSent: FactPayload {
     }
 
     package static var kind: UInt8 { 46 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var sender: UserID
     package var type: ByteString
     package var deliveries: [Delivery]
-    /// What had to make room.
-    package var dropped: [ToDevicePlace]
+    /// The messages that were dropped because an inbox was full.
+    package var dropped: [ToDevicePosition]
 
     package init(
         userID: UserID,
         sender: UserID,
         type: ByteString,
         deliveries: [Delivery],
-        dropped: [ToDevicePlace]
+        dropped: [ToDevicePosition]
     ) {
         self.userID = userID
         self.sender = sender
@@ -72,13 +74,14 @@ package struct ToDeviceSent: FactPayload {
         writer.string(sender)
         writer.string(type)
         writer.varint(deliveries.count)
-        // Most of what there is: it is not to be copied again and again as it grows.
+        // The messages make up most of the entry, so reserving space avoids repeated copying as the
+        // buffer grows.
         writer.reserve(deliveries.reduce(256) { $0 + $1.sealed.count + 32 * $1.deviceIDs.count })
         for delivery in deliveries {
             writer.strings(delivery.deviceIDs)
             writer.blob(delivery.sealed)
         }
-        writer.places(dropped)
+        writer.toDevicePositions(dropped)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
@@ -92,71 +95,72 @@ package struct ToDeviceSent: FactPayload {
                 sealed: Array(try reader.blob())
             )
         }
-        dropped = try reader.places()
+        dropped = try reader.toDevicePositions()
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         try rows.removeWaiting(dropped, of: userID, isDropped: true)
         for (ordinal, delivery) in deliveries.enumerated() {
             let row = ToDeviceRow(sender: sender, type: type, sealed: delivery.sealed)
             let position = StreamPosition(place.index, ordinal)
-            func count(_ tally: inout DeviceTallyRow) {
-                tally.waiting += 1
-                tally.waitingBytes += UInt64(row.sealed.count)
+            func count(_ counts: inout DeviceCountsRow) {
+                counts.waiting += 1
+                counts.waitingBytes += UInt64(row.sealed.count)
             }
             for deviceID in delivery.deviceIDs {
-                let device = DevicePlace(userID: userID, deviceID: deviceID)
-                // What is counted of a device goes with it.
-                if try !rows.changeTally(device, count) {
-                    // It may have logged out meanwhile.
+                let device = UserDeviceID(userID: userID, deviceID: deviceID)
+                // A device's counts are deleted with it, so their presence proves that it exists.
+                if try !rows.changeDeviceCounts(device, count) {
+                    // The device may have logged out in the meantime.
                     guard try rows[rows.keys.device(userID, deviceID)] != nil else { continue }
-                    var tally = DeviceTallyRow(since: place.index)
-                    count(&tally)
-                    rows.putTally(tally, device)
+                    var counts = DeviceCountsRow(since: place.index)
+                    count(&counts)
+                    rows.putDeviceCounts(counts, device)
                 }
                 rows.put(rows.keys.toDevice(userID, deviceID, position), row)
             }
         }
-        rows.note(.user(userID: userID, .devices))
+        rows.notify(.user(userID: userID, .devices))
     }
 }
 
-extension RowFolder {
-    /// Counts each message once, however often it is taken.
+extension Projector {
+    /// Removes pending messages and updates the counts. A message is counted once, even if its
+    /// removal is repeated.
     mutating func removeWaiting(
-        _ places: [ToDevicePlace],
+        _ toDevicePositions: [ToDevicePosition],
         of user: UserID,
         isDropped: Bool
     ) throws {
         var dropped = 0
-        var rest = places[...]
+        var rest = toDevicePositions[...]
         while let deviceID = rest.first?.deviceID {
             let run = rest.prefix { $0.deviceID == deviceID }
             rest = rest.dropFirst(run.count)
-            let device = DevicePlace(userID: user, deviceID: deviceID)
+            let device = UserDeviceID(userID: user, deviceID: deviceID)
             guard let since = try tally(device)?.since else { continue }
             let removed = try removeWaiting(
                 run.map(\.position).filter { $0.index >= since },
                 for: device
             )
             guard removed.count > 0 else { continue }
-            try changeTally(device) {
+            try changeDeviceCounts(device) {
                 $0.waiting -= UInt64(removed.count)
                 $0.waitingBytes -= UInt64(removed.bytes)
                 if isDropped { $0.dropped += UInt64(removed.count) }
             }
             if isDropped { dropped += removed.count }
         }
-        if dropped > 0 { note(.messagesDropped(dropped)) }
+        if dropped > 0 { notify(.messagesDropped(dropped)) }
     }
 
-    /// Returns how many were there, and how many bytes they had.
+    /// Removes messages of one device, and returns the number and total size of those that existed.
     private mutating func removeWaiting(
         _ positions: [StreamPosition],
-        for device: DevicePlace
+        for device: UserDeviceID
     ) throws -> (count: Int, bytes: Int) {
         let stored = try StateReader(keys.space, store)
             .toDeviceBytes(device.userID, device.deviceID, at: positions)

@@ -2,10 +2,10 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// One item of account data, sealed; `roomID` is nil for global items.
+/// A fact that sets one encrypted item of account data. `roomID` is nil for global items.
 package struct AccountDataSet: FactPayload {
     package static var kind: UInt8 { 37 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var roomID: RoomID?
     package var type: ByteString
@@ -32,24 +32,24 @@ package struct AccountDataSet: FactPayload {
         sealed = Array(try reader.blob())
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
         let key = rows.keys.accountData(userID, roomID, type)
         let before = try rows[key]
-        rows.put(key, SealedRow(index: place.index, sealed: sealed))
+        rows.put(key, EncryptedRow(index: place.index, ciphertext: sealed))
         if let before {
             rows.delete(rows.keys.accountDataLog(userID, before.index, roomID, type))
         }
         rows.put(rows.keys.accountDataLog(userID, place.index, roomID, type), .empty)
-        let tallyKey = rows.keys.accountDataTally(userID)
-        var tally = try rows[tallyKey] ?? AccountDataTallyRow()
-        tally.replace(before?.sealed.count, with: sealed.count)
-        rows.put(tallyKey, tally)
-        let isWish = roomID == nil && Self.wishes.contains(type)
-        rows.note(.user(userID: userID, isWish ? .wishes : .accountData))
+        let usageKey = rows.keys.accountDataUsage(userID)
+        var usage = try rows[usageKey] ?? AccountDataUsageRow()
+        usage.replace(before?.ciphertext.count, with: sealed.count)
+        rows.put(usageKey, usage)
+        let affectsNotifications = roomID == nil && Self.notificationTypes.contains(type)
+        rows.notify(.user(userID: userID, affectsNotifications ? .pushSettings : .accountData))
     }
 
-    private static let wishes: Set<ByteString> = ["m.push_rules", "m.ignored_user_list"]
+    private static let notificationTypes: Set<ByteString> = ["m.push_rules", "m.ignored_user_list"]
 }

@@ -1,10 +1,10 @@
 package import MatrixModel
 package import Primitives
 
-/// A sync filter, sealed.
+/// A fact that stores an encrypted sync filter.
 package struct FilterStored: FactPayload {
     package static var kind: UInt8 { 38 }
-    package static var retention: Retention { .passing }
+    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var filterID: String
     package var sealed: [UInt8]
@@ -27,10 +27,13 @@ package struct FilterStored: FactPayload {
         sealed = Array(try reader.blob())
     }
 
-    package func fold(
-        into rows: inout RowFolder,
-        at place: FactPlace
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
     ) throws {
-        rows.put(rows.keys.filter(userID, filterID), SealedRow(index: place.index, sealed: sealed))
+        rows.put(
+            rows.keys.filter(userID, filterID),
+            EncryptedRow(index: place.index, ciphertext: sealed)
+        )
     }
 }

@@ -2,11 +2,12 @@ import Encryption
 package import MatrixModel
 package import Primitives
 
-/// Sets one item of account data.
+/// A command that sets one item of account data.
 package struct SetAccountData: CommandPayload {
-    /// Of all rooms together: a user has a few items in each.
+    /// The maximum number of items for one user across all rooms. A user typically has a few items
+    /// in each room.
     package static let itemsMax = 20_000
-    /// Sealed. All of it is told in a first sync.
+    /// The maximum total encrypted size for one user, in bytes. An initial sync returns all of it.
     package static let bytesMax = 8 << 20
 
     package var userID: UserID
@@ -15,8 +16,8 @@ package struct SetAccountData: CommandPayload {
     package var type: ByteString
     /// A JSON object.
     package var content: [UInt8]
-    /// The item that `content` was made from, by the log index that set it; zero where there was none.
-    /// If it is another one by now, nothing happens. Nil takes the place of any.
+    /// The log index of the item on which `content` is based, or zero if there was no item. The
+    /// command is rejected if the item has changed since. Nil overwrites unconditionally.
     package var replacing: LogIndex?
     package init(
         userID: UserID,
@@ -40,7 +41,7 @@ package struct SetAccountData: CommandPayload {
         writer.stringOrEmpty(roomID)
         writer.string(type)
         writer.blob(content)
-        writer.basis(replacing)
+        writer.expectedVersion(replacing)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
@@ -48,15 +49,17 @@ package struct SetAccountData: CommandPayload {
         roomID = try reader.stringOrNil()
         type = try reader.string()
         content = Array(try reader.blob())
-        replacing = try reader.basis()
+        replacing = try reader.expectedVersion()
     }
 
-    package var bytesRecorded: Int { content.count + Command.bytesAround }
+    package var bytesRecorded: Int { content.count + Command.entryOverheadBytes }
 
-    /// Entries under way are not counted yet: a few may pass the cap together.
+    /// No scope is used. In-flight entries are not counted yet, so concurrent commands may slightly
+    /// exceed the limit.
     package var scopes: [ByteString] { [] }
 
-    /// Only who replaces what they read has to wait for an entry under way that sets the item.
+    /// The item's key in `Decider.busy`. Only a conditional write waits for an in-flight entry that
+    /// sets the item.
     private var item: ByteString { "\(userID)\u{0}\(roomID?.raw ?? "")\u{0}\(type)" }
 
     package func decide(
@@ -64,22 +67,22 @@ package struct SetAccountData: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         let item = item
-        if replacing != nil, let index = decider.busy[item] { return .wait(until: index) }
+        if replacing != nil, let index = decider.busyScopes[item] { return .wait(until: index) }
         return try decider.withKey(userID) { decider, key in
-            let usage = try decider.rows.accountDataTally(userID)
+            let usage = try decider.rows.accountDataUsage(userID)
             let stored = try decider.rows.accountData(userID, roomID, type)
             if let replacing, stored?.index ?? .zero != replacing {
                 return .rejected(.changedMeanwhile)
             }
-            // Clients write again and again what is there, and the log would keep each.
-            if decider.busy[item] == nil, let sealed = stored?.sealed,
+            // Clients often rewrite unchanged data, and each write would otherwise stay in the log.
+            if decider.busyScopes[item] == nil, let sealed = stored?.ciphertext,
                 (try? ItemSealer.open(sealed, for: .accountData(userID, roomID, type), with: key))
                     == content
             {
                 return .repeated(.done, after: .zero)
             }
-            let before = stored?.sealed.count
-            let sealed = decider.seal(content, .accountData(userID, roomID, type), key)
+            let before = stored?.ciphertext.count
+            let sealed = decider.encrypt(content, .accountData(userID, roomID, type), key)
             guard before != nil || usage.items < Self.itemsMax,
                 sealed.count <= before ?? 0
                     || Int(usage.bytes) - (before ?? 0) + sealed.count <= Self.bytesMax
@@ -89,7 +92,7 @@ package struct SetAccountData: CommandPayload {
                 )
             }
             let fact = AccountDataSet(userID: userID, roomID: roomID, type: type, sealed: sealed)
-            decider.busy[item] = context.nextIndex
+            decider.busyScopes[item] = context.nextIndex
             return .append([.accountDataSet(fact)], .done)
         }
     }

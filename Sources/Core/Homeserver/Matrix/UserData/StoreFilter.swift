@@ -2,7 +2,7 @@ import Encryption
 package import MatrixModel
 package import Primitives
 
-/// Keeps a filter for `/sync` under an ID that the gateway made.
+/// A command that stores a `/sync` filter under an ID that the gateway generated.
 package struct StoreFilter: CommandPayload {
     package var userID: UserID
     package var filterID: String
@@ -38,7 +38,7 @@ package struct StoreFilter: CommandPayload {
             guard try decider.rows.filterCount(userID) < decider.limits.filters else {
                 return .rejected(.limitReached("This account has too many filters"))
             }
-            let sealed = decider.seal(content, .filter(userID, filterID), key)
+            let sealed = decider.encrypt(content, .filter(userID, filterID), key)
             let fact = FilterStored(userID: userID, filterID: filterID, sealed: sealed)
             return .append([.filterStored(fact)], .text(filterID))
         }

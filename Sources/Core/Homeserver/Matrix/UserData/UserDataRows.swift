@@ -4,8 +4,8 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// How much account data a user has: items, and their sealed bytes together.
-package struct AccountDataTallyRow: Row {
+/// The number and total encrypted size of a user's account data items.
+package struct AccountDataUsageRow: Row {
     package var items: UInt64
     package var bytes: UInt64
     package init(items: UInt64 = 0, bytes: UInt64 = 0) {
@@ -21,7 +21,8 @@ package struct AccountDataTallyRow: Row {
         bytes = try reader.varint()
     }
 
-    /// One item takes the place of another, or of none.
+    /// Updates the totals when an item of `now` bytes replaces one of `before` bytes. `before` is
+    /// nil for a new item.
     package mutating func replace(_ before: Int?, with now: Int) {
         if before == nil { items += 1 }
         bytes -= min(bytes, UInt64(before ?? 0))
@@ -42,16 +43,16 @@ extension StateKeys {
         _ user: UserID,
         _ room: RoomID?,
         _ type: ByteString
-    ) -> RowKey<SealedRow> {
+    ) -> RowKey<EncryptedRow> {
         RowKey(key(.accountData).text(user).text(room?.raw ?? "").last(type))
     }
-    package func accountData(_ user: UserID) -> RowPrefix<SealedRow> {
+    package func accountData(_ user: UserID) -> RowPrefix<EncryptedRow> {
         RowPrefix(key(.accountData).text(user))
     }
-    package func accountData(_ user: UserID, _ room: RoomID?) -> RowPrefix<SealedRow> {
+    package func accountData(_ user: UserID, _ room: RoomID?) -> RowPrefix<EncryptedRow> {
         RowPrefix(key(.accountData).text(user).text(room?.raw ?? ""))
     }
-    /// Items by the index that set them: a sync reads those that are new and no others.
+    /// Items are sorted by the log index that set them, so that a sync reads only the new ones.
     package func accountDataLog(
         _ user: UserID,
         _ index: LogIndex,
@@ -66,13 +67,13 @@ extension StateKeys {
     package func accountDataLog(_ user: UserID) -> RowPrefix<BareRow> {
         RowPrefix(key(.accountDataLog).text(user))
     }
-    package func accountDataTally(_ user: UserID) -> RowKey<AccountDataTallyRow> {
-        RowKey(key(.accountDataTally).last(user))
+    package func accountDataUsage(_ user: UserID) -> RowKey<AccountDataUsageRow> {
+        RowKey(key(.accountDataCounts).last(user))
     }
-    package func filter(_ user: UserID, _ id: String) -> RowKey<SealedRow> {
+    package func filter(_ user: UserID, _ id: String) -> RowKey<EncryptedRow> {
         RowKey(key(.filter).text(user).last(id))
     }
-    package func filters(_ user: UserID) -> RowPrefix<SealedRow> {
+    package func filters(_ user: UserID) -> RowPrefix<EncryptedRow> {
         RowPrefix(key(.filter).text(user))
     }
 }
@@ -100,7 +101,7 @@ extension StateReader {
         _ user: UserID,
         _ roomID: RoomID?,
         _ type: ByteString
-    ) throws -> SealedRow? {
+    ) throws -> EncryptedRow? {
         try self[keys.accountData(user, roomID, type)]
     }
 
@@ -108,14 +109,14 @@ extension StateReader {
     package func accountData(
         _ user: UserID,
         _ roomID: RoomID?
-    ) throws -> [(type: ByteString, row: SealedRow)] {
+    ) throws -> [(type: ByteString, row: EncryptedRow)] {
         try named(keys.accountData(user, roomID)).map { ($0.name, $0.row) }
     }
 
     /// An item of account data; its room is nil for a global one.
-    package typealias AccountDataItem = (roomID: RoomID?, type: ByteString, row: SealedRow)
+    package typealias AccountDataItem = (roomID: RoomID?, type: ByteString, row: EncryptedRow)
 
-    /// All account data of a user, of all rooms.
+    /// Returns all account data of a user, both global and for rooms.
     package func accountData(_ user: UserID) throws -> [AccountDataItem] {
         var found: [AccountDataItem] = []
         try rows(keys.accountData(user)) { key, row in
@@ -127,7 +128,7 @@ extension StateReader {
         return found
     }
 
-    /// What was set of it after `index`, in the order in which it was.
+    /// Returns the account data set after `index`, in the order in which it was set.
     package func accountData(
         _ user: UserID,
         since index: LogIndex
@@ -145,11 +146,11 @@ extension StateReader {
         }
     }
 
-    package func accountDataTally(_ user: UserID) throws -> AccountDataTallyRow {
-        try self[keys.accountDataTally(user)] ?? AccountDataTallyRow()
+    package func accountDataUsage(_ user: UserID) throws -> AccountDataUsageRow {
+        try self[keys.accountDataUsage(user)] ?? AccountDataUsageRow()
     }
 
-    package func filter(_ user: UserID, _ id: String) throws -> SealedRow? {
+    package func filter(_ user: UserID, _ id: String) throws -> EncryptedRow? {
         try self[keys.filter(user, id)]
     }
 

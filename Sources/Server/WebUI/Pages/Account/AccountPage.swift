@@ -6,9 +6,9 @@ import Homeserver
 import Identity
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
-/// My account: what people look after by themselves.
+/// The endpoints of My account, the page on which users manage their own account.
 extension Endpoint {
     static let accountPage = Endpoint(
         .get,
@@ -18,12 +18,16 @@ extension Endpoint {
         work: .page { call in
             let fields = try OAuthFields(call.request.queryItems)
             let action = fields["action"].flatMap { AccountAction(rawValue: $0) }
-            let language = PageLanguage(call, wished: fields["ui_locales"])
+            let language = PageLanguage(call, requested: fields["ui_locales"])
             guard let owner = try await call.accountOwner() else {
                 let place = action == .reset ? PageLogin.Account.crossSigningReset : .everything
-                return try await call.beginLogin(for: .account(place), in: language, anew: true)
+                return try await call.beginLogin(
+                    for: .account(place),
+                    in: language,
+                    forcingLogin: true
+                )
             }
-            return try await call.page(of: owner, in: language, asked: action)
+            return try await call.page(of: owner, in: language, requested: action)
         }
     )
 
@@ -35,32 +39,32 @@ extension Endpoint {
         body: .filter,
         work: .page { call in
             let language = PageLanguage(call)
-            guard call.isFromOwnPage else { throw PageProblem.stale }
+            guard call.isFromOwnPage else { throw PageError.stale }
             let fields = try OAuthFields(call.request.formItems)
             guard let owner = try await call.accountOwner() else {
                 return try await call.beginLogin(
                     for: .account(.everything),
                     in: language,
-                    anew: true
+                    forcingLogin: true
                 )
             }
             guard let name = fields["do"], let change = AccountChange(rawValue: name) else {
-                throw PageProblem.stale
+                throw PageError.stale
             }
-            // Whoever finds a browser open may look, and no more.
-            guard call.isFresh(owner.person) || !change.isDangerous else {
+            // Sensitive changes require a recent login, in case the browser was left unattended.
+            guard call.isFresh(owner.authenticatedUser) || !change.requiresRecentLogin else {
                 return try await call.beginLogin(
                     for: .account(.everything),
                     in: language,
-                    anew: true
+                    forcingLogin: true
                 )
             }
             do {
-                return try await call.carryOut(change, fields, by: owner, in: language)
-            } catch let problem as PageProblem {
+                return try await call.applyChange(change, fields, by: owner, in: language)
+            } catch let problem as PageError {
                 throw problem
             } catch {
-                let problem = call.gateway.explanation(of: error, call.request.template)
+                let problem = call.gateway.matrixError(of: error, call.request.template)
                 guard problem.status < 500 else { throw error }
                 return try await call.page(of: owner, in: language, problem: problem)
             }
@@ -68,14 +72,15 @@ extension Endpoint {
     )
 }
 
-/// Whose account it is, and how this browser knows.
+/// The user who is logged in to My account, with their account and authentication factors.
 struct AccountOwner: Sendable {
-    let person: ProvenPerson
+    let authenticatedUser: AuthenticatedUser
     let account: AccountView
     let factors: Factors
 }
 
-/// What can be done there.
+/// The actions of the forms on the My account page. The raw values are the values of the `do`
+/// field.
 enum AccountChange: String, Sendable {
     case leave, removeDevice, leaveEverywhere
     case beginAuthenticator, setAuthenticator, removeAuthenticator, newRecoveryCodes
@@ -83,7 +88,7 @@ enum AccountChange: String, Sendable {
     case addAppPassword, removeAppPassword
     case changePassword, allowReset, unlink, linkDirectory, close
 
-    var isDangerous: Bool {
+    var requiresRecentLogin: Bool {
         switch self {
         case .leave, .removeDevice, .leaveEverywhere: false
         default: true
@@ -92,24 +97,29 @@ enum AccountChange: String, Sendable {
 }
 
 extension AccountCall {
-    /// Nil where nobody is logged in, or no longer by what the account asks for.
+    /// Returns the logged-in user, or nil if there is no browser session or it no longer meets the
+    /// account's requirements.
     func accountOwner() async throws -> AccountOwner? {
-        guard let person = browser.person else { return nil }
+        guard let authenticatedUser = browser.authenticatedUser else { return nil }
         var login = PageLogin(in: .zero, language: "", for: .account(.everything))
-        login.person = person
-        guard case .question = try await step(of: &login),
-            let account = try await gateway.account(person.userID)
+        login.user = authenticatedUser
+        guard case .consent = try await step(of: &login),
+            let account = try await gateway.account(authenticatedUser.userID)
         else { return nil }
-        return AccountOwner(person: person, account: account, factors: try account.factors())
+        return AccountOwner(
+            authenticatedUser: authenticatedUser,
+            account: account,
+            factors: try account.factors()
+        )
     }
 
-    fileprivate func carryOut(
+    fileprivate func applyChange(
         _ change: AccountChange,
         _ fields: OAuthFields,
         by owner: AccountOwner,
         in language: PageLanguage
     ) async throws -> HTTPResponse {
-        let (person, words) = (owner.person, AccountWords.of(language))
+        let (authenticatedUser, strings) = (owner.authenticatedUser, AccountStrings.of(language))
         func done(_ note: String) async throws -> HTTPResponse {
             guard let now = try await accountOwner() else { return Page.redirect(to: "account") }
             return try await page(of: now, in: language, note: note)
@@ -117,96 +127,104 @@ extension AccountCall {
         switch change {
         case .leave:
             var page = AccountPages.left(language)
-            page.headers += forgetPerson()
+            page.headers += clearSessionCookies()
             return page
         case .removeDevice:
-            guard let device = DeviceID(fields["device"] ?? "") else { throw PageProblem.stale }
-            let removal = RemoveDevices(userID: person.userID, deviceIDs: [device])
-            try await perform(.removeDevices(removal), confirmedBy: person)
-            return try await done(words.deviceGone)
+            guard let device = DeviceID(fields["device"] ?? "") else { throw PageError.stale }
+            let removal = RemoveDevices(userID: authenticatedUser.userID, deviceIDs: [device])
+            try await perform(.removeDevices(removal), confirmedBy: authenticatedUser)
+            return try await done(strings.deviceSignedOut)
         case .leaveEverywhere:
-            let revocation = RevokeCredentials(userID: person.userID)
-            try await perform(.revokeCredentials(revocation), confirmedBy: person)
+            let revocation = RevokeCredentials(userID: authenticatedUser.userID)
+            try await perform(.revokeCredentials(revocation), confirmedBy: authenticatedUser)
             var page = AccountPages.left(language)
-            page.headers += forgetPerson()
+            page.headers += clearSessionCookies()
             return page
         case .beginAuthenticator:
-            let secret = gateway.node.random(AuthenticatorCode.secretCount)
+            let secret = gateway.node.random(TOTP.secretCount)
             return authenticatorPage(secret, owner, language)
         case .setAuthenticator:
             return try await setAuthenticator(fields, owner, language)
         case .removeAuthenticator:
-            // Codes are there for who has lost the rest.
+            // Recovery codes only back up the other factors, so they are removed with the last one.
             let rest: [FactorChange] = owner.factors.passkeys.isEmpty ? [.setRecoveryCodes([])] : []
-            try await self.change(person, [.removeAuthenticator] + rest)
-            return try await done(words.factorGone)
+            try await self.change(authenticatedUser, [.removeAuthenticator] + rest)
+            return try await done(strings.authenticatorRemoved)
         case .newRecoveryCodes:
             let codes = freshRecoveryCodes()
             try await self.change(
-                person,
-                [.setRecoveryCodes(codes.map(accounts.oauth.written.mac))]
+                authenticatedUser,
+                [.setRecoveryCodes(codes.map(accounts.oauth.generatedSecrets.mac))]
             )
             return AccountPages.codes(codes, language)
         case .beginPasskey: return newPasskeyPage(owner, language)
         case .addPasskey:
             if let page = try await addPasskey(fields, owner, language) { return page }
-            return try await done(PasskeyWords.of(language).added)
+            return try await done(PasskeyStrings.of(language).added)
         case .removePasskey:
             try await removePasskey(fields, owner)
-            return try await done(PasskeyWords.of(language).removed)
+            return try await done(PasskeyStrings.of(language).removed)
         case .addAppPassword: return try await addAppPassword(fields, owner, language)
         case .removeAppPassword:
             guard let mac = Base64.decode(fields["password"] ?? "", urlSafe: true),
                 mac.count <= Digest.count
-            else { throw PageProblem.stale }
-            try await self.change(person, [.removeAppPassword(mac)])
-            return try await done(words.appPasswordGone)
+            else { throw PageError.stale }
+            try await self.change(authenticatedUser, [.removeAppPassword(mac)])
+            return try await done(strings.appPasswordRevoked)
         case .changePassword:
             return try await changePassword(fields, owner, language)
         case .allowReset:
-            let approval = person.approval(
+            let approval = authenticatedUser.approval(
                 of: Approval.crossSigningReset.name,
                 until: time.adding(milliseconds: 10 * 60 * 1_000)
             )
-            try await self.change(person, [.approve(approval)])
-            return try await done(words.resetAllowed)
+            try await self.change(authenticatedUser, [.approve(approval)])
+            return try await done(strings.resetAllowed)
         case .linkDirectory:
-            try await linkDirectory(person, by: fields, in: language)
-            return try await done(DirectoryWords.of(language).linked.filled(with: directoryTitle))
+            try await linkLDAP(authenticatedUser, by: fields, in: language)
+            return try await done(LDAPStrings.of(language).linked.filled(with: ldapTitle))
         case .unlink:
-            let identity = ForeignIdentity(
+            let identity = ExternalIdentity(
                 provider: fields["provider"] ?? "",
                 subject: fields["subject"] ?? ""
             )
-            // Who leaves the organisation would keep the account.
-            guard !identity.isOfDirectory else { throw PageProblem.stale }
-            guard owner.factors.identities.contains(identity) else { throw PageProblem.stale }
+            // Users may not unlink LDAP, because they could then keep the account after leaving the
+            // organisation.
+            guard !identity.isLDAP else { throw PageError.stale }
+            guard owner.factors.identities.contains(identity) else { throw PageError.stale }
             let isLast = owner.factors.identities == [identity]
             guard try !isLast || owner.account.hasPassword else {
-                throw MatrixError.invalidParam(ProviderWords.of(language).passwordFirst)
+                throw MatrixError.invalidParam(ProviderStrings.of(language).passwordFirst)
             }
-            try await accounts.unlink(identity, from: person.userID) { change in
-                try await self.change(person, [change])
+            try await accounts.unlink(identity, from: authenticatedUser.userID) { change in
+                try await self.change(authenticatedUser, [change])
             }
-            return try await goOn(person, in: language, ProviderWords.of(language).unlinked)
+            return try await pageKeepingSession(
+                authenticatedUser,
+                in: language,
+                ProviderStrings.of(language).unlinked
+            )
         case .close:
-            guard UserID(fields["sure"] ?? "") == person.userID else {
-                throw MatrixError.invalidParam(words.typeName)
+            guard UserID(fields["sure"] ?? "") == authenticatedUser.userID else {
+                throw MatrixError.invalidParam(strings.typeName)
             }
-            let end = DeactivateAccount(userID: person.userID, erase: fields["erase"] != nil)
-            if end.erase, try await !gateway.mayEraseItself(person.userID) {
+            let end = DeactivateAccount(
+                userID: authenticatedUser.userID,
+                erase: fields["erase"] != nil
+            )
+            if end.erase, try await !gateway.mayEraseItself(authenticatedUser.userID) {
                 throw MatrixError.invalidParam(language.eraseLater)
             }
             do {
-                try await gateway.keepingAnOwner(without: person.userID) {
-                    try await perform(.deactivateAccount(end), confirmedBy: person)
+                try await gateway.keepingAnOwner(without: authenticatedUser.userID) {
+                    try await perform(.deactivateAccount(end), confirmedBy: authenticatedUser)
                 }
             } catch let error as MatrixError where error == .lastOwner {
-                throw MatrixError.invalidParam(words.lastOwner)
+                throw MatrixError.invalidParam(strings.lastOwner)
             }
             if end.erase { try await gateway.erase(owner.account) }
             var page = AccountPages.left(language)
-            page.headers += forgetPerson()
+            page.headers += clearSessionCookies()
             return page
         }
     }
@@ -216,23 +234,23 @@ extension AccountCall {
         _ owner: AccountOwner,
         _ language: PageLanguage
     ) async throws -> HTTPResponse {
-        let login = try loginUnderWay(fields["login"])
-        guard login.person?.userID == owner.person.userID else { throw PageProblem.stale }
+        let login = try pendingLogin(fields["login"])
+        guard login.user?.userID == owner.authenticatedUser.userID else { throw PageError.stale }
         let codes: [String]
         do throws(MatrixError) {
             codes = try await setUpAuthenticator(
                 login.newSecret,
                 fields["code"] ?? "",
-                of: owner.person
+                of: owner.authenticatedUser
             )
         } catch {
             guard error.status == 403 else { throw error }
             return authenticatorPage(login.newSecret, owner, language, isWrong: true)
         }
-        var person = owner.person
-        person.hasSecondFactor = true
+        var authenticatedUser = owner.authenticatedUser
+        authenticatedUser.hasSecondFactor = true
         var page = AccountPages.codes(codes, language)
-        page.headers.append(remember(person, in: login.browser))
+        page.headers.append(sessionCookie(authenticatedUser, in: login.browser))
         return page
     }
 
@@ -247,9 +265,13 @@ extension AccountCall {
             language: language.rawValue,
             for: .account(.everything)
         )
-        login.person = owner.person
+        login.user = owner.authenticatedUser
         login.newSecret = secret
-        return AccountPages.authenticator(form(of: login), owner.person.userID, isWrong: isWrong)
+        return AccountPages.authenticator(
+            form(of: login),
+            owner.authenticatedUser.userID,
+            isWrong: isWrong
+        )
     }
 
     private func addAppPassword(
@@ -259,21 +281,23 @@ extension AccountCall {
     ) async throws -> HTTPResponse {
         let name = (fields["name"] ?? "").filter { !$0.isNewline }
         guard !name.isEmpty, name.utf8.count <= Factors.nameBytesMax else {
-            throw MatrixError.invalidParam(AccountWords.of(language).nameMissing)
+            throw MatrixError.invalidParam(AccountStrings.of(language).nameMissing)
         }
         let (now, day) = (time, UInt64(86_400_000))
-        let wish = (fields["days"] ?? "").filter { !$0.isWhitespace }
-        guard let days = wish.isEmpty ? 0 : UInt64(wish), wish.isEmpty || 1...3_650 ~= days else {
-            throw MatrixError.invalidParam(AccountWords.of(language).daysWrong)
+        let daysText = (fields["days"] ?? "").filter { !$0.isWhitespace }
+        guard let days = daysText.isEmpty ? 0 : UInt64(daysText),
+            daysText.isEmpty || 1...3_650 ~= days
+        else {
+            throw MatrixError.invalidParam(AccountStrings.of(language).daysWrong)
         }
-        let text = WrittenSecrets.appPassword(gateway.node.random(20))
+        let text = GeneratedSecrets.appPassword(gateway.node.random(20))
         let password = Factors.AppPassword(
-            mac: accounts.oauth.written.mac(text),
+            mac: accounts.oauth.generatedSecrets.mac(text),
             name: name,
             createdAt: now,
             expiresAt: days == 0 ? .zero : now.adding(milliseconds: days * day)
         )
-        try await change(owner.person, [.addAppPassword(password)])
+        try await change(owner.authenticatedUser, [.addAppPassword(password)])
         return AccountPages.appPassword(text, name, language)
     }
 
@@ -286,43 +310,49 @@ extension AccountCall {
         try settings.checkNewPassword(password)
         let keepsDevices = fields["keep_devices"] != nil
         let change = Command.Action.passwordChange(
-            of: owner.person.userID,
+            of: owner.authenticatedUser.userID,
             to: try await accounts.passwords.hash(password, from: site),
             revoking: !keepsDevices
         )
-        try await perform(change, confirmedBy: owner.person)
-        tell(owner.person.userID, .passwordChanged)
-        let words = AccountWords.of(language)
-        let note = keepsDevices ? words.passwordChanged : words.passwordChangedAndRevoked
-        return try await goOn(owner.person, in: language, note)
+        try await perform(change, confirmedBy: owner.authenticatedUser)
+        notify(owner.authenticatedUser.userID, .passwordChanged)
+        let strings = AccountStrings.of(language)
+        let note = keepsDevices ? strings.passwordChanged : strings.passwordChangedAndRevoked
+        return try await pageKeepingSession(owner.authenticatedUser, in: language, note)
     }
 
-    /// After what raised the version of the password: whoever did it stays in.
-    private func goOn(
-        _ person: ProvenPerson,
+    /// Returns the page after a change that increased the password version, and keeps this browser
+    /// logged in.
+    private func pageKeepingSession(
+        _ authenticatedUser: AuthenticatedUser,
         in language: PageLanguage,
         _ note: String
     ) async throws -> HTTPResponse {
-        guard let account = try await gateway.account(person.userID) else {
-            throw PageProblem.stale
+        guard let account = try await gateway.account(authenticatedUser.userID) else {
+            throw PageError.stale
         }
-        let now = ProvenPerson(
-            userID: person.userID,
-            // Not the latest: an administrator may have put them out meanwhile.
-            passwordVersion: person.passwordVersion + 1,
-            provenAt: person.provenAt,
-            hasSecondFactor: person.hasSecondFactor
+        let now = AuthenticatedUser(
+            userID: authenticatedUser.userID,
+            // Do not use the account's latest version, because an administrator may have revoked
+            // the user's sessions in the meantime.
+            passwordVersion: authenticatedUser.passwordVersion + 1,
+            authenticatedAt: authenticatedUser.authenticatedAt,
+            hasSecondFactor: authenticatedUser.hasSecondFactor
         )
-        let owner = AccountOwner(person: now, account: account, factors: try account.factors())
+        let owner = AccountOwner(
+            authenticatedUser: now,
+            account: account,
+            factors: try account.factors()
+        )
         var page = try await page(of: owner, in: language, note: note)
-        page.headers.append(remember(now, in: BrowserSession.digest(browser.secret ?? "")))
+        page.headers.append(sessionCookie(now, in: BrowserSession.digest(browser.secret ?? "")))
         return page
     }
 
     fileprivate func page(
         of owner: AccountOwner,
         in language: PageLanguage,
-        asked action: AccountAction? = nil,
+        requested action: AccountAction? = nil,
         note: String? = nil,
         problem: MatrixError? = nil
     ) async throws -> HTTPResponse {
@@ -331,17 +361,17 @@ extension AccountCall {
             language: language.rawValue,
             for: .account(.everything)
         )
-        login.person = owner.person
+        login.user = owner.authenticatedUser
         return AccountPages(
             owner: owner,
             devices: try owner.account.devices().map { device in
-                (device, gateway.lastSeen[owner.person.userID, device.id])
+                (device, gateway.lastSeen[owner.authenticatedUser.userID, device.id])
             },
-            elsewhere: HTML(
+            linkedAccounts: HTML(
                 joining: [
-                    directorySection(of: owner, in: language),
-                    ForeignAccountSection(
-                        owner.factors.identities.filter { !$0.isOfDirectory },
+                    ldapSection(of: owner, in: language),
+                    ExternalAccountSection(
+                        owner.factors.identities.filter { !$0.isLDAP },
                         form(of: login)
                     ).html,
                 ]
@@ -349,7 +379,7 @@ extension AccountCall {
             action: action,
             language: language,
             server: settings.serverName,
-            hasPasskeys: passkeySite != nil
+            hasPasskeys: relyingParty != nil
         ).response(note: note, problem: problem)
     }
 }

@@ -6,47 +6,47 @@ import Identity
 import MatrixModel
 import Platform
 import Primitives
-import Reading
+import Queries
 
-/// What My account looks like: one page with a form for everything that can be done.
+/// The renderer of My account, a single page with one form for each action.
 struct AccountPages: Sendable {
     let owner: AccountOwner
-    let devices: [(device: AccountView.Device, seen: LastSeen.Sighting?)]
-    /// What they can log in with as well.
-    let elsewhere: HTML
-    /// What a client sent its user here for: it stands first.
+    let devices: [(device: AccountView.Device, seen: LastSeen.Activity?)]
+    /// The section that lists the user's external identities.
+    let linkedAccounts: HTML
+    /// The action for which a client opened the page, which is given prominence.
     let action: AccountAction?
     let language: PageLanguage
     let server: String
-    /// Whether browsers have any of this server.
+    /// Whether browsers can use passkeys with this server.
     let hasPasskeys: Bool
 
-    private var words: AccountWords { .of(language) }
+    private var strings: AccountStrings { .of(language) }
 
     func response(note: String?, problem: MatrixError?) -> HTTPResponse {
         let reset = action == .reset ? resetSection : ""
-        let told: HTML =
-            problem.map(LoginWords.of(language).alert)
+        let message: HTML =
+            problem.map(LoginStrings.of(language).alert)
             ?? note.map { "<p class=\"note\" role=\"status\">\($0)</p>" } ?? ""
         return Page(
-            title: words.account,
+            title: strings.account,
             status: problem?.status ?? 200,
             language: language,
             content: """
-                <h1>\(words.account)</h1>
-                <p>\(LoginWords.of(language).youAre.filled(with: owner.person.userID.raw))</p>
-                \(told)
+                <h1>\(strings.account)</h1>
+                <p>\(LoginStrings.of(language).signedInAs.filled(with: owner.authenticatedUser.userID.raw))</p>
+                \(message)
                 \(reset)
                 \(deviceSection)
                 \(factorSection)
                 \(appPasswordSection)
-                \(elsewhere)
+                \(linkedAccounts)
                 \(passwordSection)
                 \(action == .reset ? "" : resetSection)
-                \(closingSection)
-                <footer>\(form(.leave, words.leave, isQuiet: true))</footer>
+                \(deactivationSection)
+                <footer>\(form(.leave, strings.signOutOfPage, isQuiet: true))</footer>
                 """
-        ).response.saying(whenToRetry: problem)
+        ).response.withRetryAfter(from: problem)
     }
 
     func form(
@@ -55,13 +55,13 @@ struct AccountPages: Sendable {
         isQuiet: Bool = false,
         _ fields: HTML = ""
     ) -> HTML {
-        // What nobody can take back looks like it.
-        let look = change == .close ? "grave" : isQuiet ? "quiet" : "main"
+        // Irreversible actions have a warning style.
+        let buttonClass = change == .close ? "grave" : isQuiet ? "quiet" : "main"
         return """
             <form method="post" action="account">
             \(fields)
             <input type="hidden" name="do" value="\(change.rawValue)">
-            <button class="\(look)">\(button)</button>
+            <button class="\(buttonClass)">\(button)</button>
             </form>
             """
     }
@@ -74,37 +74,37 @@ struct AccountPages: Sendable {
                 "<input type=\"hidden\" name=\"device\" value=\"\(device.id.raw)\">"
             return """
                 <li><div><strong>\(device.name ?? device.id.raw)</strong><br>
-                <span class="small">\(device.id.raw)\(seen.map { " · \($0.address) · \(Self.moment($0.time))" } ?? "")</span></div>
-                \(form(.removeDevice, words.logOut, isQuiet: true, field))</li>
+                <span class="small">\(device.id.raw)\(seen.map { " · \($0.address) · \(Self.formatted($0.time))" } ?? "")</span></div>
+                \(form(.removeDevice, strings.logOut, isQuiet: true, field))</li>
                 """ as HTML
         }
         return """
-            <h2 id="devices">\(words.devicesHeading)</h2>
+            <h2 id="devices">\(strings.devicesHeading)</h2>
             <ul>\(HTML(joining: rows))</ul>
-            <p class="small">\(words.leaveEverywhereEffect)</p>
-            \(form(.leaveEverywhere, words.leaveEverywhere, isQuiet: true))
+            <p class="small">\(strings.signOutEverywhereEffect)</p>
+            \(form(.leaveEverywhere, strings.signOutEverywhere, isQuiet: true))
             """
     }
 
     private var factorSection: HTML {
         let authenticator =
             owner.factors.authenticator == nil
-            ? "\(form(.beginAuthenticator, words.setUpAuthenticator))"
+            ? "\(form(.beginAuthenticator, strings.setUpAuthenticator))"
             : """
-            <p>\(words.hasAuthenticator)</p>
-            \(form(.beginAuthenticator, words.replaceAuthenticator, isQuiet: true))
-            \(form(.removeAuthenticator, words.removeAuthenticator, isQuiet: true))
+            <p>\(strings.hasAuthenticator)</p>
+            \(form(.beginAuthenticator, strings.replaceAuthenticator, isQuiet: true))
+            \(form(.removeAuthenticator, strings.removeAuthenticator, isQuiet: true))
             """ as HTML
         let left = owner.factors.recoveryCodes.count
         let codes: HTML =
-            owner.factors.areAsked
+            owner.factors.requiresSecondFactor
             ? """
-            <p>\(words.codesLeft.filled(with: String(left)))</p>
-            \(form(.newRecoveryCodes, words.newRecoveryCodes, isQuiet: true))
+            <p>\(strings.codesLeft.filled(with: String(left)))</p>
+            \(form(.newRecoveryCodes, strings.newRecoveryCodes, isQuiet: true))
             """ : ""
         return """
-            <h2 id="factors">\(words.factors)</h2>
-            <p>\(words.whyFactors)</p>
+            <h2 id="factors">\(strings.factors)</h2>
+            <p>\(strings.whyFactors)</p>
             \(authenticator)
             \(passkeys)
             \(codes)
@@ -116,70 +116,70 @@ struct AccountPages: Sendable {
             let name = Base64.encode(password.mac, urlSafe: true)
             let end: HTML =
                 password.expiresAt == .zero
-                ? "" : "<br>\(words.until.filled(with: Self.moment(password.expiresAt)))"
+                ? "" : "<br>\(strings.until.filled(with: Self.formatted(password.expiresAt)))"
             return """
                 <li><div><strong>\(password.name)</strong><br>
-                <span class="small">\(Self.moment(password.createdAt))\(end)</span></div>
+                <span class="small">\(Self.formatted(password.createdAt))\(end)</span></div>
                 \(form(
                     .removeAppPassword,
-                    words.revoke,
+                    strings.revoke,
                     isQuiet: true,
                     "<input type=\"hidden\" name=\"password\" value=\"\(name)\">"
                 ))</li>
                 """ as HTML
         }
         let fields: HTML = """
-            <label for="name">\(words.appPasswordFor)</label>
+            <label for="name">\(strings.appPasswordFor)</label>
             <input id="name" name="name" maxlength="100" autocomplete="off" required>
-            <label for="days">\(words.days)</label>
+            <label for="days">\(strings.days)</label>
             <input id="days" name="days" type="number" min="1" max="3650" autocomplete="off">
             """
         return """
-            <h2 id="app-passwords">\(words.appPasswords)</h2>
-            <p>\(words.whyAppPasswords)</p>
+            <h2 id="app-passwords">\(strings.appPasswords)</h2>
+            <p>\(strings.whyAppPasswords)</p>
             <ul>\(HTML(joining: rows))</ul>
-            \(form(.addAppPassword, words.addAppPassword, isQuiet: true, fields))
+            \(form(.addAppPassword, strings.addAppPassword, isQuiet: true, fields))
             """
     }
 
     private var passwordSection: HTML {
-        // Password managers store it under this name.
+        // Password managers store the new password under the name in this hidden field.
         let field: HTML = """
-            <input name="user" value="\(owner.person.userID.raw)" autocomplete="username" hidden>
-            <label for="new">\(LoginWords.of(language).newPassword)</label>
+            <input name="user" value="\(owner.authenticatedUser.userID.raw)" autocomplete="username" hidden>
+            <label for="new">\(LoginStrings.of(language).newPassword)</label>
             <input id="new" name="new" type="password" autocomplete="new-password" required>
-            <label><input type="checkbox" name="keep_devices" value="yes"> \(words.keepDevices)</label>
+            <label><input type="checkbox" name="keep_devices" value="yes"> \(strings.keepDevices)</label>
             """
         return """
-            <h2 id="password">\(LoginWords.of(language).password)</h2>
-            \(form(.changePassword, words.changePassword, isQuiet: true, field))
+            <h2 id="password">\(LoginStrings.of(language).password)</h2>
+            \(form(.changePassword, strings.changePassword, isQuiet: true, field))
             """
     }
 
     private var resetSection: HTML {
         """
-        <h2 id="reset">\(words.reset)</h2>
-        <p>\(words.whyReset)</p>
-        \(form(.allowReset, words.allowReset, isQuiet: action != .reset))
+        <h2 id="reset">\(strings.reset)</h2>
+        <p>\(strings.whyReset)</p>
+        \(form(.allowReset, strings.allowReset, isQuiet: action != .reset))
         """
     }
 
-    private var closingSection: HTML {
+    private var deactivationSection: HTML {
         let fields: HTML = """
-            <label for="sure">\(words.typeName)</label>
+            <label for="sure">\(strings.typeName)</label>
             <input id="sure" name="sure" autocomplete="off" autocapitalize="none" spellcheck="false" required>
-            <label><input type="checkbox" name="erase" value="yes"> \(words.erase)</label>
+            <label><input type="checkbox" name="erase" value="yes"> \(strings.erase)</label>
             """
         return """
-            <h2 id="close">\(words.close)</h2>
-            <details\(action == .closing ? " open" : "")><summary>\(words.whyClose)</summary>
-            \(form(.close, words.closeNow, isQuiet: true, fields))
+            <h2 id="close">\(strings.deactivate)</h2>
+            <details\(action == .deactivation ? " open" : "")><summary>\(strings.deactivationWarning)</summary>
+            \(form(.close, strings.deactivateNow, isQuiet: true, fields))
             </details>
             """
     }
 
-    /// As everybody reads it, wherever they are.
-    static func moment(_ time: WallTime) -> String {
+    /// Formats a time in UTC, in a form that does not depend on the reader's locale.
+    static func formatted(_ time: WallTime) -> String {
         let text = utc(time)
         return "\(text.prefix(10)) \(text.dropFirst(11).prefix(5)) UTC"
     }
@@ -187,13 +187,13 @@ struct AccountPages: Sendable {
     // MARK: Other pages
 
     static func left(_ language: PageLanguage) -> HTTPResponse {
-        let words = AccountWords.of(language)
+        let strings = AccountStrings.of(language)
         return Page(
-            title: words.left,
+            title: strings.signedOut,
             language: language,
             content: """
-                <h1>\(words.left)</h1>
-                <a class="button" href="account">\(LoginWords.of(language).login)</a>
+                <h1>\(strings.signedOut)</h1>
+                <a class="button" href="account">\(LoginStrings.of(language).login)</a>
                 """
         ).response
     }
@@ -203,40 +203,41 @@ struct AccountPages: Sendable {
         _ userID: UserID,
         isWrong: Bool
     ) -> HTTPResponse {
-        let words = FactorWords.of(form.language)
+        let strings = FactorStrings.of(form.language)
         let note: HTML =
-            isWrong ? "<p id=\"problem\" role=\"alert\">\(form.words.wrongCode)</p>" : ""
-        // Who sees it for the first time begins at the top.
+            isWrong ? "<p id=\"problem\" role=\"alert\">\(form.strings.wrongCode)</p>" : ""
+        // The field gets the focus only after an error, so that a first-time reader starts at the
+        // top of the page.
         let focus: HTML =
             isWrong ? " autofocus aria-invalid=\"true\" aria-describedby=\"problem\"" : ""
         return Page(
-            title: words.setUp,
+            title: strings.setUp,
             status: isWrong ? 403 : 200,
             language: form.language,
             content: """
-                <h1>\(words.setUp)</h1>
-                \(AuthenticatorPicture(form.login.newSecret, form.server, userID, words).html)
+                <h1>\(strings.setUp)</h1>
+                \(AuthenticatorQRCode(form.login.newSecret, form.server, userID, strings).html)
                 <form method="post" action="account">
                 \(note)
-                <label for="code">\(words.firstCode)</label>
+                <label for="code">\(strings.firstCode)</label>
                 <input id="code" name="code" inputmode="numeric" autocomplete="one-time-code" required\(focus)>
-                \(form.carried)
+                \(form.stateField)
                 <input type="hidden" name="do" value="\(AccountChange.setAuthenticator.rawValue)">
-                <button>\(words.verify)</button>
+                <button>\(strings.verify)</button>
                 </form>
-                <p><a href="account">\(form.words.cancel)</a></p>
+                <p><a href="account">\(form.strings.cancel)</a></p>
                 """
         ).response
     }
 
     static func codes(_ codes: [String], _ language: PageLanguage) -> HTTPResponse {
-        let words = FactorWords.of(language)
+        let strings = FactorStrings.of(language)
         return Page(
-            title: words.recoveryCodes,
+            title: strings.recoveryCodes,
             language: language,
             content: """
-                \(RecoveryCodeList(codes, words).html)
-                <a class="button" href="account">\(words.haveWritten)</a>
+                \(RecoveryCodeList(codes, strings).html)
+                <a class="button" href="account">\(strings.codesSaved)</a>
                 """
         ).response
     }
@@ -246,15 +247,15 @@ struct AccountPages: Sendable {
         _ name: String,
         _ language: PageLanguage
     ) -> HTTPResponse {
-        let words = AccountWords.of(language)
+        let strings = AccountStrings.of(language)
         return Page(
-            title: words.appPasswords,
+            title: strings.appPasswords,
             language: language,
             content: """
-                <h1>\(words.newAppPassword.filled(with: name))</h1>
+                <h1>\(strings.newAppPassword.filled(with: name))</h1>
                 <p><code>\(text)</code></p>
-                <p>\(words.shownOnce)</p>
-                <a class="button" href="account">\(words.done)</a>
+                <p>\(strings.shownOnce)</p>
+                <a class="button" href="account">\(strings.done)</a>
                 """
         ).response
     }

@@ -10,10 +10,11 @@ import Platform
 import Primitives
 
 extension AccountCall {
-    /// Gives the client what it came for. The browser stays logged in.
+    /// Completes a login according to its purpose, such as by sending an authorization code to the
+    /// client. The browser stays logged in.
     func finish(_ login: PageLogin) async throws -> HTTPResponse {
-        guard let person = login.person else { throw PageProblem.stale }
-        try await recordLogin(of: person)
+        guard let authenticatedUser = login.user else { throw PageError.stale }
+        try await recordLogin(of: authenticatedUser)
         var response: HTTPResponse
         switch login.purpose {
         case .client(let name, let request):
@@ -21,17 +22,17 @@ extension AccountCall {
                 id: gateway.node.random(AuthorizationCode.idCount),
                 for: request,
                 of: name,
-                person,
+                authenticatedUser,
                 now: time
             )
             let text = code.sealed(
                 by: accounts.oauth.codes,
                 nonce: gateway.node.random(Cipher.nonceCount)
             )
-            response = answer([("code", text)], to: request, of: login)
-        case .olderClient(let address):
-            let token = try await loginToken(for: person)
-            response = Page.leave(
+            response = redirectToClient([("code", text)], to: request, of: login)
+        case .legacyClient(let address):
+            let token = try await loginToken(for: authenticatedUser)
+            response = Page.returnToClient(
                 to: PercentEncoding.add([("loginToken", token)], to: address.text),
                 of: address,
                 after: login
@@ -42,51 +43,53 @@ extension AccountCall {
         case .confirmation(let confirmation):
             let until = time.adding(milliseconds: InteractiveSessions.lifetime)
             try await change(
-                person,
-                [.approve(person.approval(of: confirmation.name, until: until))]
+                authenticatedUser,
+                [.approve(authenticatedUser.approval(of: confirmation.name, until: until))]
             )
             response = form(of: login).confirmed
-        case .desk(let code): return try await approve(code, by: person, during: login)
+        case .cliLogin(let code):
+            return try await approve(code, by: authenticatedUser, during: login)
         }
-        response.headers.append(remember(person, in: login.browser))
+        response.headers.append(sessionCookie(authenticatedUser, in: login.browser))
         return response
     }
 
-    /// Nothing comes of it.
+    /// Cancels a login, and returns `access_denied` to an OAuth client.
     func refuse(_ login: PageLogin) -> HTTPResponse {
         guard case .client(_, let request) = login.purpose else {
             return form(of: login).refused
         }
-        let refusal = OAuthRefusal.Code.accessDenied.rawValue
-        return answer([("error", refusal)], to: request, of: login)
+        let refusal = OAuthError.Code.accessDenied.rawValue
+        return redirectToClient([("error", refusal)], to: request, of: login)
     }
 
-    /// Sends the browser back to the client.
-    private func answer(
-        _ answer: [(name: String, value: String)],
+    /// Redirects the browser to the client with the given response parameters.
+    private func redirectToClient(
+        _ redirectToClient: [(name: String, value: String)],
         to request: AuthorizationRequest,
         of login: PageLogin
     ) -> HTTPResponse {
-        Page.leave(
-            to: request.answer(answer, from: settings.oauth?.issuer ?? ""),
+        Page.returnToClient(
+            to: request.response(redirectToClient, from: settings.oauth?.issuer ?? ""),
             of: request.redirect,
             after: login
         )
     }
 
-    /// Changes what opens an account. It happens only while that is still the password that was shown.
+    /// Changes an account's authentication factors and sends a server notice. The change is
+    /// rejected if the password has changed since the user authenticated.
     func change(
-        _ person: ProvenPerson,
+        _ authenticatedUser: AuthenticatedUser,
         _ changes: [FactorChange]
     ) async throws(MatrixError) {
         try await perform(
-            .changeFactors(ChangeFactors(of: person.userID, changes)),
-            confirmedBy: person
+            .changeFactors(ChangeFactors(of: authenticatedUser.userID, changes)),
+            confirmedBy: authenticatedUser
         )
         for change in changes {
             guard let (notice, name) = AccountNotice.of(change) else { continue }
-            // The rest came along with it.
-            return tell(person.userID, notice, about: name)
+            // One notice is enough, because the remaining changes accompany this one.
+            return notify(authenticatedUser.userID, notice, about: name)
         }
     }
 }

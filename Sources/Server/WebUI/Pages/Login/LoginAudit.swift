@@ -8,19 +8,31 @@ import MatrixModel
 import Primitives
 
 extension AccountCall {
-    /// Somebody is in on the pages, unless this browser knew them already.
-    func recordLogin(of person: ProvenPerson) async throws(MatrixError) {
-        let known = browser.person
-        guard known?.userID != person.userID || known?.provenAt != person.provenAt else { return }
-        // The last form can be sent again for hours, with nothing to prove.
-        try gateway.limit(.loginPerAccount, guesser(of: "pages of \(person.userID)"))
+    /// Writes a web login to the audit log, unless the browser already had this session.
+    func recordLogin(of authenticatedUser: AuthenticatedUser) async throws(MatrixError) {
+        let known = browser.authenticatedUser
+        guard
+            known?.userID != authenticatedUser.userID
+                || known?.authenticatedAt != authenticatedUser.authenticatedAt
+        else { return }
+        // The last form can be resubmitted for hours without authentication, so its audit entries
+        // are rate limited.
+        try gateway.limit(
+            .loginPerAccount,
+            guessPrincipal(of: "pages of \(authenticatedUser.userID)")
+        )
         let details = [
             AuditDetail("method", "web"),
-            AuditDetail("mfa", String(person.hasSecondFactor)),
+            AuditDetail("mfa", String(authenticatedUser.hasSecondFactor)),
         ]
         let address = request.remoteAddress.description
         try await gateway.record(
-            AuditAct("login", actor: ByteString(person.userID), address: address, details: details)
+            AuditEvent(
+                "login",
+                actor: ByteString(authenticatedUser.userID),
+                address: address,
+                details: details
+            )
         )
     }
 }

@@ -6,7 +6,8 @@ import Identity
 import MatrixModel
 import Providers
 
-/// The pages of a login. Each carries all of it along, sealed.
+/// The renderer of the pages of a login. Each page carries the whole login state in an encrypted
+/// hidden field.
 struct LoginForm: Sendable {
     let login: PageLogin
     let sealed: String
@@ -15,63 +16,65 @@ struct LoginForm: Sendable {
     var providers: [OpenIDProvider] = []
 
     var language: PageLanguage { PageLanguage(rawValue: login.language) ?? .english }
-    var words: LoginWords { .of(language) }
+    var strings: LoginStrings { .of(language) }
 
-    /// - Parameter problem: with what was filled in before.
+    /// Returns the page that asks for a user name and password.
+    ///
+    /// - Parameter problem: The error in the previous submission, if any.
     func password(name: String, problem: MatrixError?) -> HTTPResponse {
-        let wrong = wrong(problem)
-        // Who has given a name is asked for the rest.
+        let errorMarkup = errorMarkup(problem)
+        // If the user name is filled in, focus the password field.
         let (first, second): (HTML, HTML) =
             name.isEmpty ? (" autofocus", "") : ("", " autofocus")
         let register: HTML =
-            canRegister && login.registers
+            canRegister && login.allowsRegistration
             ? """
-            <button name="answer" value="register" class="quiet" formnovalidate>\(words.noAccount)</button>
+            <button name="answer" value="register" class="quiet" formnovalidate>\(strings.noAccount)</button>
             """ : ""
         return page(
-            words.login,
+            strings.login,
             status: problem?.status ?? 200,
             """
-            <h1>\(words.loginTo.filled(with: server))</h1>
+            <h1>\(strings.loginTo.filled(with: server))</h1>
             \(reason)
             \(providerLinks)
             <form method="post" action="login">
-            \(wrong.note)
-            <label for="user">\(words.userName)</label>
+            \(errorMarkup.note)
+            <label for="user">\(strings.userName)</label>
             <input id="user" name="user" value="\(name)" autocomplete="username" autocapitalize="none" \
-            spellcheck="false" required\(first)\(wrong.field)>
-            <label for="password">\(words.password)</label>
+            spellcheck="false" required\(first)\(errorMarkup.field)>
+            <label for="password">\(strings.password)</label>
             <input id="password" name="password" type="password" autocomplete="current-password" \
-            required\(second)\(wrong.field)>
-            \(carried)
-            <button name="answer" value="login">\(words.login)</button>
+            required\(second)\(errorMarkup.field)>
+            \(stateField)
+            <button name="answer" value="login">\(strings.login)</button>
             \(register)
-            <button name="answer" value="refuse" class="quiet" formnovalidate>\(words.cancel)</button>
+            <button name="answer" value="refuse" class="quiet" formnovalidate>\(strings.cancel)</button>
             </form>
             """
         )
     }
 
-    func question(to userID: UserID?) -> HTTPResponse {
-        let what: HTML =
+    func consentPage(to userID: UserID?) -> HTTPResponse {
+        let details: HTML =
             switch login.purpose {
-            case .client(let name, let request): wish(of: name, at: request.redirect)
-            case .olderClient(let address): wish(of: "", at: address)
-            case .account, .desk: ""
+            case .client(let name, let request): accessRequest(of: name, at: request.redirect)
+            case .legacyClient(let address): accessRequest(of: "", at: address)
+            case .account, .cliLogin: ""
             case .confirmation(let confirmation):
-                "<p><strong>\(words.action(confirmation.action))</strong></p><p>\(words.onlyIfYou)</p>"
+                "<p><strong>\(strings.action(confirmation.action))</strong></p><p>\(strings.onlyIfYou)</p>"
             }
         return page(
-            words.question,
+            strings.consentTitle,
             status: 200,
             """
-            <h1>\(isConfirmation ? words.confirmQuestion : words.question)</h1>
-            <p>\(words.youAre.filled(with: userID?.raw ?? ""))</p>
-            \(what)
+            <h1>\(isConfirmation ? strings.confirmQuestion : strings.consentTitle)</h1>
+            <p>\(strings.signedInAs.filled(with: userID?.raw ?? ""))</p>
+            \(details)
             <form method="post" action="login">
-            \(carried)
-            <button name="answer" value="allow">\(isConfirmation ? words.confirm : words.allow)</button>
-            <button name="answer" value="refuse" class="quiet">\(isConfirmation ? words.cancel : words.refuse)</button>
+            \(stateField)
+            <button name="answer" value="allow">\(isConfirmation ? strings.confirm : strings.allow)</button>
+            <button name="answer" value="refuse" class="quiet">\(isConfirmation ? strings.cancel : strings.refuse)</button>
             \(isConfirmation ? "" : another)
             </form>
             """
@@ -80,7 +83,7 @@ struct LoginForm: Sendable {
 
     private var another: HTML {
         """
-        <button name="answer" value="another" class="quiet">\(words.another)</button>
+        <button name="answer" value="another" class="quiet">\(strings.another)</button>
         """
     }
 
@@ -88,61 +91,64 @@ struct LoginForm: Sendable {
         if case .confirmation = login.purpose { true } else { false }
     }
 
-    /// What somebody logs in for. More is said when they are asked.
+    /// A short description of the purpose of the login. The consent page gives the details.
     var reason: HTML {
         switch login.purpose {
-        case .client(let name, _): "<p>\(wish(of: name))</p>"
-        case .olderClient: "<p>\(wish(of: ""))</p>"
+        case .client(let name, _): "<p>\(accessRequest(of: name))</p>"
+        case .legacyClient: "<p>\(accessRequest(of: ""))</p>"
         case .account: ""
-        case .desk: "<p>\(DeskWords.of(language).reason)</p>"
-        case .confirmation: "<p>\(words.onlyIfYou)</p>"
+        case .cliLogin: "<p>\(CLILoginStrings.of(language).reason)</p>"
+        case .confirmation: "<p>\(strings.onlyIfYou)</p>"
         }
     }
 
-    private func wish(of name: String) -> String {
-        name.isEmpty ? words.wishesNameless : words.wishes.filled(with: name)
+    private func accessRequest(of name: String) -> String {
+        name.isEmpty
+            ? strings.unnamedAppRequestsAccess : strings.appRequestsAccess.filled(with: name)
     }
 
-    /// Who wants in, and where the answer goes: the one thing that a client cannot make up.
-    private func wish(of name: String, at redirect: RedirectAddress) -> HTML {
+    /// Describes the client and its redirect target, which is the only detail that a client cannot
+    /// forge.
+    private func accessRequest(of name: String, at redirect: RedirectAddress) -> HTML {
         let target =
             switch redirect.target {
-            // All of it: some sites send people on to wherever their address says.
-            case .site: words.website.filled(with: redirect.text)
-            case .program: words.program
-            case .app(let name): words.app.filled(with: name)
+            // Show the full URL, because some sites redirect to whatever the URL specifies.
+            case .site: strings.website.filled(with: redirect.text)
+            case .loopback: strings.program
+            case .app(let name): strings.app.filled(with: name)
             }
         return """
-            <p>\(wish(of: name))</p>
-            <p class="note">\(words.accessGoesTo)<br><strong>\(target)</strong></p>
-            <p>\(words.whatItMay)</p>
-            <p class="small">\(words.warning)</p>
+            <p>\(accessRequest(of: name))</p>
+            <p class="note">\(strings.accessGoesTo)<br><strong>\(target)</strong></p>
+            <p>\(strings.permissions)</p>
+            <p class="small">\(strings.warning)</p>
             """
     }
 
-    /// A client hears of it when it asks again; some open this page themselves and wait for it.
+    /// The page that follows a confirmation. A client learns the result when it repeats its
+    /// request. The script notifies clients that opened this page and are waiting for it.
     var confirmed: HTTPResponse {
         Page(
-            title: words.confirmed,
+            title: strings.confirmed,
             language: language,
             script:
                 "if(window.onAuthDone)window.onAuthDone();else if(window.opener)window.opener.postMessage('authDone','*')",
-            content: "<h1>\(words.confirmed)</h1><p>\(words.goBack)</p>"
+            content: "<h1>\(strings.confirmed)</h1><p>\(strings.goBack)</p>"
         ).response
     }
 
     var refused: HTTPResponse {
         Page(
-            title: words.nothingDone,
+            title: strings.cancelled,
             language: language,
-            content: "<h1>\(words.nothingDone)</h1><p>\(words.goBack)</p>"
+            content: "<h1>\(strings.cancelled)</h1><p>\(strings.goBack)</p>"
         ).response
     }
 
     // MARK: Parts
 
-    /// What was wrong, and what ties a field to it.
-    func wrong(_ problem: MatrixError?) -> (note: HTML, field: HTML) {
+    /// Returns an error message and the ARIA attributes that associate a field with it.
+    func errorMarkup(_ problem: MatrixError?) -> (note: HTML, field: HTML) {
         guard let problem else { return ("", "") }
         return (
             "<p id=\"problem\" role=\"alert\">\(text(of: problem))</p>",
@@ -152,21 +158,21 @@ struct LoginForm: Sendable {
 
     private func text(of problem: MatrixError) -> String {
         switch problem.status {
-        case 429: words.tooOften.filled(with: String(problem.retryAfterSeconds ?? 1))
-        case 500...: words.busy
+        case 429: strings.tooManyAttempts.filled(with: String(problem.retryAfterSeconds ?? 1))
+        case 500...: strings.busy
         default:
             switch problem.code {
-            case .userInUse: words.nameTaken
-            case .invalidUsername: words.nameInvalid
-            case .weakPassword: words.weakPassword
-            case .unauthorized: words.wrongToken
-            case .invalidParam where login.person != nil: problem.message
-            default: login.person == nil ? words.wrongPassword : words.wrongCode
+            case .userInUse: strings.nameTaken
+            case .invalidUsername: strings.nameInvalid
+            case .weakPassword: strings.weakPassword
+            case .unauthorized: strings.wrongToken
+            case .invalidParam where login.user != nil: problem.message
+            default: login.user == nil ? strings.wrongPassword : strings.wrongCode
             }
         }
     }
 
-    var carried: HTML { "<input type=\"hidden\" name=\"login\" value=\"\(sealed)\">" }
+    var stateField: HTML { "<input type=\"hidden\" name=\"login\" value=\"\(sealed)\">" }
 
     func page(
         _ title: String,
@@ -174,18 +180,18 @@ struct LoginForm: Sendable {
         script: String? = nil,
         _ content: HTML
     ) -> HTTPResponse {
-        // A form may lead to the client in the end, and nowhere else.
+        // The only other destination that a form may lead to is the client's redirect target.
         let source =
             switch login.purpose {
-            case .client(_, let request): request.redirect.source
-            case .olderClient(let address): address.source
-            case .account, .confirmation, .desk: ""
+            case .client(_, let request): request.redirect.formActionSource
+            case .legacyClient(let address): address.formActionSource
+            case .account, .confirmation, .cliLogin: ""
             }
         return Page(
             title: title,
             status: status,
             language: language,
-            formsLeadTo: source,
+            formActionSource: source,
             script: script,
             content: content
         ).response
@@ -193,11 +199,11 @@ struct LoginForm: Sendable {
 }
 
 extension PageLogin {
-    /// Whether who has no account may make one on the way.
-    var registers: Bool {
+    /// Whether a user without an account may register during this login.
+    var allowsRegistration: Bool {
         switch purpose {
-        case .client, .olderClient: true
-        case .account, .confirmation, .desk: false
+        case .client, .legacyClient: true
+        case .account, .confirmation, .cliLogin: false
         }
     }
 }

@@ -7,9 +7,9 @@ import Identity
 import MatrixModel
 import Primitives
 import Providers
-import Reading
+import Queries
 
-/// The login page: where browsers are sent by clients that speak OAuth
+/// The login page, to which OAuth clients send the browser
 /// (<https://spec.matrix.org/v1.19/client-server-api/#authorisation-code-flow>).
 extension Endpoint {
     static let loginPage = Endpoint(
@@ -19,29 +19,29 @@ extension Endpoint {
         by: .anyone,
         work: .page { call in
             let fields = try OAuthFields(call.request.queryItems)
-            let id = try fields.need("client_id")
+            let id = try fields.requiredValue("client_id")
             guard let client = call.accounts.oauth.clients.client(id) else {
-                throw OAuthRefusal(
+                throw OAuthError(
                     .invalidRequest,
                     "Unknown client_id: the client is not registered"
                 )
             }
-            // Nobody is sent anywhere before they have said so themselves, also not with a refusal: anybody can
-            // register an address.
-            let redirect = try client.redirect(try fields.need("redirect_uri"))
+            // Never redirect without the user's consent, even with an error, because anyone can
+            // register a redirect URI.
+            let redirect = try client.redirect(try fields.requiredValue("redirect_uri"))
             let request = try AuthorizationRequest(fields, from: id, to: redirect)
             let prompts = (fields["prompt"] ?? "").split(separator: " ")
             return try await call.beginLogin(
                 for: .client(name: client.name, request),
-                in: PageLanguage(call, wished: fields["ui_locales"]),
-                // Asked for by clients where people want another account, or a new one.
-                anew: !prompts.isEmpty && prompts != ["consent"],
+                in: PageLanguage(call, requested: fields["ui_locales"]),
+                // Clients send a prompt when the user wants to use another account or create one.
+                forcingLogin: !prompts.isEmpty && prompts != ["consent"],
                 registers: prompts.contains("create")
             )
         }
     )
 
-    /// What was filled in there.
+    /// Handles the forms of the login page.
     static let loginForm = Endpoint(
         .post,
         "/warbler/login",
@@ -50,26 +50,30 @@ extension Endpoint {
         body: .filter,
         work: .page { call in
             let fields = try OAuthFields(call.request.formItems)
-            return try await call.goOn(with: try call.loginUnderWay(fields["login"]), by: fields)
+            return try await call.continueLogin(
+                with: try call.pendingLogin(fields["login"]),
+                by: fields
+            )
         }
     )
 }
 
 extension AccountCall {
-    /// The first page of a login, or the last one, where this browser knows who it is.
-    /// - Parameters:
-    ///   - isNew: Whoever is logged in here logs in again.
-    ///   - registers: Somebody has no account yet.
+    /// Returns the first page of a login, or the last page if the browser is already logged in.
+    ///
+    /// - Parameter forcesLogin: Whether the user must authenticate even if the browser is logged
+    ///   in.
+    /// - Parameter registers: Whether to start with the registration page.
     func beginLogin(
         for purpose: PageLogin.Purpose,
         in language: PageLanguage,
-        anew isNew: Bool = false,
+        forcingLogin forcesLogin: Bool = false,
         registers: Bool = false
     ) async throws -> HTTPResponse {
         let (digest, cookie) = browserSecret()
         var login = PageLogin(in: digest, language: language.rawValue, for: purpose)
         try admit(nil, at: login.listener)
-        if !isNew { login.person = browser.person }
+        if !forcesLogin { login.user = browser.authenticatedUser }
         var page =
             registers && settings.registration != .closed
             ? registrationPage(login) : try await nextPage(of: login)
@@ -77,8 +81,8 @@ extension AccountCall {
         return page
     }
 
-    /// A half-finished login that one of our pages has posted.
-    func loginUnderWay(_ sealed: String?) throws -> PageLogin {
+    /// Decrypts the state of an unfinished login that one of this server's pages submitted.
+    func pendingLogin(_ sealed: String?) throws -> PageLogin {
         guard isFromOwnPage, let secret = browser.secret,
             let login = PageLogin.open(
                 sealed ?? "",
@@ -86,12 +90,12 @@ extension AccountCall {
                 by: accounts.oauth.logins,
                 now: time
             )
-        else { throw PageProblem.stale }
+        else { throw PageError.stale }
         try admit(nil, at: login.listener)
         return login
     }
 
-    fileprivate func goOn(
+    fileprivate func continueLogin(
         with login: PageLogin,
         by fields: OAuthFields
     ) async throws -> HTTPResponse {
@@ -99,42 +103,43 @@ extension AccountCall {
         switch fields["answer"] {
         case "refuse": return refuse(login)
         case "another":
-            login.person = nil
+            login.user = nil
             return try await nextPage(of: login)
         case "register": return registrationPage(login)
         default: break
         }
         do {
             switch try await step(of: &login) {
-            case .person:
+            case .credentials:
                 try await countingFailure(of: fields["user"] ?? "") {
                     try await prove(&login, by: fields)
                 }
             case .secondFactor(let account, let factors):
                 try await countingFailure(of: account.userID.raw) {
-                    try await proveMore(&login, account, factors, by: fields)
+                    try await verifySecondFactor(&login, account, factors, by: fields)
                 }
             case .setUp(let account):
                 return try await setUpAuthenticator(of: account, by: fields, during: login)
-            case .question:
+            case .consent:
                 guard fields["answer"] == "allow" else { break }
                 return try await finish(login)
             }
-        } catch let problem as PageProblem {
-            // Such as a lock that came meanwhile.
+        } catch let problem as PageError {
+            // For example, the account was locked in the meantime.
             throw problem
-        } catch let problem as DirectoryProblem {
-            return form(of: login).problem(problem.reason, at: settings.directory?.title ?? "")
+        } catch let problem as LDAPLoginError {
+            return form(of: login).problem(problem.reason, at: settings.ldap?.title ?? "")
         } catch {
-            let error = gateway.explanation(of: error, request.template)
-            // The question has no field that could be filled in better.
-            if case .question = try await step(of: &login) { throw error }
+            let error = gateway.matrixError(of: error, request.template)
+            // The consent page has no field that the user could correct, so it cannot show the
+            // error.
+            if case .consent = try await step(of: &login) { throw error }
             return try await nextPage(of: login, named: fields["user"] ?? "", problem: error)
         }
         return try await nextPage(of: login)
     }
 
-    /// What is asked next.
+    /// Returns the page for the next step of a login.
     func nextPage(
         of login: PageLogin,
         named name: String = "",
@@ -142,14 +147,14 @@ extension AccountCall {
     ) async throws -> HTTPResponse {
         var login = login
         let step = try await step(of: &login)
-        if case .question = step, case .account = login.purpose { return try await finish(login) }
+        if case .consent = step, case .account = login.purpose { return try await finish(login) }
         if case .setUp = step, login.newSecret.isEmpty {
-            login.newSecret = gateway.node.random(AuthenticatorCode.secretCount)
+            login.newSecret = gateway.node.random(TOTP.secretCount)
         }
         let form = form(of: login)
         let page =
             switch step {
-            case .person: form.password(name: name, problem: problem)
+            case .credentials: form.password(name: name, problem: problem)
             case .secondFactor(_, let factors):
                 form.secondFactor(
                     factors,
@@ -162,17 +167,17 @@ extension AccountCall {
                     passkey: newPasskeyForm(besides: Factors(), for: login),
                     problem: problem
                 )
-            case .question:
-                if case .desk(let code) = login.purpose {
-                    deskQuestion(code, on: form)
+            case .consent:
+                if case .cliLogin(let code) = login.purpose {
+                    cliConsentPage(code, on: form)
                 } else {
-                    form.question(to: login.person?.userID)
+                    form.consentPage(to: login.user?.userID)
                 }
             }
-        return page.saying(whenToRetry: problem)
+        return page.withRetryAfter(from: problem)
     }
 
-    /// What all of its pages carry along.
+    /// Returns the page renderer for a login, with the encrypted state that every page carries.
     func form(of login: PageLogin) -> LoginForm {
         LoginForm(
             login: login,
@@ -188,16 +193,16 @@ extension AccountCall {
     }
 
     private func prove(_ login: inout PageLogin, by fields: OAuthFields) async throws {
-        // As for `POST /login`, also for who leaves something out.
+        // The limit is the same as for `POST /login`, and also counts incomplete forms.
         try gateway.limit(.loginPerAddress, ByteString(request.remoteAddress.network.description))
         let account = try await account(
             named: fields["user"] ?? "",
             password: fields["password"] ?? ""
         )
-        login.person = ProvenPerson(
+        login.user = AuthenticatedUser(
             userID: account.userID,
             passwordVersion: account.passwordVersion,
-            provenAt: time
+            authenticatedAt: time
         )
     }
 }

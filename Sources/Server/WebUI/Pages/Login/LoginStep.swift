@@ -4,58 +4,64 @@ import Homeserver
 import Identity
 import MatrixModel
 import Primitives
-import Reading
+import Queries
 
-/// What somebody who logs in is asked, in this order.
+/// The steps of a login on the web pages, in order.
 enum LoginStep: Sendable {
-    /// Who they are, and their password.
-    case person
-    /// What they have beside it.
+    /// The user enters a name and password.
+    case credentials
+    /// The user presents a second factor.
     case secondFactor(AccountView, Factors)
-    /// They have nothing, and must.
+    /// The user must set up a second factor, because one is required and the account has none.
     case setUp(AccountView)
-    /// Whether that is what they want.
-    case question
+    /// The user confirms the purpose of the login.
+    case consent
 }
 
 extension AccountCall {
-    /// What was shown before holds no longer than the account says: a new password voids it.
+    /// Returns the next step of a login. Earlier authentication is checked against the current
+    /// account, so a password change invalidates it.
     func step(of login: inout PageLogin) async throws -> LoginStep {
-        guard let person = login.person, isRecent(person, for: login.purpose),
-            let account = try await gateway.account(person.userID), !account.isDeactivated,
-            account.passwordVersion == person.passwordVersion
+        guard let credentials = login.user, isRecent(credentials, for: login.purpose),
+            let account = try await gateway.account(credentials.userID), !account.isDeactivated,
+            account.passwordVersion == credentials.passwordVersion
         else {
-            login.person = nil
-            return .person
+            login.user = nil
+            return .credentials
         }
-        let (role, isDesk) = (gateway.role(of: account.userID), login.listener == .admin)
+        let (role, isCLILogin) = (gateway.role(of: account.userID), login.listener == .admin)
         try admit(role, at: login.listener)
-        guard account.locks.isEmpty else { throw PageProblem.locked }
-        guard role.isPrivileged || !isDesk else { throw PageProblem.noRole }
-        guard !person.hasSecondFactor else { return .question }
+        guard account.locks.isEmpty else { throw PageError.locked }
+        guard role.isPrivileged || !isCLILogin else { throw PageError.noRole }
+        guard !credentials.hasSecondFactor else { return .consent }
         let factors = try account.factors()
-        if factors.areAsked { return .secondFactor(account, factors) }
-        // Commands ask for one whatever the settings say of chats.
-        return isDesk || gateway.needsSecondFactor(account) ? .setUp(account) : .question
+        if factors.requiresSecondFactor { return .secondFactor(account, factors) }
+        // A remote CLI login always requires a second factor, regardless of the setting for Matrix
+        // clients.
+        return isCLILogin || gateway.needsSecondFactor(account) ? .setUp(account) : .consent
     }
 
-    /// To confirm something is to be there now, and the one whose it is.
-    private func isRecent(_ person: ProvenPerson, for purpose: PageLogin.Purpose) -> Bool {
-        if case .desk = purpose { return isFresh(person) }
-        // Forms carry it as well as the cookie, and each of them gets the next one.
-        guard person.provenAt.adding(milliseconds: BrowserSession.personLifetime) > time else {
+    /// Returns whether an authentication is recent enough for `purpose`. A confirmation also
+    /// requires that the user is the one who made the request.
+    private func isRecent(_ credentials: AuthenticatedUser, for purpose: PageLogin.Purpose) -> Bool
+    {
+        if case .cliLogin = purpose { return isFresh(credentials) }
+        // The age is checked here because forms carry the authentication too, not just the cookie,
+        // and each form issues the next one.
+        guard credentials.authenticatedAt.adding(milliseconds: BrowserSession.loginLifetime) > time
+        else {
             return false
         }
         guard case .confirmation(let confirmation) = purpose else { return true }
-        return person.userID == confirmation.userID && isFresh(person)
+        return credentials.userID == confirmation.userID && isFresh(credentials)
     }
 
-    /// Whether somebody may do what is dangerous without being asked again.
-    func isFresh(_ person: ProvenPerson) -> Bool {
-        person.provenAt.adding(milliseconds: BrowserSession.freshness) > time
+    /// Returns whether a user authenticated recently enough to perform sensitive actions.
+    func isFresh(_ credentials: AuthenticatedUser) -> Bool {
+        credentials.authenticatedAt.adding(milliseconds: BrowserSession.freshness) > time
     }
 }
 
 extension PageLogin {
-    var listener: Listener { if case .desk = purpose { .admin } else { .client } }
+    var listener: Listener { if case .cliLogin = purpose { .admin } else { .client } }
 }

@@ -6,7 +6,7 @@ import Identity
 import MatrixModel
 import Primitives
 
-/// Makes an account on the way into a client, where the server's settings let people do that.
+/// Registration during the login to a client, if the server's configuration allows it.
 extension Endpoint {
     static let registrationForm = Endpoint(
         .post,
@@ -16,16 +16,16 @@ extension Endpoint {
         body: .filter,
         work: .page { call in
             let fields = try OAuthFields(call.request.formItems)
-            var login = try call.loginUnderWay(fields["login"])
+            var login = try call.pendingLogin(fields["login"])
             guard fields["answer"] == "register" else {
                 return try await call.nextPage(of: login)
             }
-            try call.admit(.person)
+            try call.admit(.user)
             do {
-                login.person = try await call.register(by: fields, fields["login"] ?? "")
+                login.user = try await call.register(by: fields, fields["login"] ?? "")
                 return try await call.nextPage(of: login)
             } catch {
-                let problem = call.gateway.explanation(of: error, call.request.template)
+                let problem = call.gateway.matrixError(of: error, call.request.template)
                 return call.registrationPage(login, fields["user"] ?? "", problem)
             }
         }
@@ -43,14 +43,17 @@ extension AccountCall {
             name: name,
             asksForToken: asksForToken,
             problem: problem
-        ).saying(whenToRetry: problem)
+        ).withRetryAfter(from: problem)
     }
 
-    /// - Parameter form: sealed: whoever sends it again makes no second account.
+    /// Creates an account from the registration form.
+    ///
+    /// - Parameter form: The encrypted login state. The command ID is derived from it, so
+    ///   resubmitting the form is idempotent.
     fileprivate func register(
         by fields: OAuthFields,
         _ form: String
-    ) async throws -> ProvenPerson {
+    ) async throws -> AuthenticatedUser {
         try gateway.limit(.loginPerAddress, ByteString(request.remoteAddress.network.description))
         switch settings.registration {
         case .closed: throw MatrixError.forbidden("Registration is disabled on this server")
@@ -73,40 +76,40 @@ extension AccountCall {
         )
         let command = Command(
             id: CommandID(of: Array("register \(user) \(form)".utf8)),
-            answerLifetime: InteractiveSessions.lifetime,
+            resultLifetime: InteractiveSessions.lifetime,
             action: .createAccount(create)
         )
         _ = try await gateway.perform(command, in: partition(of: user))
-        return ProvenPerson(userID: user, passwordVersion: 0, provenAt: time)
+        return AuthenticatedUser(userID: user, passwordVersion: 0, authenticatedAt: time)
     }
 }
 
 extension LoginForm {
     func registration(name: String, asksForToken: Bool, problem: MatrixError?) -> HTTPResponse {
-        let wrong = wrong(problem)
+        let wrong = errorMarkup(problem)
         let token: HTML =
             asksForToken
             ? """
-            <label for="token">\(words.token)</label>
+            <label for="token">\(strings.token)</label>
             <input id="token" name="token" autocomplete="off" autocapitalize="none" spellcheck="false" required>
             """ : ""
         return page(
-            words.register,
+            strings.register,
             status: problem?.status ?? 200,
             """
-            <h1>\(words.registerOn.filled(with: server))</h1>
+            <h1>\(strings.registerOn.filled(with: server))</h1>
             \(reason)
             <form method="post" action="register">
             \(wrong.note)
-            <label for="user">\(words.userName)</label>
+            <label for="user">\(strings.userName)</label>
             <input id="user" name="user" value="\(name)" autocomplete="username" autocapitalize="none" \
             spellcheck="false" required autofocus\(wrong.field)>
-            <label for="password">\(words.newPassword)</label>
+            <label for="password">\(strings.newPassword)</label>
             <input id="password" name="password" type="password" autocomplete="new-password" required\(wrong.field)>
             \(token)
-            \(carried)
-            <button name="answer" value="register">\(words.register)</button>
-            <button name="answer" value="back" class="quiet" formnovalidate>\(words.haveAccount)</button>
+            \(stateField)
+            <button name="answer" value="register">\(strings.register)</button>
+            <button name="answer" value="back" class="quiet" formnovalidate>\(strings.haveAccount)</button>
             </form>
             """
         )

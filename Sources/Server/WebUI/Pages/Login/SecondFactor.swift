@@ -4,45 +4,51 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
-import Reading
+import Queries
 
-/// What is asked beside the password. A code works once: the account's partition records it before anybody gets in.
+/// Second-factor verification. Each code works once, because the account's partition commits its
+/// use before the login proceeds.
 extension AccountCall {
-    func proveMore(
+    func verifySecondFactor(
         _ login: inout PageLogin,
         _ account: AccountView,
         _ factors: Factors,
         by fields: OAuthFields
     ) async throws {
-        guard let person = login.person else { return }
-        // Nobody guesses these. They are the owner's way in while a thief uses up the guesses at six digits.
-        let isLong = fields["passkey"] != nil || fields["recovery"] != nil
-        let attempt = Gateway.Cost(.failedLogin, guesser(of: "recovery of \(account.userID)"))
-        let guess = try isLong ? [attempt] : codeGuess(at: account)
+        guard let authenticatedUser = login.user else { return }
+        // Passkeys and recovery codes cannot be guessed, so they have a separate limit. The owner
+        // can then log in while an attacker exhausts the limit for six-digit codes.
+        let isUnguessable = fields["passkey"] != nil || fields["recovery"] != nil
+        let attempt = Gateway.Cost(
+            .failedLogin,
+            guessPrincipal(of: "recovery of \(account.userID)")
+        )
+        let guess = try isUnguessable ? [attempt] : codeGuess(at: account)
         try gateway.take(guess)
-        guard let use = try factor(shownIn: fields, of: factors, during: login) else {
+        guard let use = try factor(presentedIn: fields, of: factors, during: login) else {
             throw MatrixError.forbidden("The code is incorrect or has already been used")
         }
-        try await change(person, [use])
-        gateway.giveBack(guess)
-        login.person?.hasSecondFactor = true
+        try await change(authenticatedUser, [use])
+        gateway.refund(guess)
+        login.user?.hasSecondFactor = true
     }
 
-    /// Nil for a wrong one.
+    /// Returns the change that records the use of the submitted factor, or nil if the factor is
+    /// wrong.
     private func factor(
-        shownIn fields: OAuthFields,
+        presentedIn fields: OAuthFields,
         of factors: Factors,
         during login: PageLogin
     ) throws(MatrixError) -> FactorChange? {
-        if let answer = fields["passkey"] {
-            return try passkeyUse(answer, of: factors, during: login)
+        if let assertion = fields["passkey"] {
+            return try passkeyUse(assertion, of: factors, during: login)
         }
         if let recovery = fields["recovery"] {
-            let mac = accounts.oauth.written.mac(recovery)
+            let mac = accounts.oauth.generatedSecrets.mac(recovery)
             return factors.recoveryCodes.contains(mac) ? .useRecoveryCode(mac) : nil
         }
         return factors.authenticator.flatMap { authenticator in
-            AuthenticatorCode.step(
+            TOTP.step(
                 of: fields["code"] ?? "",
                 authenticator.secret,
                 now: time
@@ -50,7 +56,8 @@ extension AccountCall {
         }
     }
 
-    /// For who must have a second factor and has none: they go on with it once it is there.
+    /// Sets up a second factor for a user who requires one and has none, and then continues the
+    /// login.
     func setUpAuthenticator(
         of account: AccountView,
         by fields: OAuthFields,
@@ -58,41 +65,41 @@ extension AccountCall {
     ) async throws -> HTTPResponse {
         var login = login
         if fields["passkey"] != nil { return try await setUpPasskey(by: fields, during: login) }
-        guard let person = login.person, let code = fields["code"] else {
+        guard let authenticatedUser = login.user, let code = fields["code"] else {
             return try await nextPage(of: login)
         }
         let guess = try codeGuess(at: account)
         try gateway.take(guess)
-        let codes = try await setUpAuthenticator(login.newSecret, code, of: person)
-        gateway.giveBack(guess)
-        login.person?.hasSecondFactor = true
+        let codes = try await setUpAuthenticator(login.newSecret, code, of: authenticatedUser)
+        gateway.refund(guess)
+        login.user?.hasSecondFactor = true
         login.newSecret = []
-        return form(of: login).written(codes)
+        return form(of: login).recoveryCodesPage(codes)
     }
 
-    /// Adds an app that has shown a right code, and returns what opens the account without it.
+    /// Adds an authenticator app after verifying its first code, and returns new recovery codes.
     func setUpAuthenticator(
         _ secret: [UInt8],
         _ code: String,
-        of person: ProvenPerson
+        of authenticatedUser: AuthenticatedUser
     ) async throws(MatrixError) -> [String] {
-        guard secret.count == AuthenticatorCode.secretCount,
-            let step = AuthenticatorCode.step(of: code, secret, now: time)
+        guard secret.count == TOTP.secretCount,
+            let step = TOTP.step(of: code, secret, now: time)
         else { throw MatrixError.forbidden("The code is incorrect") }
         let codes = freshRecoveryCodes()
         try await change(
-            person,
+            authenticatedUser,
             [
                 .setAuthenticator(.init(secret: secret, lastStep: step)),
-                .setRecoveryCodes(codes.map(accounts.oauth.written.mac)),
+                .setRecoveryCodes(codes.map(accounts.oauth.generatedSecrets.mac)),
             ]
         )
         return codes
     }
 
     func freshRecoveryCodes() -> [String] {
-        (0..<WrittenSecrets.recoveryCodes).map { _ in
-            WrittenSecrets.recoveryCode(gateway.node.random(10))
+        (0..<GeneratedSecrets.recoveryCodes).map { _ in
+            GeneratedSecrets.recoveryCode(gateway.node.random(10))
         }
     }
 }
@@ -103,81 +110,81 @@ extension LoginForm {
         passkey: PasskeyForm?,
         problem: MatrixError?
     ) -> HTTPResponse {
-        let (words, wrong) = (FactorWords.of(language), wrong(problem))
+        let (strings, wrong) = (FactorStrings.of(language), errorMarkup(problem))
         let code: HTML =
             factors.authenticator == nil
             ? ""
             : """
             <form method="post" action="login">
-            <label for="code">\(words.code)</label>
+            <label for="code">\(strings.code)</label>
             <input id="code" name="code" inputmode="numeric" autocomplete="one-time-code" required autofocus\
             \(wrong.field)>
-            \(carried)
-            <button name="answer" value="code">\(words.verify)</button>
+            \(stateField)
+            <button name="answer" value="code">\(strings.verify)</button>
             </form>
             """
         return page(
-            words.secondFactor,
+            strings.secondFactor,
             status: problem?.status ?? 200,
             script: passkey.map { _ in PasskeyForm.script },
             """
-            <h1>\(words.secondFactor)</h1>
+            <h1>\(strings.secondFactor)</h1>
             \(wrong.note)
             \(passkeyPart(passkey, of: factors))
             \(code)
             <details>
-            <summary>\(words.lost)</summary>
+            <summary>\(strings.useRecoveryCode)</summary>
             <form method="post" action="login">
-            <label for="recovery">\(words.recoveryCode)</label>
+            <label for="recovery">\(strings.recoveryCode)</label>
             <input id="recovery" name="recovery" autocomplete="off" autocapitalize="none" spellcheck="false" required>
-            \(carried)
-            <button name="answer" value="recovery">\(words.verify)</button>
+            \(stateField)
+            <button name="answer" value="recovery">\(strings.verify)</button>
             </form>
-            <p class="small">\(words.lostAll)</p>
+            <p class="small">\(strings.recoveryCodesLost)</p>
             </details>
             <form method="post" action="login">
-            \(carried)
-            <button name="answer" value="refuse" class="quiet">\(self.words.cancel)</button>
+            \(stateField)
+            <button name="answer" value="refuse" class="quiet">\(self.strings.cancel)</button>
             </form>
             """
         )
     }
 
     func setUp(of userID: UserID, passkey: PasskeyForm?, problem: MatrixError?) -> HTTPResponse {
-        let (words, wrong) = (FactorWords.of(language), wrong(problem))
+        let (strings, wrong) = (FactorStrings.of(language), errorMarkup(problem))
         return page(
-            words.setUp,
+            strings.setUp,
             status: problem?.status ?? 200,
             script: passkey.map { _ in PasskeyForm.script },
             """
-            <h1>\(words.setUp)</h1>
-            <p>\(words.required)</p>
-            \(AuthenticatorPicture(login.newSecret, server, userID, words).html)
+            <h1>\(strings.setUp)</h1>
+            <p>\(strings.required)</p>
+            \(AuthenticatorQRCode(login.newSecret, server, userID, strings).html)
             <form method="post" action="login">
             \(wrong.note)
-            <label for="code">\(words.firstCode)</label>
+            <label for="code">\(strings.firstCode)</label>
             <input id="code" name="code" inputmode="numeric" autocomplete="one-time-code" required\(wrong.field)\
             \(problem == nil ? "" : " autofocus")>
-            \(carried)
-            <button name="answer" value="code">\(words.verify)</button>
-            <button name="answer" value="refuse" class="quiet" formnovalidate>\(self.words.cancel)</button>
+            \(stateField)
+            <button name="answer" value="code">\(strings.verify)</button>
+            <button name="answer" value="refuse" class="quiet" formnovalidate>\(self.strings.cancel)</button>
             </form>
             \(newPasskeyPart(passkey))
             """
         )
     }
 
-    /// Recovery codes are shown once.
-    func written(_ codes: [String]) -> HTTPResponse {
-        let words = FactorWords.of(language)
+    /// Returns the page that shows new recovery codes once.
+    func recoveryCodesPage(_ codes: [String]) -> HTTPResponse {
+        let strings = FactorStrings.of(language)
         return page(
-            words.recoveryCodes,
+            strings.recoveryCodes,
             status: 200,
             """
-            \(RecoveryCodeList(codes, words).html)
+            \(RecoveryCodeList(codes, strings).html)
             <form method="post" action="login">
-            \(carried)
-            <button name="answer" value="written">\(words.haveWritten)</button>
+            \(stateField)
+            <button name="answer" value="written">\(strings.codesSaved)</button>
             </form>
             """
         )

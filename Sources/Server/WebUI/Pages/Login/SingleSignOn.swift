@@ -7,12 +7,13 @@ import MatrixModel
 import Platform
 import Primitives
 
-/// The login page for clients from before OAuth
-/// (<https://spec.matrix.org/v1.19/client-server-api/#client-login-via-sso>), and for what they ask to have confirmed.
+/// The SSO login for clients that predate OAuth
+/// (<https://spec.matrix.org/v1.19/client-server-api/#client-login-via-sso>), and the fallback
+/// pages for their user-interactive authentication.
 extension Endpoint {
     static let singleSignOn = Endpoint(.get, "/login/sso/redirect", by: .anyone, work: .toSSO)
 
-    /// There is one way in for all.
+    /// The provider ID is ignored, because all providers share one login page.
     static let namedSingleSignOn = Endpoint(
         .get,
         "/login/sso/redirect/{idpId}",
@@ -20,17 +21,17 @@ extension Endpoint {
         work: .toSSO
     )
 
-    static let olderLoginPage = Endpoint(
+    static let legacyLoginPage = Endpoint(
         .get,
         "/warbler/sso",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
         work: .page { call in
-            let text = try OAuthFields(call.request.queryItems).need("redirectUrl")
-            guard let address = RedirectAddress(olderClient: text) else {
-                throw OAuthRefusal(.invalidRequest, "redirectUrl is not an allowed redirect URL")
+            let text = try OAuthFields(call.request.queryItems).requiredValue("redirectUrl")
+            guard let address = RedirectAddress(legacyClient: text) else {
+                throw OAuthError(.invalidRequest, "redirectUrl is not an allowed redirect URL")
             }
-            return try await call.beginLogin(for: .olderClient(address), in: PageLanguage(call))
+            return try await call.beginLogin(for: .legacyClient(address), in: PageLanguage(call))
         }
     )
 
@@ -41,9 +42,9 @@ extension Endpoint {
         by: .anyone,
         work: .page { call in
             guard call.path("authType") == Challenge.Stage.loginPage.rawValue else {
-                throw OAuthRefusal(.invalidRequest, "This authentication type has no fallback page")
+                throw OAuthError(.invalidRequest, "This authentication type has no fallback page")
             }
-            let session = try OAuthFields(call.request.queryItems).need("session")
+            let session = try OAuthFields(call.request.queryItems).requiredValue("session")
             return Page.redirect(
                 to: PercentEncoding.add(
                     [("session", session)],
@@ -59,13 +60,13 @@ extension Endpoint {
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
         work: .page { call in
-            let session = try OAuthFields(call.request.queryItems).need("session")
+            let session = try OAuthFields(call.request.queryItems).requiredValue("session")
             guard
                 let request = call.accounts.interactive.request(
                     of: session,
                     now: call.time
                 ), let userID = request.userID
-            else { throw PageProblem.linkIsOver }
+            else { throw PageError.linkExpired }
             let confirmation = PageLogin.Confirmation(
                 userID: userID,
                 name: Array(session.utf8),
@@ -80,9 +81,9 @@ extension Endpoint {
 }
 
 extension EndpointWork where Services == AccountService {
-    /// The page's forms lead to where it lies.
+    /// Redirects to the login page's own URL, because its forms use relative paths.
     fileprivate static let toSSO = Self.page { call in
-        let address = try OAuthFields(call.request.queryItems).need("redirectUrl")
+        let address = try OAuthFields(call.request.queryItems).requiredValue("redirectUrl")
         return Page.redirect(
             to: PercentEncoding.add(
                 [("redirectUrl", address)],

@@ -6,37 +6,39 @@ import Identity
 import MatrixModel
 import Primitives
 
-/// Passkeys in My account.
+/// The management of passkeys in My account.
 extension AccountCall {
-    /// What adds one. The question in it holds for a few minutes only, so it has a page of its own.
+    /// Returns the page that adds a passkey. It is a separate page because its WebAuthn challenge
+    /// expires after a few minutes.
     func newPasskeyPage(
         _ owner: AccountOwner,
         _ language: PageLanguage,
         problem: MatrixError? = nil
     ) -> HTTPResponse {
-        let words = PasskeyWords.of(language)
+        let strings = PasskeyStrings.of(language)
         let form = newPasskeyForm(besides: owner.factors, for: accountLogin(of: owner, language))
         let fields: HTML = """
-            \(PasskeyForm.nameField(words))
+            \(PasskeyForm.nameField(strings))
             <input type="hidden" name="do" value="\(AccountChange.addPasskey.rawValue)">
             """
-        let note = problem.map(LoginWords.of(language).alert) ?? ""
+        let note = problem.map(LoginStrings.of(language).alert) ?? ""
         return Page(
-            title: words.add,
+            title: strings.add,
             status: problem?.status ?? 200,
             language: language,
             script: form.map { _ in PasskeyForm.script },
             content: """
-                <h1>\(words.add)</h1>
+                <h1>\(strings.add)</h1>
                 \(note)
-                <p>\(form == nil ? words.notHere : words.whatHappens)</p>
-                \(form?.html(words.add, to: "account", fields) ?? "")
-                <p><a href="account">\(LoginWords.of(language).cancel)</a></p>
+                <p>\(form == nil ? strings.unavailable : strings.instructions)</p>
+                \(form?.html(strings.add, to: "account", fields) ?? "")
+                <p><a href="account">\(LoginStrings.of(language).cancel)</a></p>
                 """
         ).response
     }
 
-    /// - Returns: nil where there is nothing to tell but that it is done.
+    /// Adds a passkey. Returns a page with an error or with new recovery codes, or nil if there is
+    /// nothing more to show.
     func addPasskey(
         _ fields: OAuthFields,
         _ owner: AccountOwner,
@@ -51,23 +53,24 @@ extension AccountCall {
             return newPasskeyPage(owner, language, problem: error)
         }
         guard !codes.isEmpty else { return nil }
-        var person = owner.person
-        person.hasSecondFactor = true
+        var authenticatedUser = owner.authenticatedUser
+        authenticatedUser.hasSecondFactor = true
         var page = AccountPages.codes(codes, language)
-        page.headers.append(remember(person, in: login.browser))
+        page.headers.append(sessionCookie(authenticatedUser, in: login.browser))
         return page
     }
 
-    /// Recovery codes are there for who has lost the rest: they go with the last of it.
+    /// Removes a passkey. Recovery codes only back up the other factors, so they are removed with
+    /// the last one.
     func removePasskey(_ fields: OAuthFields, _ owner: AccountOwner) async throws {
         // WebAuthn limits a credential ID to 1,023 bytes.
         guard let id = Base64.decode(fields["passkey"] ?? "", urlSafe: true),
             (1...1_023).contains(id.count)
-        else { throw PageProblem.stale }
+        else { throw PageError.stale }
         var rest = owner.factors
         rest.passkeys.removeAll { $0.id == id }
-        let codes: [FactorChange] = rest.areAsked ? [] : [.setRecoveryCodes([])]
-        try await change(owner.person, [.removePasskey(id)] + codes)
+        let codes: [FactorChange] = rest.requiresSecondFactor ? [] : [.setRecoveryCodes([])]
+        try await change(owner.authenticatedUser, [.removePasskey(id)] + codes)
     }
 
     private func accountLogin(of owner: AccountOwner, _ language: PageLanguage) -> PageLogin {
@@ -76,33 +79,33 @@ extension AccountCall {
             language: language.rawValue,
             for: .account(.everything)
         )
-        login.person = owner.person
+        login.user = owner.authenticatedUser
         return login
     }
 }
 
 extension AccountPages {
-    /// Those there are, and the way to another one.
+    /// The list of the user's passkeys and the button that adds one.
     var passkeys: HTML {
-        let words = PasskeyWords.of(language)
+        let strings = PasskeyStrings.of(language)
         let rows = owner.factors.passkeys.map { passkey in
             let id = Base64.encode(passkey.id, urlSafe: true)
             return """
                 <li><div><strong>\(passkey.name)</strong><br>
-                <span class="small">\(Self.moment(passkey.createdAt))</span></div>
+                <span class="small">\(Self.formatted(passkey.createdAt))</span></div>
                 \(form(
                     .removePasskey,
-                    AccountWords.of(language).remove,
+                    AccountStrings.of(language).remove,
                     isQuiet: true,
                     "<input type=\"hidden\" name=\"passkey\" value=\"\(id)\">"
                 ))</li>
                 """ as HTML
         }
         let list: HTML =
-            rows.isEmpty ? "" : "<p>\(words.passkeys)</p><ul>\(HTML(joining: rows))</ul>"
+            rows.isEmpty ? "" : "<p>\(strings.passkeys)</p><ul>\(HTML(joining: rows))</ul>"
         return """
             \(list)
-            \(hasPasskeys ? form(.beginPasskey, words.add, isQuiet: true) : "<p class=\"small\">\(words.notHere)</p>")
+            \(hasPasskeys ? form(.beginPasskey, strings.add, isQuiet: true) : "<p class=\"small\">\(strings.unavailable)</p>")
             """
     }
 }

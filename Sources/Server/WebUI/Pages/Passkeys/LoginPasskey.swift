@@ -8,80 +8,81 @@ import MatrixModel
 
 /// Passkeys as the second step of a login.
 extension AccountCall {
-    /// Nil where browsers have none of this server.
-    var passkeySite: PasskeySite? { settings.publicBaseURL.flatMap { PasskeySite(base: $0) } }
+    /// The WebAuthn relying party, or nil if browsers cannot use passkeys with this server.
+    var relyingParty: RelyingParty? { settings.publicBaseURL.flatMap { RelyingParty(base: $0) } }
 
-    /// What asks for one of an account's passkeys; nil where it has none.
+    /// Returns the form that requests one of the account's passkeys, or nil if none can be used.
     func passkeyForm(of factors: Factors, for login: PageLogin) -> PasskeyForm? {
-        guard let holder = login.passkeyHolder, let site = passkeySite, !factors.passkeys.isEmpty
+        guard let holder = login.passkeyHolder, let party = relyingParty, !factors.passkeys.isEmpty
         else { return nil }
         return PasskeyForm(
-            wish: accounts.oauth.passkeys.wishToProve(
+            options: accounts.oauth.passkeys.requestOptions(
                 for: holder,
-                at: site,
+                at: party,
                 by: factors.passkeys.map(\.known),
                 now: time,
                 nonce: gateway.node.random(Cipher.nonceCount)
             ),
-            problem: login.passkeyWords.useFailed,
-            words: login.passkeyWords
+            problem: login.passkeyStrings.useFailed,
+            strings: login.passkeyStrings
         )
     }
 
-    /// What adds one.
+    /// Returns the form that registers a new passkey.
     func newPasskeyForm(besides factors: Factors, for login: PageLogin) -> PasskeyForm? {
-        guard let holder = login.passkeyHolder, let site = passkeySite else { return nil }
+        guard let holder = login.passkeyHolder, let party = relyingParty else { return nil }
         return PasskeyForm(
-            wish: accounts.oauth.passkeys.wishToAdd(
+            options: accounts.oauth.passkeys.creationOptions(
                 for: holder,
-                at: site,
-                besides: factors.passkeys.map(\.known),
+                at: party,
+                excluding: factors.passkeys.map(\.known),
                 now: time,
                 nonce: gateway.node.random(Cipher.nonceCount)
             ),
-            problem: login.passkeyWords.addFailed,
-            words: login.passkeyWords
+            problem: login.passkeyStrings.addFailed,
+            strings: login.passkeyStrings
         )
     }
 
-    /// The use of the passkey that has answered. The account refuses an answer that was given before.
+    /// Verifies a WebAuthn assertion and returns the change that records its use. The account's
+    /// partition rejects a replayed assertion.
     func passkeyUse(
-        _ answer: String,
+        _ assertion: String,
         of factors: Factors,
         during login: PageLogin
     ) throws(MatrixError) -> FactorChange {
-        let wrong = MatrixError.wrongPasskey(login.passkeyWords.useFailed)
-        guard let holder = login.passkeyHolder, let site = passkeySite else { throw wrong }
-        do throws(PasskeyRefusal) {
-            let proof = try accounts.oauth.passkeys.proved(
-                answer,
+        let wrong = MatrixError.wrongPasskey(login.passkeyStrings.useFailed)
+        guard let holder = login.passkeyHolder, let party = relyingParty else { throw wrong }
+        do throws(PasskeyError) {
+            let proof = try accounts.oauth.passkeys.verifyAssertion(
+                assertion,
                 by: holder,
-                at: site,
-                known: factors.passkeys.map(\.known),
+                at: party,
+                credentials: factors.passkeys.map(\.known),
                 now: time
             )
             return .usePasskey(
                 proof.id,
                 signCount: proof.signCount,
-                question: ExpiringName(proof.question, until: proof.questionEndsAt)
+                challenge: ExpiringName(proof.challenge, until: proof.challengeExpiresAt)
             )
         } catch { throw wrong }
     }
 
-    /// For who must have a second factor and has none.
+    /// Sets up a passkey for a user who requires a second factor and has none.
     func setUpPasskey(
         by fields: OAuthFields,
         during login: PageLogin
     ) async throws(MatrixError) -> HTTPResponse {
         var login = login
         let codes = try await addPasskey(fields, besides: Factors(), during: login)
-        login.person?.hasSecondFactor = true
+        login.user?.hasSecondFactor = true
         login.newSecret = []
-        return form(of: login).written(codes)
+        return form(of: login).recoveryCodesPage(codes)
     }
 
-    /// Adds the passkey that was made, under the name it was given. Who has no second factor yet gets recovery codes
-    /// with it, which are returned.
+    /// Adds a newly created passkey under the submitted name. If it is the user's first second
+    /// factor, also generates and returns recovery codes.
     func addPasskey(
         _ fields: OAuthFields,
         besides factors: Factors,
@@ -89,82 +90,84 @@ extension AccountCall {
     ) async throws(MatrixError) -> [String] {
         let name = (fields["name"] ?? "").filter { !$0.isNewline }
         guard !name.isEmpty, name.utf8.count <= Factors.nameBytesMax else {
-            throw .invalidParam(login.passkeyWords.nameMissing)
+            throw .invalidParam(login.passkeyStrings.nameMissing)
         }
-        let wrong = MatrixError.wrongPasskey(login.passkeyWords.addFailed)
-        guard let person = login.person, let holder = login.passkeyHolder, let site = passkeySite
+        let wrong = MatrixError.wrongPasskey(login.passkeyStrings.addFailed)
+        guard let authenticatedUser = login.user, let holder = login.passkeyHolder,
+            let party = relyingParty
         else { throw wrong }
         let now = time
-        let made: Passkeys.Known
-        do throws(PasskeyRefusal) {
-            made = try accounts.oauth.passkeys.added(
+        let credential: Passkeys.RegisteredPasskey
+        do throws(PasskeyError) {
+            credential = try accounts.oauth.passkeys.verifyRegistration(
                 fields["passkey"] ?? "",
                 by: holder,
-                at: site,
+                at: party,
                 now: now
             )
         } catch { throw wrong }
-        guard !factors.passkeys.contains(where: { $0.id == made.id }) else { throw wrong }
+        guard !factors.passkeys.contains(where: { $0.id == credential.id }) else { throw wrong }
         let passkey = Factors.Passkey(
-            id: made.id,
-            publicKey: made.publicKey,
-            signCount: made.signCount,
+            id: credential.id,
+            publicKey: credential.publicKey,
+            signCount: credential.signCount,
             name: name,
             createdAt: now
         )
-        guard !factors.areAsked else {
-            try await change(person, [.addPasskey(passkey)])
+        guard !factors.requiresSecondFactor else {
+            try await change(authenticatedUser, [.addPasskey(passkey)])
             return []
         }
         let codes = freshRecoveryCodes()
-        let macs = codes.map(accounts.oauth.written.mac)
-        try await change(person, [.addPasskey(passkey), .setRecoveryCodes(macs)])
+        let macs = codes.map(accounts.oauth.generatedSecrets.mac)
+        try await change(authenticatedUser, [.addPasskey(passkey), .setRecoveryCodes(macs)])
         return codes
     }
 }
 
 extension LoginForm {
-    /// The way in for who has a passkey.
+    /// Returns the part of the second-factor page for users who have a passkey.
     func passkeyPart(_ form: PasskeyForm?, of factors: Factors) -> HTML {
         guard !factors.passkeys.isEmpty else { return "" }
-        let words = login.passkeyWords
-        return form?.html(words.use, to: "login", carried) ?? "<p>\(words.notHere)</p>"
+        let strings = login.passkeyStrings
+        return form?.html(strings.use, to: "login", stateField) ?? "<p>\(strings.unavailable)</p>"
     }
 
-    /// Instead of an app, for who has to have something.
+    /// Returns the part of the setup page that offers a passkey instead of an authenticator app.
     func newPasskeyPart(_ form: PasskeyForm?) -> HTML {
         guard let form else { return "" }
-        let words = login.passkeyWords
+        let strings = login.passkeyStrings
         return """
             <details>
-            <summary>\(words.orPasskey)</summary>
-            <p>\(words.whatHappens)</p>
-            \(form.html(words.add, to: "login", "\(PasskeyForm.nameField(words))\(carried)"))
+            <summary>\(strings.orPasskey)</summary>
+            <p>\(strings.instructions)</p>
+            \(form.html(strings.add, to: "login", "\(PasskeyForm.nameField(strings))\(stateField)"))
             </details>
             """
     }
 }
 
 extension MatrixError {
-    /// Whatever is wrong with an answer: browsers give right ones, and others need not know.
-    fileprivate static func wrongPasskey(_ words: String) -> MatrixError {
-        MatrixError(.invalidParam, words, status: 403)
+    /// Returns the same error for every invalid WebAuthn response. Browsers send valid responses,
+    /// and other callers need no details.
+    fileprivate static func wrongPasskey(_ strings: String) -> MatrixError {
+        MatrixError(.invalidParam, strings, status: 403)
     }
 }
 
 extension PageLogin {
-    fileprivate var passkeyWords: PasskeyWords {
+    fileprivate var passkeyStrings: PasskeyStrings {
         .of(PageLanguage(rawValue: language) ?? .english)
     }
 
-    /// Who answers questions during this login.
+    /// The user and browser to which the WebAuthn challenges of this login are bound.
     fileprivate var passkeyHolder: PasskeyHolder? {
-        person.map { PasskeyHolder($0.userID, generation: $0.passwordVersion, in: browser) }
+        user.map { PasskeyHolder($0.userID, generation: $0.passwordVersion, in: browser) }
     }
 }
 
 extension Factors.Passkey {
-    fileprivate var known: Passkeys.Known {
-        Passkeys.Known(id: id, publicKey: publicKey, signCount: signCount)
+    fileprivate var known: Passkeys.RegisteredPasskey {
+        Passkeys.RegisteredPasskey(id: id, publicKey: publicKey, signCount: signCount)
     }
 }

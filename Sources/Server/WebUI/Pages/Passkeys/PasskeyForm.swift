@@ -1,39 +1,40 @@
 import Identity
 import MatrixModel
 
-/// A form that a passkey fills in. Browsers let only a script ask one, so it stays hidden where none runs; whatever
-/// else stands on the page works without.
+/// A form that submits a WebAuthn response. WebAuthn requires JavaScript, so the form stays hidden
+/// unless its script runs. The rest of the page works without JavaScript.
 struct PasskeyForm: Sendable {
-    /// What the browser is to do.
-    let wish: JSONValue
+    /// The WebAuthn creation or request options for the browser.
+    let options: JSONValue
     let problem: String
-    let words: PasskeyWords
+    let strings: PasskeyStrings
 
-    /// - Parameters:
-    ///   - fields: what else is filled in, or carried along.
-    ///   - page: where it is sent.
+    /// Renders the form.
+    ///
+    /// - Parameter page: The URL to which the form is submitted.
+    /// - Parameter fields: Additional visible or hidden fields.
     func html(_ button: String, to page: String, _ fields: HTML) -> HTML {
         """
-        <form method="post" action="\(page)" data-wish="\(String(decoding: wish.serialized(), as: UTF8.self))" hidden>
+        <form method="post" action="\(page)" data-wish="\(String(decoding: options.serialized(), as: UTF8.self))" hidden>
         <p class="note" role="alert" hidden>\(problem)</p>
         \(fields)
         <input type="hidden" name="passkey">
         <button>\(button)</button>
         </form>
-        <noscript><p class="small">\(words.needsScript)</p></noscript>
+        <noscript><p class="small">\(strings.needsScript)</p></noscript>
         """
     }
 
-    /// A new one is told apart from others by it.
-    static func nameField(_ words: PasskeyWords) -> HTML {
+    /// Returns the field for the name that distinguishes a new passkey from the others.
+    static func nameField(_ strings: PasskeyStrings) -> HTML {
         """
-        <label for="name">\(words.name)</label>
+        <label for="name">\(strings.name)</label>
         <input id="name" name="name" maxlength="100" autocomplete="off" required>
         """
     }
 
-    /// Asks a passkey when somebody sends the form, and sends it with the answer: its parts in base64, with dots between
-    /// them (`Passkeys`). A page that has such a form names it.
+    /// The script that calls WebAuthn when the form is submitted and sends the response as base64
+    /// parts separated by dots (see `Passkeys`). Every page with such a form must include it.
     static let script = """
         const bytes=text=>Uint8Array.from(atob(text.replace(/-/g,'+').replace(/_/g,'/')),each=>each.charCodeAt(0));\
         const text=part=>btoa(String.fromCharCode(...new Uint8Array(part)))\

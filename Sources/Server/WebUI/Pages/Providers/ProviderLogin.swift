@@ -7,10 +7,10 @@ import Identity
 import MatrixModel
 import Primitives
 import Providers
-import Reading
+import Queries
 
-/// Logging in with an account that people have elsewhere. The browser goes there by a link, since a page's forms lead
-/// nowhere else, and comes back to an address for that provider alone.
+/// Login through an OIDC provider. The browser reaches the provider by a link, because the Content
+/// Security Policy restricts where forms may lead. Each provider has its own callback URL.
 extension Endpoint {
     static let toProvider = Endpoint(
         .get,
@@ -20,8 +20,8 @@ extension Endpoint {
         work: .page { call in
             let fields = try OAuthFields(call.request.queryItems)
             let page = fields["login"] ?? ""
-            let login = try call.loginUnderWay(page)
-            return try await call.leave(
+            let login = try call.pendingLogin(page)
+            return try await call.redirectToProvider(
                 for: try call.provider(),
                 login,
                 page,
@@ -39,22 +39,28 @@ extension Endpoint {
             let fields = try OAuthFields(call.request.queryItems)
             let client = try call.provider()
             let now = call.time
-            let notes = call.accounts.oauth
-            guard let trip = ProviderTrip.open(fields["state"] ?? "", by: notes.trips, now: now),
+            let service = call.accounts.oauth
+            guard
+                let oidcState = OIDCState.open(
+                    fields["state"] ?? "",
+                    by: service.oidcStates,
+                    now: now
+                ),
                 let secret = call.browser.secret,
                 let login = PageLogin.open(
-                    trip.page,
+                    oidcState.page,
                     in: BrowserSession.digest(secret),
-                    by: notes.logins,
+                    by: service.logins,
                     now: now
                 )
-            else { throw PageProblem.stale }
+            else { throw PageError.stale }
             try call.admit(nil, at: login.listener)
-            return try await call.comeBack(from: client, by: fields, on: trip, to: login)
+            return try await call.handleCallback(from: client, by: fields, on: oidcState, to: login)
         }
     )
 
-    /// Where it goes on then: nothing of the provider's answer stays in the browser's address.
+    /// The page that follows the callback. The extra redirect removes the provider's response from
+    /// the browser's address bar.
     static let afterProvider = Endpoint(
         .get,
         "/warbler/continue",
@@ -62,7 +68,7 @@ extension Endpoint {
         by: .anyone,
         work: .page { call in
             let fields = try OAuthFields(call.request.queryItems)
-            let login = try call.loginUnderWay(fields["login"])
+            let login = try call.pendingLogin(fields["login"])
             guard let text = fields["error"], let problem = ProviderProblem(rawValue: text) else {
                 return try await call.nextPage(of: login)
             }
@@ -73,7 +79,7 @@ extension Endpoint {
 }
 
 extension AccountCall {
-    func provider() throws(PageProblem) -> OpenIDClient {
+    func provider() throws(PageError) -> OpenIDClient {
         guard let client = accounts.providers[path("provider")] else {
             throw .badRequest("Unknown OIDC provider")
         }
@@ -84,107 +90,114 @@ extension AccountCall {
         (settings.oauth?.issuer ?? "") + "callback/" + client.provider.id
     }
 
-    fileprivate func leave(
+    fileprivate func redirectToProvider(
         for client: OpenIDClient,
         _ login: PageLogin,
         _ page: String,
         links: Bool
     ) async throws -> HTTPResponse {
         let now = time
-        let trip = ProviderTrip(
+        let oidcState = OIDCState(
             login: OpenIDLogin(
                 at: client.provider.id,
-                // Somebody else may have left this browser logged in there.
-                isAnew: links || login.needsFreshProof,
+                // Force a new login, because another user may have left this browser logged in at
+                // the provider.
+                requiresReauthentication: links || login.needsFreshProof,
                 now: now,
                 secret: gateway.node.random(OpenIDLogin.secretCount)
             ),
             page: page,
             links: links
         )
-        let state = trip.sealed(
-            by: accounts.oauth.trips,
+        let state = oidcState.sealed(
+            by: accounts.oauth.oidcStates,
             now: now,
             nonce: gateway.node.random(Cipher.nonceCount)
         )
         do throws(OpenIDFailure) {
             let callback = callback(of: client)
-            let address = try await client.address(
-                for: trip.login,
+            let address = try await client.authorizationURL(
+                for: oidcState.login,
                 state: state,
                 callback: callback
             )
             return Page.redirect(to: address)
         } catch {
-            return goOn(with: login, after: note(error, client), at: client)
+            return redirectToContinue(with: login, after: reportFailure(error, client), at: client)
         }
     }
 
-    fileprivate func comeBack(
+    fileprivate func handleCallback(
         from client: OpenIDClient,
         by fields: OAuthFields,
-        on trip: ProviderTrip,
+        on oidcState: OIDCState,
         to login: PageLogin
     ) async throws -> HTTPResponse {
-        // Each costs two calls.
+        // Each callback causes two requests to the provider.
         try gateway.limit(.loginPerAddress, ByteString(request.remoteAddress.network.description))
         let provider = client.provider
-        let person: ForeignPerson
+        let identifiedUser: ExternalUser
         do throws(OpenIDFailure) {
-            person = try await client.person(
+            identifiedUser = try await client.user(
                 in: { fields[$0] },
-                to: trip.login,
+                to: oidcState.login,
                 callback: callback(of: client)
             )
         } catch {
-            return goOn(with: login, after: note(error, client), at: client)
+            return redirectToContinue(with: login, after: reportFailure(error, client), at: client)
         }
-        let identity = ForeignIdentity(provider: provider.id, subject: person.subject)
+        let identity = ExternalIdentity(provider: provider.id, subject: identifiedUser.subject)
         do {
-            if trip.links { return try await link(identity, during: login) }
+            if oidcState.links { return try await link(identity, during: login) }
             let account = try await accounts.account(
                 of: identity,
-                making: provider.makesAccounts ? person : nil
+                creatingFor: provider.createsAccounts ? identifiedUser : nil
             )
-            try await gateway.follow(provider.id, giving: person.role, to: account.userID)
+            try await gateway.syncGroupRole(
+                provider.id,
+                giving: identifiedUser.role,
+                to: account.userID
+            )
             var login = login
-            login.person = ProvenPerson(
+            login.user = AuthenticatedUser(
                 userID: account.userID,
                 passwordVersion: account.passwordVersion,
-                // Else nobody knows how long ago they showed it there: they are asked before what is dangerous.
-                provenAt: trip.login.isAnew
+                // Without a forced login, the time of authentication at the provider is unknown.
+                // Backdate it, so that sensitive actions require a new login.
+                authenticatedAt: oidcState.login.requiresReauthentication
                     ? time : time.subtracting(milliseconds: 2 * BrowserSession.freshness),
-                hasSecondFactor: person.hasSecondFactor
+                hasSecondFactor: identifiedUser.hasSecondFactor
             )
-            return goOn(with: login, at: client)
-        } catch let problem as ForeignProblem {
-            return goOn(with: login, after: ProviderProblem(problem), at: client)
+            return redirectToContinue(with: login, at: client)
+        } catch let problem as ExternalIdentityError {
+            return redirectToContinue(with: login, after: ProviderProblem(problem), at: client)
         }
     }
 
     private func link(
-        _ identity: ForeignIdentity,
+        _ identity: ExternalIdentity,
         during login: PageLogin
     ) async throws -> HTTPResponse {
         var login = login
-        guard case .question = try await step(of: &login), let person = login.person,
-            isFresh(person)
-        else { throw PageProblem.stale }
-        try await accounts.link(identity, to: person.userID, byUser: true) { change in
-            try await self.change(person, [change])
+        guard case .consent = try await step(of: &login), let identifiedUser = login.user,
+            isFresh(identifiedUser)
+        else { throw PageError.stale }
+        try await accounts.link(identity, to: identifiedUser.userID, byUser: true) { change in
+            try await self.change(identifiedUser, [change])
         }
         return Page.redirect(to: (settings.oauth?.issuer ?? "") + "account")
     }
 
-    /// People are told what they can do; the log says what was wrong.
-    private func note(_ failure: OpenIDFailure, _ client: OpenIDClient) -> ProviderProblem {
+    /// Logs the details of a failure, and returns the general reason that is shown to the user.
+    private func reportFailure(_ failure: OpenIDFailure, _ client: OpenIDClient) -> ProviderProblem
+    {
         if failure != .declined {
-            gateway.note(ProviderFailure(client.provider.id, failure), request.template)
+            gateway.reportError(ProviderFailure(client.provider.id, failure), request.template)
         }
         return ProviderProblem(failure)
     }
 
-    private func goOn(
+    private func redirectToContinue(
         with login: PageLogin,
         after problem: ProviderProblem? = nil,
         at client: OpenIDClient
@@ -196,7 +209,7 @@ extension AccountCall {
     }
 }
 
-/// What the log says of a provider that let somebody down.
+/// The error that is logged when an OIDC provider fails.
 struct ProviderFailure: Error, CustomStringConvertible {
     let description: String
     init(_ provider: String, _ failure: OpenIDFailure) {
@@ -205,11 +218,11 @@ struct ProviderFailure: Error, CustomStringConvertible {
 }
 
 extension PageLogin {
-    /// Whether what comes of it is for nobody but who is there now.
+    /// Whether the purpose of the login requires the user to authenticate now.
     fileprivate var needsFreshProof: Bool {
         switch purpose {
-        case .client, .olderClient: false
-        case .account, .confirmation, .desk: true
+        case .client, .legacyClient: false
+        case .account, .confirmation, .cliLogin: true
         }
     }
 }

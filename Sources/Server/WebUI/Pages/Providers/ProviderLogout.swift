@@ -7,11 +7,13 @@ import Keyspace
 import MatrixModel
 import Primitives
 import Providers
-import Reading
+import Queries
 
-/// Where a provider tells that somebody has logged out there
-/// (<https://openid.net/specs/openid-connect-backchannel-1_0.html>). It ends what they showed on our pages. Their apps
-/// stay logged in, or every evening would cost them their keys, unless the configuration says so.
+/// OIDC back-channel logout (<https://openid.net/specs/openid-connect-backchannel-1_0.html>).
+///
+/// A logout ends the user's browser sessions. Matrix sessions stay logged in unless the
+/// configuration says otherwise, because users would lose their encryption keys with every routine
+/// logout.
 extension Endpoint {
     static let providerLogout = Endpoint(
         .post,
@@ -20,25 +22,26 @@ extension Endpoint {
         by: .anyone,
         body: .filter,
         work: .oauth { call in
-            let token = try OAuthFields(call.request.formItems).need("logout_token")
+            let token = try OAuthFields(call.request.formItems).requiredValue("logout_token")
             guard let client = call.accounts.providers[call.path("provider")] else {
-                throw OAuthRefusal(.invalidRequest, "Unknown OIDC provider")
+                throw OAuthError(.invalidRequest, "Unknown OIDC provider")
             }
-            // All people of a provider come from one address: only what is no word of a logout counts.
+            // All logouts of a provider come from one address, so only invalid tokens count against
+            // the limit.
             let address = ByteString(call.request.remoteAddress.network.description)
             try call.gateway.limit(.unknownToken, address)
             let logout: OpenIDLogout
             do throws(OpenIDFailure) { logout = try await client.logout(token) } catch {
-                call.gateway.note(
+                call.gateway.reportError(
                     ProviderFailure(client.provider.id, error),
                     call.request.template
                 )
                 if case .unavailable = error {
                     throw MatrixError.unavailable("The OIDC provider is unreachable. Retry later.")
                 }
-                throw OAuthRefusal(.invalidRequest, "logout_token is not a valid logout token")
+                throw OAuthError(.invalidRequest, "logout_token is not a valid logout token")
             }
-            call.gateway.giveBack([Gateway.Cost(.unknownToken, address)])
+            call.gateway.refund([Gateway.Cost(.unknownToken, address)])
             try await call.accounts.end(logout, at: client.provider)
             return HTTPResponse(oauth: [:])
         }
@@ -46,18 +49,18 @@ extension Endpoint {
 }
 
 extension AccountService {
-    /// Once for each logout, however often and to whichever node it is told.
+    /// Applies a logout once, regardless of how often and on which node it is received.
     fileprivate func end(_ logout: OpenIDLogout, at provider: OpenIDProvider) async throws {
-        let identity = ForeignIdentity(provider: provider.id, subject: logout.subject)
+        let identity = ExternalIdentity(provider: provider.id, subject: logout.subject)
         guard let account = try await account(of: identity) else { return }
         let user = account.userID
         let command = Command(
             id: CommandID(of: Array("logout \(provider.id) \(logout.id)".utf8)),
-            // Longer than such a token holds.
-            answerLifetime: 2 * Command.mintedLifetime,
-            action: provider.endsChats
+            // This is longer than the lifetime of a logout token.
+            resultLifetime: 2 * Command.generatedIDLifetime,
+            action: provider.logoutEndsSessions
                 ? .removeDevices(RemoveDevices(userID: user, deviceIDs: []))
-                : .endPageSessions(EndPageSessions(of: user))
+                : .endBrowserSessions(EndBrowserSessions(of: user))
         )
         _ = try await gateway.perform(command, in: gateway.node.map.partition(of: user))
     }

@@ -5,45 +5,46 @@ import Identity
 import Providers
 
 extension LoginForm {
-    /// A link for each provider. A form could not: the policy lets it lead nowhere else.
+    /// A login link for each provider. These cannot be forms, because the Content Security Policy
+    /// restricts where forms may lead.
     var providerLinks: HTML {
-        let words = ProviderWords.of(language)
+        let strings = ProviderStrings.of(language)
         return HTML(
             joining: providers.map { provider in
                 """
                 <p><a class="button" href="provider/\(provider.id)?login=\(sealed)">\
-                \(words.logIn.filled(with: provider.title))</a></p>
+                \(strings.logIn.filled(with: provider.title))</a></p>
                 """
             }
         )
     }
 
-    /// Why nobody came back from there.
+    /// Returns the page that explains why a login through a provider failed.
     func problem(_ problem: ProviderProblem, at provider: String) -> HTTPResponse {
-        let words = ProviderWords.of(language)
+        let strings = ProviderStrings.of(language)
         let text =
             switch problem {
-            case .unavailable: words.unavailable
-            case .refused: words.refused
-            case .declined: words.declined
-            case .taken: words.taken
-            case .unknown: words.unknown
-            case .linked: words.linked
+            case .unavailable: strings.unavailable
+            case .refused: strings.refused
+            case .declined: strings.declined
+            case .taken: strings.taken
+            case .unknown: strings.unknown
+            case .linked: strings.linked
             }
         let back: HTML =
-            login.person == nil
+            login.user == nil
             ? """
             <form method="post" action="login">
-            \(carried)
-            <button name="answer" value="another">\(words.otherWay)</button>
-            <button name="answer" value="refuse" class="quiet">\(self.words.cancel)</button>
+            \(stateField)
+            <button name="answer" value="another">\(strings.otherWay)</button>
+            <button name="answer" value="refuse" class="quiet">\(self.strings.cancel)</button>
             </form>
-            """ : "<p><a class=\"button\" href=\"account\">\(words.toAccount)</a></p>"
+            """ : "<p><a class=\"button\" href=\"account\">\(strings.toAccount)</a></p>"
         return page(
-            self.words.doesNotWork,
+            self.strings.errorTitle,
             status: problem == .unavailable ? 503 : 403,
             """
-            <h1>\(self.words.doesNotWork)</h1>
+            <h1>\(self.strings.errorTitle)</h1>
             <p id="problem" role="alert">\(text.filled(with: provider))</p>
             \(back)
             """
@@ -51,13 +52,15 @@ extension LoginForm {
     }
 }
 
-/// The part of My account that links accounts elsewhere, and takes links away.
-struct ForeignAccountSection: Sendable {
+/// The section of My account that links and unlinks external identities.
+struct ExternalAccountSection: Sendable {
     let html: HTML
 
-    /// - Parameter form: of a login of this account's owner.
-    init(_ identities: [ForeignIdentity], _ form: LoginForm) {
-        let words = ProviderWords.of(form.language)
+    /// Renders the section.
+    ///
+    /// - Parameter form: The form of a login by the account's owner.
+    init(_ identities: [ExternalIdentity], _ form: LoginForm) {
+        let strings = ProviderStrings.of(form.language)
         let linked = identities.map { identity in
             let title = form.providers.first { $0.id == identity.provider }?.title
             return """
@@ -65,7 +68,7 @@ struct ForeignAccountSection: Sendable {
                 <input type="hidden" name="provider" value="\(identity.provider)">
                 <input type="hidden" name="subject" value="\(identity.subject)">
                 <input type="hidden" name="do" value="\(AccountChange.unlink.rawValue)">
-                <button class="quiet">\(words.unlink.filled(with: title ?? identity.provider))</button>
+                <button class="quiet">\(strings.unlink.filled(with: title ?? identity.provider))</button>
                 </form></li>
                 """ as HTML
         }
@@ -74,7 +77,7 @@ struct ForeignAccountSection: Sendable {
         }.map { provider in
             """
             <li><a class="button" href="provider/\(provider.id)?link=yes&amp;login=\(form.sealed)">\
-            \(words.link.filled(with: provider.title))</a></li>
+            \(strings.link.filled(with: provider.title))</a></li>
             """ as HTML
         }
         let rows = linked + others
@@ -82,8 +85,8 @@ struct ForeignAccountSection: Sendable {
             rows.isEmpty
             ? ""
             : """
-            <h2 id="linked-accounts">\(words.elsewhere)</h2>
-            <p>\(words.why)</p>
+            <h2 id="linked-accounts">\(strings.linkedAccounts)</h2>
+            <p>\(strings.why)</p>
             <ul>\(HTML(joining: rows))</ul>
             """
     }

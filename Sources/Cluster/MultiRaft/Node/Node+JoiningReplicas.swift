@@ -1,0 +1,164 @@
+import Encryption
+import KeyValue
+import Keyspace
+import MessageLog
+import Partitions
+import Primitives
+import Projections
+import Raft
+
+/// The replicas that were missing at startup, with their new IDs, and the peers that can be asked
+/// to add them.
+struct AwaitedReplicas: Sendable {
+    var replicas: [AddReplicaRequest.Replica] = []
+    var peers: [NodeID] = []
+
+    /// Watermark entries that name the replacement replicas. They ensure that a lost replica stays
+    /// lost, even when nothing else records the loss.
+    var watermarkEntries: [WatermarkEntry] { replicas.map { .successor($0.id, $0.partition) } }
+
+    /// Returns the lost partitions without which the node can serve the rest in the meantime. A
+    /// joining node has nothing to serve.
+    func tolerable(_ lost: [LogFinding], servedCount served: Int) -> [LogFinding] {
+        served == 0 ? [] : lost.filter { !PartitionFault.isVital($0.partition) }
+    }
+}
+
+extension WatermarkEntry {
+    /// Returns an entry that only records that `replica` has replaced the previous replica.
+    static func successor(_ replica: ReplicaID, _ partition: PartitionID) -> WatermarkEntry {
+        WatermarkEntry(
+            partition: partition,
+            hardState: LogHardState(replica: replica),
+            lastIndex: .zero,
+            chain: .zero
+        )
+    }
+}
+
+extension MessageLog {
+    /// Whether no replica has ever used this log.
+    var isUnclaimed: Bool { lastIndex == .zero && hardState.replica == .none }
+}
+
+extension RowSpace {
+    /// Returns whether any log entry has been applied to this row space.
+    func isUsed(in store: some KeyValueReader) throws -> Bool {
+        try StateReader(self, store).applied != nil
+    }
+}
+
+/// The replacement of replicas that have lost acknowledged writes, and the creation of a joining
+/// node's first replicas.
+extension Node {
+    /// Returns the replicas that will replace the lost ones, or none if no other node has a copy.
+    ///
+    /// - Throws: `NodeError.onlyVoterLost` if no other node could ever add them. This happens in a
+    ///   two-node cluster, where only one node votes.
+    func successors(
+        of lost: [LogFinding],
+        _ recovery: LogRecovery<Store, Store>
+    ) throws -> AwaitedReplicas {
+        guard !lost.isEmpty else { return AwaitedReplicas() }
+        var members = Set(settings.peers)
+        var known: [PartitionID: ReplicaID] = [:]
+        var voters: [PartitionID: Set<NodeID>] = [:]
+        for partition in map.groups {
+            let stored = try recovery.recover(partition).log.hardState.replica
+            let watermarkReplica =
+                recovery.watermark?.entry(for: partition)?.hardState.replica ?? ReplicaID.none
+            known[partition] = max(stored, watermarkReplica)
+            // A seeded log is long, and it does not describe the current members.
+            let group = settings.isSeeded ? nil : try recovery.group(of: partition)
+            members.formUnion(group?.members.members.map(\.node) ?? [])
+            voters[partition] = group.map { Set($0.members.allVoters.map(\.node)) }
+        }
+        let node = known.values.max().flatMap { $0 == .none ? nil : $0.node } ?? settings.node
+        members.remove(node)
+        guard !members.isEmpty else { return AwaitedReplicas() }
+        let orphans = lost.filter { voters[$0.partition] == [node] }
+        if let other = members.first, members.count == 1, !orphans.isEmpty {
+            throw NodeError.onlyVoterLost(orphans, copiesAt: other)
+        }
+        let seconds = UInt32(truncatingIfNeeded: time.wall().milliseconds / 1_000)
+        let replicas = lost.map(\.partition).sorted().map { partition in
+            let last = ReplicaID(of: node, generation: known[partition]?.generation ?? 0)
+            return AddReplicaRequest.Replica(partition, .next(after: last, seconds: seconds))
+        }
+        return AwaitedReplicas(replicas: replicas, peers: members.sorted())
+    }
+
+    /// Instructs the scheduler to request the awaited replicas from their leaders.
+    func expect(_ awaited: AwaitedReplicas) {
+        guard !awaited.replicas.isEmpty else { return }
+        scheduler.inbox.put(
+            .control { turn in
+                turn.setPeers(awaited.peers)
+                for replica in awaited.replicas { turn.expect(replica.id, of: replica.partition) }
+            }
+        )
+    }
+
+    /// Returns the log that a snapshot provided, for a replica that has acknowledged nothing yet.
+    /// The leader determines how much of it matches. The key and audit partitions are never seeded;
+    /// other nodes transfer them.
+    private func seededLog(
+        of joining: AddReplicaRequest.Replica,
+        _ bounds: MessageLogSettings,
+        into rows: inout WriteBatch
+    ) throws -> MessageLog? {
+        guard settings.isSeeded, ![.keys, .audit].contains(joining.partition) else { return nil }
+        // Any log that a replica wrote has a later replica generation, so only a seed is adopted,
+        // and only once.
+        let seed = ReplicaID(of: joining.id.node)
+        var log = try MessageLog.recover(
+            joining.partition,
+            from: logStore,
+            watermark: nil,
+            settings: bounds
+        ).log
+        guard log.hardState.replica == seed, (try? ReplicaGroup(beginning: log)) ?? nil != nil
+        else {
+            return nil
+        }
+        _ = log.setHardState(
+            term: log.lastTerm,
+            vote: .none,
+            replica: joining.id,
+            into: &rows
+        )
+        return log
+    }
+
+    /// Creates a replica that a leader has added, on the scheduler thread. Its partition is served
+    /// again once the replica has caught up.
+    func makeReplica(
+        _ joining: AddReplicaRequest.Replica
+    ) throws -> (PartitionReplica, rows: WriteBatch) {
+        let partition = joining.partition
+        let space = try assignRowSpaces([partition], isNewReplica: true) { _ in }[partition]
+        shared.spaces.use(space)
+        // The previous replica's closed timestamp does not apply to the new rows.
+        shared.resetClosedTimestamp(partition)
+        var rows = WriteBatch()
+        var bounds = MessageLogSettings()
+        bounds.cacheBytesMax = NodeBounds.logCacheBytes
+        let log =
+            try seededLog(of: joining, bounds, into: &rows)
+            ?? MessageLog.begin(
+                partition,
+                as: joining.id,
+                in: logStore,
+                settings: bounds,
+                into: &rows
+            )
+        let replica = try maker.replica(of: log, seed: shared.random(32))
+        let token = shared.register(read: { [shared, keys] _ in
+            // Until this point, keys are served from the previous replica's rows.
+            if partition == .keys { keys.use(space) }
+            shared.clearFault(partition)
+        })
+        scheduler.inbox.put(.input(.awaitReady([partition], token: token)))
+        return (replica, rows)
+    }
+}

@@ -1,0 +1,77 @@
+package import KeyValue
+import Keyspace
+package import MessageLog
+import Partitions
+package import Primitives
+import Projections
+
+/// Salvage reads for quorum loss recovery. They read the only surviving copy of the logs and skip
+/// corrupt entries.
+extension LogCut {
+    /// Returns the indexes of the entries that are known to be corrupt, in ascending order.
+    package func corruptIndexes(of partition: PartitionID) throws -> [LogIndex] {
+        let end = ends[partition] ?? .zero
+        return try logs[partition]?.verifyStoredCorruptRanges().filter { $0 <= end } ?? []
+    }
+
+    /// Returns the timestamp of the last readable entry at or before `index`.
+    package func clock(of partition: PartitionID, at index: LogIndex) throws -> HybridTimestamp {
+        guard let log = logs[partition] else { return .zero }
+        var index = index
+        while index >= log.firstIndex {
+            let entry = try log.recordOrBlank(at: index, behind: nil)
+            if entry.clock > .zero { return entry.clock }
+            index = index.previous
+        }
+        return .zero
+    }
+
+    /// Returns the entries after `previous` up to the end of the cut, limited to `maxBytes` but at
+    /// least one. Blank entries replace unreadable ones, and `lost` is their number.
+    package func salvageEntries(
+        of partition: PartitionID,
+        after previous: LogEntry?,
+        maxBytes: Int
+    ) throws -> (entries: [LogEntry], lost: Int) {
+        var last = previous
+        let index = last?.index ?? .zero
+        do { return (try entries(of: partition, after: index, maxBytes: maxBytes), 0) } catch let
+            error as LogError where error.isCorruption
+        {}
+        guard let log = logs[partition], let end = ends[partition] else { return ([], 0) }
+        var (found, lost, bytes) = ([LogEntry](), 0, 0)
+        while bytes < maxBytes, last?.index ?? .zero < end {
+            let entry = try log.recordOrBlank(at: (last?.index ?? .zero).next, behind: last)
+            if entry.kind == .lost { lost += 1 }
+            found.append(entry)
+            bytes += entry.byteSize
+            last = entry
+        }
+        return (found, lost)
+    }
+}
+
+extension Node {
+    /// Returns a cut of every entry on this node, including entries that may never have been
+    /// acknowledged. It is used for quorum loss recovery.
+    package func cutForSalvage() throws -> LogCut<Store.View> {
+        try cutLogs(map.groups, at: HybridTimestamp(.max), applied: nil)
+    }
+
+    private var stored: LogRecovery<Store, Store> {
+        var recovery = LogRecovery(log: logStore, rows: stateStore, watermark: nil)
+        recovery.layout = settings.layout
+        return recovery
+    }
+
+    /// Returns the applied index of a partition, even if it is out of service. The partition's log
+    /// once reached at least this index.
+    package func storedAppliedIndex(_ partition: PartitionID) throws -> LogIndex {
+        max(applied(partition), try stored.applied(partition))
+    }
+
+    /// Returns a reconstruction of the first entry's payload, for a log that has lost that entry.
+    package func beginning(of partition: PartitionID) throws -> [UInt8]? {
+        try stored.identity(of: partition)?.beginning
+    }
+}

@@ -1,0 +1,61 @@
+import Homeserver
+import KeyValue
+import Partitions
+import Primitives
+import Platform
+
+/// The thread that runs a `SchedulerLoop`, one pass at a time. While the thread sleeps, a thread
+/// that submits an input can run the pass instead.
+///
+/// `@unchecked Sendable`: only the owner of the inbox, or the thread that has borrowed its work,
+/// accesses the loop.
+final class SchedulerThread: @unchecked Sendable {
+    let inbox = Inbox<SchedulerLoop.Item>()
+    private let failed: @Sendable (any Error) -> Void
+    private let thread = DeferredThread()
+    private var loop: SchedulerLoop!
+
+    init(failed: @escaping @Sendable (any Error) -> Void) { self.failed = failed }
+
+    /// - Parameter loop: Creates the loop. It is called on the new thread.
+    func start(_ loop: @escaping @Sendable () -> SchedulerLoop) {
+        thread.start { [self] in
+            self.loop = loop()
+            run()
+        }
+    }
+
+    func stop() {
+        inbox.put(.stop)
+        thread.join()
+    }
+
+    /// Submits an item from a thread that has time to run a pass itself. Returns false if the
+    /// scheduler has stopped and the item was dropped.
+    @discardableResult
+    func submitInline(_ item: SchedulerLoop.Item) -> Bool {
+        let reception = inbox.putOrBorrow(item)
+        guard reception == .borrowed else { return reception == .put }
+        if !pass([item]) { inbox.close() }
+        inbox.giveBack(due: loop.due, lends: loop.isLightlyLoaded)
+        return true
+    }
+
+    private func run() {
+        var items: [SchedulerLoop.Item] = []
+        while inbox.take(into: &items, until: loop.due, lends: loop.isLightlyLoaded) {
+            // Another thread may already have done the work for which this thread was woken.
+            if items.isEmpty, loop.due > MonotonicTime.now { continue }
+            guard pass(items) else { return inbox.close() }
+            items.removeAll(keepingCapacity: true)
+        }
+    }
+
+    /// Returns false if this was the last pass.
+    private func pass(_ items: [SchedulerLoop.Item]) -> Bool {
+        do { return try loop.pass(items) } catch {
+            failed(error)
+            return false
+        }
+    }
+}

@@ -1,0 +1,225 @@
+import Homeserver
+import KeyValue
+import Keyspace
+import Primitives
+import Projections
+import Raft
+
+extension ReplicaScheduler {
+    /// Sends the outbox messages of partitions led here to their targets' leaders, local or remote,
+    /// and requests keys.
+    mutating func pump(
+        _ partitions: [PartitionID],
+        _ reading: ClockReading,
+        _ output: inout SchedulerOutput
+    ) throws {
+        report(&output)
+        for source in partitions {
+            guard with(source, { $0.isReady }) == true else { continue }
+            let due = with(source) { $0.outbox.due } ?? []
+            if !due.isEmpty {
+                let most = with(source) { [settings] in
+                    $0.outbox.inFlightLimit(
+                        settings.messagesInFlight,
+                        inAll: settings.messagesInFlightTotal
+                    )
+                }
+                for target in due {
+                    try deliver(from: source, to: target, atMost: most ?? 1, reading, &output)
+                }
+            }
+            let group = settings.acknowledgementBatchSize
+            for slot in with(source, { $0.outbox.takeAcknowledgements(of: group) }) ?? [] {
+                try acknowledge(slot, from: source, reading, &output)
+            }
+            if source == .keys {
+                try makeServerKeys(reading, &output)
+            } else {
+                try requestKeys(source, reading, &output)
+            }
+        }
+    }
+
+    /// Reports the outcomes of messages to their senders.
+    private mutating func report(_ output: inout SchedulerOutput) {
+        let settled = output.settled
+        output.settled = []
+        for (delivery, target) in settled {
+            if let token = delivery.token {
+                output.responses.append(.command(token: token, .answered(.done, .zero)))
+                continue
+            }
+            // The acknowledgement deletes the message, so it must be timestamped after the
+            // message's effect.
+            carryClock(from: target, to: delivery.source)
+            let slot = OutboxSlot(target: target, sequence: delivery.sequence)
+            with(delivery.source) { $0.delivered(slot, &output) }
+            touch(delivery.source)
+        }
+        requeueRefused(&output)
+    }
+
+    /// Schedules messages that were not applied to be resent.
+    mutating func requeueRefused(_ output: inout SchedulerOutput) {
+        let refused = output.refused
+        output.refused = []
+        for (delivery, target) in refused {
+            if let token = delivery.token {
+                let outcome = CommandOutcome.unavailable(
+                    "partition \(target) did not accept the command"
+                )
+                output.responses.append(.command(token: token, outcome))
+                continue
+            }
+            let slot = OutboxSlot(target: target, sequence: delivery.sequence)
+            with(delivery.source) { $0.outbox.requeue(slot) }
+        }
+    }
+
+    /// Sends a target as many messages as the limit allows. If the target has no known leader, a
+    /// later tick retries.
+    private mutating func deliver(
+        from source: PartitionID,
+        to target: PartitionID,
+        atMost most: Int,
+        _ reading: ClockReading,
+        _ output: inout SchedulerOutput
+    ) throws {
+        guard let lead = lead(of: target) else { return }
+        for outgoing in with(source, { $0.outbox.dispatch(to: target, atMost: most) }) ?? [] {
+            var reader = ByteReader(outgoing.fact)
+            let message = DeliverMessage(
+                source: source,
+                sequence: outgoing.sequence,
+                after: outgoing.after,
+                message: try Fact(from: &reader)
+            )
+            let command = Command(
+                id: CommandID(high: UInt64(source.raw), low: outgoing.sequence),
+                resultLifetime: 0,
+                action: .deliverMessage(message)
+            )
+            if case .elsewhere(let leader) = lead {
+                let slot = OutboxSlot(target: target, sequence: outgoing.sequence)
+                let clock = with(source) { $0.clock.last } ?? .zero
+                sendRequest(
+                    leader,
+                    .command(command),
+                    about: target,
+                    after: clock,
+                    for: .outbox(source, slot),
+                    &output
+                )
+                #if PLANTED_BUGS
+                if PlantedBug.outboxSettledEarly.isActive {
+                    with(source) { $0.delivered(slot, &output) }
+                }
+                #endif
+                continue
+            }
+            let delivery = Delivery(source: source, sequence: outgoing.sequence)
+            carryClock(from: source, to: target)
+            let isHandled: Void? = try with(target) {
+                try $0.handle(command, token: nil, delivery: delivery, reading, into: &output)
+            }
+            if isHandled == nil { output.refused.append((delivery, target)) }
+            touch(target)
+        }
+    }
+
+    private mutating func acknowledge(
+        _ slot: OutboxSlot,
+        from source: PartitionID,
+        _ reading: ClockReading,
+        _ output: inout SchedulerOutput
+    ) throws {
+        let command = Command(
+            id: CommandID(high: UInt64(slot.target.raw) | 1 << 32, low: slot.sequence),
+            resultLifetime: 0,
+            action: .acknowledgeOutbox(
+                AcknowledgeOutbox(target: slot.target, upTo: slot.sequence)
+            )
+        )
+        try with(source) { try $0.handle(command, token: nil, reading, into: &output) }
+        touch(source)
+    }
+
+    /// Creates the server keys if they do not exist. They are the first keys of a cluster.
+    private mutating func makeServerKeys(
+        _ reading: ClockReading,
+        _ output: inout SchedulerOutput
+    ) throws {
+        let needsKeys = try with(.keys) { replica in
+            guard reading.tick >= replica.nextKeyRequestTick else { return false }
+            return try replica.decider.lacksServerKeys()
+        }
+        guard needsKeys == true else { return }
+        with(.keys) { $0.nextKeyRequestTick = reading.tick + 1 }
+        let command = Command(
+            id: CommandID(high: UInt64(PartitionID.keys.raw) | 2 << 32, low: reading.tick),
+            resultLifetime: 0,
+            action: .createKeys(CreateKeys(partition: .keys, count: settings.serverKeys))
+        )
+        try with(.keys) { try $0.handle(command, token: nil, reading, into: &output) }
+        touch(.keys)
+    }
+
+    /// Requests a block of keys from the key partition's leader, local or remote. The block arrives
+    /// as a message from that partition's outbox.
+    private mutating func requestKeys(
+        _ id: PartitionID,
+        _ reading: ClockReading,
+        _ output: inout SchedulerOutput
+    ) throws {
+        guard id != .control else { return }
+        guard let lead = lead(of: .keys) else { return }
+        let low = settings.keysLow
+        let isShort = try with(id) { replica in
+            guard reading.tick >= replica.nextKeyRequestTick else { return false }
+            return try replica.decider.keysLeft() < low
+        }
+        guard isShort == true else { return }
+        // If no response arrives within this time, the request was dropped.
+        with(id) { [settings] in $0.nextKeyRequestTick = reading.tick + 2 * settings.parkedTicks }
+        let command = Command(
+            id: CommandID(high: UInt64(id.raw) | 2 << 32, low: reading.tick),
+            resultLifetime: 0,
+            action: .createKeys(CreateKeys(partition: id, count: settings.keyBlock))
+        )
+        if case .elsewhere(let leader) = lead {
+            let clock = with(id) { $0.clock.last } ?? .zero
+            sendRequest(
+                leader,
+                .command(command),
+                about: .keys,
+                after: clock,
+                for: .keyBlock(id),
+                &output
+            )
+            return
+        }
+        try with(.keys) { try $0.handle(command, token: nil, reading, into: &output) }
+        touch(.keys)
+    }
+}
+
+extension PartitionReplica {
+    /// Fails the commands that have waited for keys for at least `ticks`.
+    mutating func giveUp(_ tick: UInt64, after ticks: UInt64, _ output: inout SchedulerOutput) {
+        // A message from another partition never times out, because later messages are queued
+        // behind it.
+        func isLate(_ one: DeferredCommand) -> Bool {
+            one.delivery == nil && one.until == nil && tick - one.sinceTick >= ticks
+        }
+        let late = deferred.filter(isLate)
+        guard !late.isEmpty else { return }
+        for one in late {
+            answer(
+                one.token,
+                .unavailable("a required encryption key is not available yet"),
+                &output
+            )
+        }
+        deferred.removeAll(where: isLate)
+    }
+}

@@ -1,0 +1,55 @@
+import KeyValue
+import Primitives
+import Raft
+
+/// Linearizable reads (ReadIndex), which see everything committed before they began, regardless of
+/// which node leads.
+extension ReplicaScheduler {
+    mutating func begin(
+        _ read: UInt64,
+        of partitions: [PartitionID],
+        _ output: inout SchedulerOutput
+    ) {
+        guard partitions.allSatisfy({ hasReplica(of: $0) }) else {
+            output.responses.append(.read(token: read, nil))
+            return
+        }
+        let indexRequests = reads.begin(
+            read,
+            of: partitions,
+            tick: tick,
+            againAfter: settings.readRetryTicks,
+            &numbers
+        )
+        requestReadIndexes(indexRequests)
+    }
+
+    private mutating func requestReadIndexes(_ indexRequests: [ReadRounds.IndexRequest]) {
+        for one in indexRequests {
+            with(one.partition) { $0.raft.readIndex(token: one.number) }
+            touch(one.partition)
+        }
+    }
+
+    /// Retries outstanding rounds and fails those that have timed out. The request, the response or
+    /// the remote leader itself may have been lost.
+    mutating func repeatReads(_ output: inout SchedulerOutput) {
+        guard !reads.isEmpty else { return }
+        for number in reads.late(tick, after: settings.readTicks) {
+            output.responses += reads.fail(number).map { .read(token: $0, nil) }
+        }
+        requestReadIndexes(reads.repeated(tick, againAfter: settings.readRetryTicks))
+    }
+
+    /// Handles a round for which the replica has either caught up or could not obtain a read index.
+    mutating func settleRound(_ number: UInt64, isReached: Bool, _ output: inout SchedulerOutput) {
+        if isReached {
+            output.responses += reads.finish(number).map { .read(token: $0, .zero) }
+        } else if let partition = reads.partition(of: number), !hasReplica(of: partition) {
+            output.responses += reads.fail(number).map { .read(token: $0, nil) }
+        } else {
+            // There is no leader at present, so retry after the election.
+            reads.postpone(number, to: tick + 1)
+        }
+    }
+}

@@ -1,0 +1,56 @@
+/// The limits and timeouts of the `ReplicaScheduler`. Ticks are Raft ticks, of which there are ten
+/// a second.
+package struct SchedulerSettings: Sendable {
+    /// A partition requests more keys when it has fewer IDs left than this.
+    package var keysLow: UInt64 = 32
+    package var keyBlock = 64
+    /// The number of server keys to create, including some reserved for later use.
+    package var serverKeys = 16
+    /// The minimum interval between a partition's receipt entries (200 ms).
+    package var receiptTicks: UInt64 = 2
+    /// The maximum time that a response waits for other partitions to apply the command's messages.
+    package var propagationTicks: UInt64 = 10
+    /// The number of applied outbox messages that are deleted together, so that most entries do not
+    /// cause a second entry.
+    package var acknowledgementBatchSize: UInt64 = 64
+    /// The timeout for commands that wait for keys.
+    package var parkedTicks: UInt64 = 50
+    /// The maximum number of in-flight messages from one partition to another.
+    package var messagesInFlight = 32
+    /// The maximum number of in-flight messages from one partition to all others, although each
+    /// target is always allowed one. A message can cost as much as a client's command, and one
+    /// display name change can produce messages for hundreds of rooms. The limit lets commands run
+    /// in between.
+    package var messagesInFlightTotal = 32
+    /// The maximum number of requests from this node's clients in flight to remote leaders.
+    package var requestsMax = 8_192
+    /// The interval after which a read repeats its request to the leader (1 s). The read fails
+    /// after `readTicks` (5 s).
+    package var readRetryTicks: UInt64 = 10
+    package var readTicks: UInt64 = 50
+    /// The timeout for a request to another node (2 s).
+    package var responseTicks: UInt64 = 20
+    /// The interval between coalesced heartbeats (200 ms).
+    package var heartbeatTicks: UInt64 = 2
+    /// A node transfers its leaderships if its disk takes longer than this for one batch (2 s).
+    package var stalledTicks: UInt64 = 20
+    /// The time for which a partition's leadership stays in place after moving to a node with more
+    /// space (30 s).
+    package var spaceCooldownTicks: UInt64 = 300
+    /// The bytes of rows that one iteration may produce before the remaining entries wait for the
+    /// next. A long replay must not be held in memory at once.
+    package var passRowBytes = 16 << 20
+    /// The bytes of cached log that one iteration sends to lagging followers. All other work waits
+    /// meanwhile.
+    package var catchUpBytes = 64 << 10
+    /// The interval at which a leader checks whether a membership change is due.
+    package var memberTicks: UInt64 = 10
+    /// A node that has been unreachable for this long is not counted on for a membership change.
+    package var missingTicks: UInt64 = 30
+    /// The time after startup within which peers report whether this node's data directory was
+    /// rolled back (2 s).
+    package var rollbackCheckTicks: UInt64 = 20
+    /// The downtime after which another node replaces a voter (10 min).
+    package var downTicks: UInt64 = 6_000
+    package init() {}
+}

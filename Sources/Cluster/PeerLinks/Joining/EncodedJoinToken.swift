@@ -1,0 +1,79 @@
+import Encryption
+import Primitives
+
+/// A join token in the text form that an administrator copies to a new node. It contains a member's
+/// address and public key, and a single-use secret.
+package struct EncodedJoinToken: Hashable, Sendable, CustomStringConvertible {
+    private static let prefix = "wjt1_"
+
+    package var host: PeerKey
+    package var secret: [UInt8]
+    package var address: PeerAddress
+
+    package init(host: PeerKey, secret: [UInt8], address: PeerAddress) {
+        precondition(secret.count == JoinRequest.secretCount, "a token's secret has 32 bytes")
+        self.host = host
+        self.secret = secret
+        self.address = address
+    }
+
+    /// `wjt1_<128 hexadecimal digits>@host:port`
+    package var description: String {
+        Self.prefix + hexadecimal(host.bytes + secret) + "@\(address)"
+    }
+
+    /// Parses the format of `description`. Returns nil for invalid or truncated text.
+    package init?(_ text: String) {
+        let parts = text.split(separator: "@", omittingEmptySubsequences: false)
+        guard parts.count == 2, parts[0].hasPrefix(Self.prefix),
+            let bytes = hexadecimalBytes(parts[0].dropFirst(Self.prefix.count)),
+            bytes.count == PeerKey.count + JoinRequest.secretCount,
+            let host = PeerKey(Array(bytes.prefix(PeerKey.count))),
+            let address = PeerAddress(String(parts[1]))
+        else { return nil }
+        self.host = host
+        secret = Array(bytes.dropFirst(PeerKey.count))
+        self.address = address
+    }
+}
+
+extension PeerAddress {
+    /// Parses `host:port`. An IPv6 address must be in brackets.
+    package init?(_ text: String) {
+        guard let colon = text.lastIndex(of: ":"),
+            let port = UInt16(text[text.index(after: colon)...])
+        else { return nil }
+        var host = text[..<colon]
+        if host.hasPrefix("["), host.hasSuffix("]") {
+            host = host.dropFirst().dropLast()
+        } else if host.contains(":") {
+            return nil
+        }
+        guard port > 0, Self.isHost(host) else { return nil }
+        self.init(host: String(host), port: port)
+    }
+
+    /// Parses a host with an optional port: `host`, `host:port`, `fd00::2`, `[fd00::2]` or
+    /// `[fd00::2]:port`.
+    package static func parts(of text: String) -> (host: String, port: UInt16?)? {
+        if let whole = PeerAddress(text) { return (whole.host, whole.port) }
+        let isBare = text.count(where: { $0 == ":" }) > 1 && !text.hasPrefix("[")
+        return PeerAddress(isBare ? "[\(text)]:1" : "\(text):1").map { ($0.host, nil) }
+    }
+
+    /// Returns whether `text` can be a host name or address. Spaces are rejected because they
+    /// separate fields, including in files.
+    package static func isHost(_ text: some StringProtocol) -> Bool {
+        let brackets = [UInt8(ascii: "["), UInt8(ascii: "]")]
+        return (1...hostBytesMax).contains(text.utf8.count)
+            && text.utf8.allSatisfy { 0x21...0x7E ~= $0 && !brackets.contains($0) }
+    }
+}
+
+extension PeerKey {
+    /// Parses the format of `description`.
+    package init?(hexadecimal text: String) {
+        guard let bytes = hexadecimalBytes(text) else { return nil }
+        self.init(bytes)
+    }
+}

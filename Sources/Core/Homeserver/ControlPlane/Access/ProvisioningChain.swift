@@ -1,0 +1,49 @@
+package import MatrixModel
+package import Primitives
+
+/// The administrators who could control an account because they created it, reset it or assigned
+/// its role, directly or transitively.
+///
+/// This prevents self-approval through a second account.
+package struct ProvisioningChain: Sendable {
+    private let holder: RoleHolder
+    package private(set) var provisioners: Set<UserID> = []
+
+    package init(of holder: RoleHolder, rows: (UserID) throws -> RoleRow) rethrows {
+        self.holder = holder
+        var unvisited = holder.row.provisioners
+        while let next = unvisited.popLast() {
+            if provisioners.insert(next).inserted { unvisited += try rows(next).provisioners }
+        }
+    }
+
+    /// Returns the reason why the two accounts might belong to one user, or nil if they count as
+    /// independent.
+    package func independenceProblem(about other: ProvisioningChain, now: WallTime) -> String? {
+        let (one, two) = (holder, other.holder)
+        guard one.userID != two.userID else {
+            return "the approver and the requester are the same account"
+        }
+        for (provisioned, provisioner) in [(self, two.userID), (other, one.userID)]
+        where provisioned.provisioners.contains(provisioner) {
+            return "\(provisioned.holder.userID) was provisioned by \(provisioner)"
+        }
+        // Creating two accounts to approve a request must be no faster than waiting for
+        // self-approval.
+        let latest = max(one.row.provisionedAt, two.row.provisionedAt)
+        if let shared = provisioners.intersection(other.provisioners).min(),
+            now < latest.adding(milliseconds: ErasureRow.waitMilliseconds)
+        {
+            return
+                "both accounts were provisioned by \(shared), one of them in the last 24 hours"
+        }
+        let providers = Set([one.row.provider, two.row.provider])
+        guard providers.count == 1 || providers.contains("") else {
+            return """
+                the two roles come from different identity providers, so one user could own both \
+                accounts
+                """
+        }
+        return nil
+    }
+}

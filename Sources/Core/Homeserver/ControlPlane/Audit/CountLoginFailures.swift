@@ -1,0 +1,105 @@
+import AuditLog
+import Encryption
+package import Primitives
+package import Projections
+
+/// A command that reports the failed logins that one node has counted.
+///
+/// The audit partition sums the counts of all nodes. Once every node has had time to report, it
+/// writes one audit entry for each account, network and minute. A command without counts only
+/// writes the entries that are due.
+package struct CountLoginFailures: CommandPayload {
+    /// The number of failed logins for one account and network in one minute.
+    package struct LoginFailureCount: Hashable, Sendable {
+        /// The start of the minute in which the logins failed.
+        package var time: WallTime
+        package var count: UInt64
+        package var draft: AuditEntryDraft
+
+        package init(time: WallTime, count: UInt64, draft: AuditEntryDraft) {
+            self.time = time
+            self.count = count
+            self.draft = draft
+        }
+    }
+
+    package static let minute: UInt64 = 60_000
+    /// The time to wait for reports after the end of a minute, in milliseconds.
+    private static let gracePeriod: UInt64 = 15_000
+    fileprivate static let metadataPrefix = "failures/"
+
+    package var counts: [LoginFailureCount]
+    package init(_ counts: [LoginFailureCount]) { self.counts = counts }
+
+    package static var kind: UInt8 { 125 }
+    package var scopes: [ByteString] { [ByteString(Self.metadataPrefix)] }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.varint(counts.count)
+        for failures in counts {
+            writer.varint(failures.time)
+            writer.varint(failures.count)
+            failures.draft.encode(into: &writer)
+        }
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        counts = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
+            LoginFailureCount(
+                time: try reader.wallTime(),
+                count: try reader.varint(),
+                draft: try AuditEntryDraft(from: &reader)
+            )
+        }
+    }
+
+    package func decide(
+        in decider: inout Decider,
+        _ context: DecisionContext
+    ) throws -> Decision {
+        guard counts.allSatisfy({ decider.canEncrypt($0.draft) }) else { return .parked }
+        let before = try decider.rows.pendingLoginFailures()
+        var pending = before
+        for failures in counts {
+            guard case .found(let key) = decider.keys.key(failures.draft.month.details) else {
+                return .parked
+            }
+            let event = failures.draft.event
+            let identity =
+                "\(failures.time.milliseconds) \(event.subject ?? "") \(event.address ?? "")"
+            let mac = Cipher.hmacSHA256(key: key, [2] + identity.utf8)
+            let name: ByteString = "\(failures.time.milliseconds)/\(hexadecimal(mac.prefix(12)))"
+            let known = pending[name]?.details.first.flatMap { UInt64($0.value) } ?? 0
+            var entry = pending[name] ?? decider.auditEntry(failures.draft, at: failures.time)
+            entry.details = [AuditDetail("count", String(known &+ failures.count))]
+            pending[name] = entry
+        }
+        var facts: [Fact] = []
+        for (name, entry) in pending.sorted(by: { $0.key < $1.key }) {
+            if entry.time.adding(milliseconds: Self.minute + Self.gracePeriod) <= context.now {
+                facts.append(.auditEntryAdded(AuditEntryAdded(entry)))
+                facts.append(
+                    .auditMetadataSet(AuditMetadataSet(Self.metadataPrefix + name.raw, []))
+                )
+            } else if entry != before[name] {
+                facts.append(
+                    .auditMetadataSet(
+                        AuditMetadataSet(Self.metadataPrefix + name.raw, entry.encoded)
+                    )
+                )
+            }
+        }
+        return facts.isEmpty ? .repeated(.done, after: .zero) : .append(facts, .done)
+    }
+}
+
+extension StateReader {
+    fileprivate func pendingLoginFailures() throws -> [ByteString: AuditEntry] {
+        try named(keys.auditMetadataPrefix(CountLoginFailures.metadataPrefix), as: ByteString.self)
+            .reduce(into: [:]) {
+                $0[$1.name] = AuditEntry($1.row.bytes)
+            }
+    }
+
+    package func hasPendingLoginFailures() throws -> Bool { try !pendingLoginFailures().isEmpty }
+}

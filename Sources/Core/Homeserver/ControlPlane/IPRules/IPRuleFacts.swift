@@ -1,0 +1,69 @@
+package import Primitives
+
+/// A fact that replaces one IP rule set and cancels any change that is pending confirmation.
+package struct IPRulesChanged: FactPayload {
+    package static var kind: UInt8 { 150 }
+    package static var retention: Retention { .permanent }
+    package var list: IPRuleSet
+
+    package init(_ list: IPRuleSet) { self.list = list }
+    package func encode(into writer: inout ByteWriter) { list.encode(into: &writer) }
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        list = try IPRuleSet(from: &reader)
+    }
+
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        if list.isUnrestricted {
+            rows.delete(rows.keys.ipRuleSet(list.scope))
+        } else {
+            rows.put(rows.keys.ipRuleSet(list.scope), list)
+        }
+        rows.delete(rows.keys.pendingRuleChange)
+        rows.notify(.ipRules(list))
+    }
+}
+
+/// A fact that stores an IP rule change that is pending confirmation, replacing any earlier one.
+package struct PendingRuleChangeSet: FactPayload {
+    package static var kind: UInt8 { 151 }
+    package static var retention: Retention { .compactable }
+    package var change: PendingRuleChange
+
+    package init(_ change: PendingRuleChange) { self.change = change }
+    package func encode(into writer: inout ByteWriter) { change.encode(into: &writer) }
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        change = try PendingRuleChange(from: &reader)
+    }
+
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        rows.put(rows.keys.pendingRuleChange, change)
+        rows.notify(.pendingIPRuleChange(change))
+    }
+}
+
+/// The calculation of IP rules after a point-in-time restore. An address is allowed only if both
+/// the rules at the restore point and the latest rules allow it.
+package struct RestoredIPRules: Sendable {
+    private var atRestorePoint: [IPRuleScope: IPRuleSet] = [:]
+    private var latest: [IPRuleScope: IPRuleSet] = [:]
+
+    package init() {}
+
+    /// Processes one fact of the log.
+    ///
+    /// - Parameter isKept: False if the fact is from after the restore point.
+    package mutating func add(_ fact: Fact, isKept: Bool) {
+        guard case .ipRulesChanged(let set) = fact else { return }
+        if isKept {
+            atRestorePoint[set.list.scope] = set.list
+        } else {
+            latest[set.list.scope] = set.list
+        }
+    }
+
+    package var facts: [Fact] {
+        latest.values.sorted { $0.scope.name < $1.scope.name }.map {
+            .ipRulesChanged(IPRulesChanged(atRestorePoint[$0.scope]?.narrowed(by: $0) ?? $0))
+        }
+    }
+}

@@ -1,0 +1,52 @@
+package import Primitives
+
+/// Operations on the generation number of a login's refreshable tokens.
+///
+/// The lower 32 bits count the refreshes. The upper 32 bits are a nonce that distinguishes two
+/// refreshes made with the same refresh token.
+///
+/// An app and its notification process may refresh concurrently and independently, and neither must
+/// be logged out as a result. The refresh token before the latest used one therefore stays valid
+/// for a day. Each refresh moves the caller ahead of all other holders. If two holders continue
+/// independently, for example after a token is stolen, one is locked out once the other has
+/// refreshed twice.
+package enum RefreshGeneration {
+    /// The time for which the previous refresh token stays valid, in milliseconds.
+    package static let grace: UInt64 = 24 * 3_600 * 1_000
+
+    /// Returns the generation for newly issued tokens.
+    ///
+    /// - Parameter used: The latest generation that the client has used.
+    package static func next(
+        after generation: UInt64,
+        latestUsed used: UInt64,
+        nonce: UInt32
+    ) -> UInt64 {
+        UInt64(nonce) << 32 | UInt64(max(count(generation), count(used)) &+ 1)
+    }
+
+    package static func isLater(_ generation: UInt64, than other: UInt64) -> Bool {
+        count(generation) > count(other)
+    }
+
+    /// Returns whether a refresh token of `generation` is still valid, given the latest generation
+    /// that the client has used.
+    ///
+    /// - Parameter confirmedAt: The time at which the client first used that generation.
+    package static func isValid(
+        _ generation: UInt64,
+        latestUsed used: UInt64,
+        confirmedAt: WallTime,
+        now: WallTime
+    ) -> Bool {
+        // If two tokens were issued concurrently, the server cannot know which one the client
+        // stored.
+        if count(generation) >= count(used) { return true }
+        return count(generation) &+ 1 >= count(used)
+            && now < confirmedAt.adding(milliseconds: grace)
+    }
+
+    private static func count(_ generation: UInt64) -> UInt32 {
+        UInt32(truncatingIfNeeded: generation)
+    }
+}

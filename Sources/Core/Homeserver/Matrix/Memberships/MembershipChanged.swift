@@ -1,0 +1,126 @@
+package import MatrixModel
+package import Primitives
+import Projections
+
+/// A message from a room to a member's account that reports a new membership.
+package struct MembershipChanged: PartitionMessage {
+    package static var kind: UInt8 { 39 }
+    package static var retention: Retention { .permanent }
+    package var userID: UserID
+    package var roomID: RoomID
+    package var membership: String
+    package var eventID: EventID
+    package var sender: UserID
+    package var roomPartition: UInt16
+    package var position: UInt64
+    package var strippedState: [StoredEvent]
+    package var isDirect: Bool
+
+    package init(
+        userID: UserID,
+        roomID: RoomID,
+        membership: String,
+        eventID: EventID,
+        sender: UserID,
+        roomPartition: UInt16,
+        position: UInt64,
+        strippedState: [StoredEvent],
+        isDirect: Bool
+    ) {
+        self.userID = userID
+        self.roomID = roomID
+        self.membership = membership
+        self.eventID = eventID
+        self.sender = sender
+        self.roomPartition = roomPartition
+        self.position = position
+        self.strippedState = strippedState
+        self.isDirect = isDirect
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(userID)
+        writer.string(roomID)
+        writer.string(membership)
+        writer.string(eventID)
+        writer.string(sender)
+        writer.u16(roomPartition)
+        writer.u64(position)
+        writer.varint(strippedState.count)
+        for each in strippedState { each.encode(into: &writer) }
+        writer.bool(isDirect)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        userID = try reader.string()
+        roomID = try reader.string()
+        membership = try reader.string()
+        eventID = try reader.string()
+        sender = try reader.string()
+        roomPartition = try reader.u16()
+        position = try reader.u64()
+        strippedState = []
+        for _ in 0..<(try reader.count(limit: EntryBody.factsMax)) {
+            strippedState.append(try StoredEvent(from: &reader))
+        }
+        isDirect = try reader.bool()
+    }
+
+    package func apply(
+        into rows: inout Projector,
+        at place: FactPosition
+    ) throws {
+        let key = rows.keys.membership(userID, roomID)
+        let before = try rows[key]
+        let isJoining = membership == "join" && before?.membership != "join"
+        let row = MembershipRow(
+            index: place.index,
+            entered: isJoining ? place.index : before?.entered ?? .zero,
+            membership: membership,
+            previous: before?.membership ?? "",
+            eventID: eventID,
+            sender: sender,
+            roomPartition: PartitionID(roomPartition),
+            position: StreamPosition(position),
+            isForgotten: false,
+            isDirect: isDirect,
+            strippedState: strippedState
+        )
+        rows.put(key, row)
+        // The room has already reported this change, but possibly before a reader loaded the user's
+        // rooms from this partition.
+        rows.notify(.membership(userID: userID, roomID: roomID, membership: membership))
+        rows.notify(.user(userID: userID, .memberships))
+    }
+
+    /// No scope is needed, because the message overwrites the membership regardless of its previous
+    /// value. A new display name produces one message from every room, and if they were serialised,
+    /// each would wait for its own disk sync.
+    package var scopes: [ByteString] { [] }
+    package var scopesChanged: [ByteString] { [MembershipRow.scope(of: userID)] }
+
+    package func receive(
+        in decider: inout Decider,
+        _ context: DecisionContext
+    ) throws -> MessageDisposition {
+        func isIn(_ membership: String) -> Bool { ["join", "invite"].contains(membership) }
+        // Other members queried the user's devices when the room admitted the user. Later device
+        // changes were not sent to this room, because the account did not yet know of the
+        // membership.
+        guard isIn(membership),
+            try !isIn(decider.rows.membership(userID, roomID)?.membership ?? "")
+        else { return .recorded }
+        let changed = try decider.rows.counter(decider.rows.keys.keyUpdates(userID, of: userID))
+        let isRecent = changed > 0 && context.nextIndex.raw - changed < Self.recentEntryCount
+        // An in-flight change to the account may affect its devices.
+        guard isRecent || decider.busyScopes[ByteString(userID)] != nil else { return .recorded }
+        let notification = DeviceListChanged(userID: userID, roomID: roomID)
+        return .replaced([
+            .membershipChanged(self), notification.queued(for: PartitionID(roomPartition)),
+        ])
+    }
+
+    /// The number of log entries for which a key update counts as recent, which is a few seconds on
+    /// the busiest partition. A room's message can be delayed while its leader changes.
+    private static let recentEntryCount: UInt64 = 200_000
+}

@@ -1,0 +1,63 @@
+import Encryption
+package import Identity
+package import MatrixModel
+package import Primitives
+
+/// The content of an invitation link or an account recovery link.
+///
+/// The link names its user, so it works only once: after use, the account exists or has a new
+/// password version.
+package struct AccountLink: Sendable, Hashable {
+    /// The purpose of a link. The raw values are part of the link's encoding.
+    package enum Kind: UInt8, Sendable {
+        case invitation = 1
+        case recovery = 2
+    }
+
+    package let kind: Kind
+    package let userID: UserID
+    package let isAdministrator: Bool
+    /// The password version of the account that is being recovered.
+    package let passwordVersion: UInt64
+    /// The administrator who created the link through the remote CLI. The link works only while
+    /// that administrator is still permitted to create it.
+    package let creator: UserID?
+    /// The creator's `Factors.revocationCount`. Recovering the creator's account revokes the link.
+    package var creatorRevocations: UInt64 = 0
+
+    package func sealed(
+        by codec: EncryptedTokenCodec,
+        until end: WallTime,
+        nonce: [UInt8]
+    ) -> String {
+        var writer = ByteWriter(reserving: 128)
+        writer.u8(kind.rawValue)
+        writer.string(userID)
+        writer.bool(isAdministrator)
+        writer.varint(passwordVersion)
+        if let creator {
+            writer.string(creator)
+            writer.varint(creatorRevocations)
+        }
+        return codec.seal(writer.bytes, until: end, nonce: nonce)
+    }
+
+    /// Decrypts a link. Returns nil if this server did not issue it or it has expired.
+    package static func open(_ text: String, by codec: EncryptedTokenCodec, now: WallTime) -> Self?
+    {
+        guard let token = codec.open(text.utf8, now: now) else { return nil }
+        var reader = ByteReader(token.content)
+        guard let number = try? reader.u8(), let kind = Kind(rawValue: number),
+            let userID: UserID = try? reader.string(), let isAdministrator = try? reader.bool(),
+            let version = try? reader.varint()
+        else { return nil }
+        return Self(
+            kind: kind,
+            userID: userID,
+            isAdministrator: isAdministrator,
+            passwordVersion: version,
+            creator: try? reader.string(),
+            creatorRevocations: (try? reader.varint()) ?? 0
+        )
+    }
+}

@@ -1,0 +1,112 @@
+package import Primitives
+
+/// A bounded in-memory queue that coalesces server notices.
+///
+/// The first notice of a kind is sent immediately. Any that follow within the interval are sent as
+/// one notice when it ends, because bots, for example, log in every time they start.
+package struct NoticeQueue<Notice: Sendable>: Sendable {
+    /// A queued notice with its counts of occurrences and failed deliveries.
+    package struct Entry: Sendable {
+        package let notice: Notice
+        /// The number of occurrences since the user was last sent a notice of this kind.
+        package fileprivate(set) var count = 1
+        /// The number of failed delivery attempts.
+        package var failures = 0
+    }
+
+    private struct Burst: Sendable {
+        let sentAt: MonotonicTime
+        /// The most recent occurrence since `sentAt`.
+        var deferred: Entry?
+    }
+
+    /// The action that the caller must take next.
+    package enum Step: Equatable, Sendable {
+        case nothing
+        /// An entry is available from `next`.
+        case send
+        /// The caller must call `endBurst` after this delay.
+        case wait(milliseconds: UInt64)
+    }
+
+    private let interval: UInt64
+    private let subjectsMax: Int
+    private let waitingMax: Int
+    private let inFlightMax: Int
+    private var bursts: [ByteString: Burst] = [:]
+    private var waiting: ArraySlice<Entry> = []
+    private var inFlight = 0
+
+    /// Creates an empty queue.
+    ///
+    /// - Parameter interval: The coalescing interval in milliseconds, normally one hour.
+    /// - Parameter inFlightMax: The maximum number of concurrent deliveries. It is low because
+    ///   notices are less urgent than client requests.
+    package init(
+        interval: UInt64,
+        subjectsMax: Int = 50_000,
+        waitingMax: Int = 10_000,
+        inFlightMax: Int = 4
+    ) {
+        self.interval = interval
+        self.subjectsMax = subjectsMax
+        self.waitingMax = waitingMax
+        self.inFlightMax = inFlightMax
+    }
+
+    /// Adds a notice.
+    ///
+    /// - Parameter subject: The coalescing key, which is equal for notices of one kind to one user.
+    package mutating func add(
+        _ notice: Notice,
+        about subject: ByteString,
+        now: MonotonicTime
+    ) -> Step {
+        if let burst = bursts[subject], isOpen(burst, at: now) {
+            bursts[subject]?.deferred = Entry(
+                notice: notice,
+                count: 1 + (burst.deferred?.count ?? 0)
+            )
+            return burst.deferred == nil
+                ? .wait(
+                    milliseconds: burst.sentAt.adding(milliseconds: interval).milliseconds(
+                        since: now
+                    )
+                ) : .nothing
+        }
+        if bursts.count >= subjectsMax { bursts = bursts.filter { isOpen($0.value, at: now) } }
+        // If the table of subjects is full, further notices are sent without coalescing.
+        if bursts.count < subjectsMax { bursts[subject] = Burst(sentAt: now) }
+        return send(Entry(notice: notice))
+    }
+
+    /// Returns whether a burst still coalesces notices. It stays open after its interval until its
+    /// deferred notice is queued.
+    private func isOpen(_ burst: Burst, at now: MonotonicTime) -> Bool {
+        burst.deferred != nil || now < burst.sentAt.adding(milliseconds: interval)
+    }
+
+    /// Queues the deferred notice of a subject whose interval has ended.
+    package mutating func endBurst(about subject: ByteString, now: MonotonicTime) -> Step {
+        guard let deferred = bursts[subject]?.deferred else { return .nothing }
+        bursts[subject] = Burst(sentAt: now)
+        return send(deferred)
+    }
+
+    /// Appends a new or retried entry to the queue, or drops it if the queue is full.
+    package mutating func send(_ entry: Entry) -> Step {
+        guard waiting.count < waitingMax else { return .nothing }
+        waiting.append(entry)
+        return .send
+    }
+
+    /// Returns the next entry to deliver, unless too many are in flight. The caller must call
+    /// `finish` after the delivery attempt.
+    package mutating func next() -> Entry? {
+        guard inFlight < inFlightMax, let entry = waiting.popFirst() else { return nil }
+        inFlight += 1
+        return entry
+    }
+
+    package mutating func finish() { inFlight -= 1 }
+}

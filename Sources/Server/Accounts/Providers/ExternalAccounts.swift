@@ -1,0 +1,127 @@
+import GatewayCore
+package import Homeserver
+import Identity
+import Keyspace
+package import MatrixModel
+import Primitives
+package import Providers
+package import Queries
+
+/// The reasons why a user whom an external provider has authenticated cannot log in.
+package enum ExternalIdentityError: String, Error, Sendable {
+    /// An account with the requested name exists and is not linked to this identity.
+    case taken
+    /// The identity has no account, and none can be created automatically.
+    case unknown
+    /// The identity is already linked to another account.
+    case linked
+}
+
+/// Accounts that are linked to external identities. They are matched by the provider's subject,
+/// never by name or email address.
+extension AccountService {
+    /// Returns the active account that is linked to `identity`, or nil if there is none.
+    package func account(of identity: ExternalIdentity) async throws -> AccountView? {
+        guard let user = try await owner(of: identity),
+            let account = try await gateway.account(user),
+            !account.isDeactivated, try account.factors().identities.contains(identity)
+        else { return nil }
+        return account
+    }
+
+    /// Returns the account that is linked to `identity`, or creates one with the name that the
+    /// provider supplies.
+    package func account(
+        of identity: ExternalIdentity,
+        creatingFor externalUser: ExternalUser?
+    ) async throws -> AccountView {
+        if let account = try await account(of: identity) { return account }
+        guard let externalUser, let user = userID(requestedBy: externalUser) else {
+            throw ExternalIdentityError.unknown
+        }
+        guard try await gateway.account(user) == nil else { throw ExternalIdentityError.taken }
+        try await setMapping(identity, to: user)
+        let create = CreateExternalAccount(
+            userID: user,
+            for: identity,
+            displayName: externalUser.displayName
+        )
+        do throws(MatrixError) {
+            _ = try await gateway.perform(
+                .createExternalAccount(create),
+                in: gateway.node.map.partition(of: user)
+            )
+        } catch {
+            // Another request created the account first, possibly from the same user in another
+            // window.
+            guard error.code == .userInUse else { throw error }
+        }
+        guard let account = try await account(of: identity) else {
+            throw ExternalIdentityError.taken
+        }
+        return account
+    }
+
+    /// Links an external identity to an account.
+    ///
+    /// - Parameter byUser: Whether the account's user adds the link, as opposed to an
+    ///   administrator.
+    /// - Parameter change: Stores the link in the account's factors.
+    package func link(
+        _ identity: ExternalIdentity,
+        to user: UserID,
+        byUser: Bool,
+        by change: (FactorChange) async throws -> Void
+    ) async throws {
+        if let account = try await account(of: identity) {
+            guard account.userID == user else { throw ExternalIdentityError.linked }
+            return
+        }
+        try await setMapping(identity, to: user)
+        try await change(.link(identity, byUser: byUser))
+    }
+
+    package func unlink(
+        _ identity: ExternalIdentity,
+        from user: UserID,
+        by change: (FactorChange) async throws -> Void
+    ) async throws {
+        // Remove the role first. Otherwise one external user could accumulate several accounts with
+        // that role.
+        if try await account(of: identity)?.userID == user {
+            try await gateway.syncGroupRole(identity.provider, giving: nil, to: user)
+        }
+        try await change(.unlink(identity))
+        // The mapping row alone grants no access, and `recordIdentityMove` needs it.
+        if try await gateway.everHadRole(user) { return }
+        if try await owner(of: identity) == user { try await setMapping(identity, to: nil) }
+    }
+
+    private func owner(of identity: ExternalIdentity) async throws -> UserID? {
+        let name = oauth.externalNames.name(of: identity.subject, at: identity.provider)
+        return try await gateway.reading.latest([ByteString(name)]).externalAccount(name)
+    }
+
+    private func setMapping(_ identity: ExternalIdentity, to user: UserID?) async throws {
+        let name = oauth.externalNames.name(of: identity.subject, at: identity.provider)
+        let previousOwner = try await gateway.reading.latest([ByteString(name)]).externalAccount(
+            name
+        )
+        if let previousOwner, let user {
+            try await gateway.recordIdentityMove(from: previousOwner, to: user)
+        }
+        _ = try await gateway.perform(
+            .setExternalAccount(
+                SetExternalAccount(name, userID: user, expectedUserID: previousOwner)
+            ),
+            in: gateway.node.map.partition(of: name)
+        )
+    }
+
+    /// Returns the user ID for the provider's name, using the part before `@` of an email address.
+    /// Returns nil if that is not a valid localpart.
+    private func userID(requestedBy externalUser: ExternalUser) -> UserID? {
+        let localpart = (externalUser.name ?? "").prefix { $0 != "@" }.lowercased()
+        return UserID(new: localpart, on: ServerName(trusted: gateway.settings.serverName))
+    }
+}

@@ -1,0 +1,233 @@
+package import GatewayCore
+import HTTPService
+package import Homeserver
+import Keyspace
+package import MatrixModel
+import Platform
+package import Primitives
+package import Providers
+package import Queries
+
+extension ExternalIdentity {
+    package init(_ externalUser: ExternalUser) {
+        self.init(provider: Self.directory, subject: externalUser.subject)
+    }
+
+    package var isLDAP: Bool { provider == Self.directory }
+}
+
+/// An error that rejects an LDAP login even though the name and password may be correct.
+package struct LDAPLoginError: MatrixErrorConvertible {
+    package let reason: ProviderProblem
+    /// The error that clients receive.
+    package var matrixError: MatrixError {
+        switch reason {
+        case .unavailable:
+            .unavailable(
+                "The LDAP server is unavailable. Try again later. Local accounts can still log in."
+            )
+        default:
+            .forbidden(
+                "You do not have an account on this server. Sign in on the server's login page or contact your server administrator."
+            )
+        }
+    }
+}
+
+/// The delay of a rejected login, which prevents the response time from revealing the reason.
+package enum ConstantTimeDelay {
+    /// Returns the next time after `now` that is a whole number of seconds after `start`.
+    package static func fullSecond(since start: MonotonicTime, now: MonotonicTime) -> MonotonicTime
+    {
+        start.adding(milliseconds: (now.milliseconds(since: start) / 1_000 + 1) * 1_000)
+    }
+}
+
+/// Login with an LDAP user name and password.
+extension AccountCall {
+    /// Returns the account for a name and password. The local password is tried first, and then
+    /// LDAP.
+    ///
+    /// - Parameter suffices: Returns false if a correct password must be rejected as if it were
+    ///   wrong.
+    package func account(
+        named name: String,
+        password: String,
+        where suffices: (AccountView) throws -> Bool = { _ in true }
+    ) async throws -> AccountView {
+        guard accounts.ldap != nil else {
+            return try await ownAccount(named: name, password: password, where: suffices)
+        }
+        let start = MonotonicTime.now
+        var isOwn = false
+        do throws(any Error) {
+            return try await ownAccount(named: name, password: password) { account in
+                isOwn = true
+                return try suffices(account)
+            }
+        } catch let refusal as MatrixError where refusal == .wrongPassword {
+            // A correct local password must never be sent to the LDAP server.
+            if !isOwn,
+                let found = try await ldapAccount(named: name, password, where: suffices)
+            {
+                if let user = localUser(name) { try await refundGuess(at: user) }
+                return found
+            }
+            // LDAP servers respond faster for unknown names, so the delay hides whether the name
+            // exists.
+            await gateway.pause(
+                until: ConstantTimeDelay.fullSecond(since: start, now: .now)
+            )
+            throw refusal
+        }
+    }
+
+    /// Returns the account of an LDAP user, or nil if the name and password do not authenticate
+    /// one.
+    private func ldapAccount(
+        named name: String,
+        _ password: String,
+        where suffices: (AccountView) throws -> Bool
+    ) async throws -> AccountView? {
+        guard let externalUser = try await ldapUser(named: name, password) else { return nil }
+        let identity = ExternalIdentity(externalUser)
+        do {
+            let account = try await accounts.account(of: identity, creatingFor: externalUser)
+            // Update the role first, because a password alone may not suffice for a privileged
+            // role.
+            if settings.ldap?.roles.isEmpty == false {
+                let role = try await queryLDAP { try await $0.role(of: [externalUser.subject]) }
+                try await gateway.syncGroupRole(identity.provider, giving: role, to: account.userID)
+            }
+            guard try suffices(account) else { return nil }
+            guard account.locks.contains(.byLDAP) else { return account }
+            // The LDAP server has just accepted the user, so unlock the account without waiting for
+            // the next LDAP sync.
+            try await gateway.lock(account.userID, byLDAP: false)
+            return try await accounts.account(of: identity) ?? account
+        } catch let problem as ExternalIdentityError {
+            throw LDAPLoginError(reason: ProviderProblem(problem))
+        }
+    }
+
+    /// Returns the LDAP user with this name and password, or nil if there is none.
+    package func ldapUser(
+        named name: String,
+        _ password: String
+    ) async throws -> ExternalUser? {
+        try await queryLDAP { directory in
+            guard !password.isEmpty, let found = try await candidate(name, in: directory) else {
+                return nil
+            }
+            let subject = found.user.subject
+            let account = try await accounts.account(of: ExternalIdentity(found.user))
+            // Guesses are counted by subject, because an LDAP name has several spellings. Each
+            // guess counts twice, because LDAP servers lock users out after a few wrong passwords.
+            let once = try guess(at: "directory \(subject)", account)
+            let guess = once + once
+            guard (try? gateway.take(guess)) != nil else { return nil }
+            guard try await directory.verifyPassword(password, of: found) else { return nil }
+            gateway.refund(guess)
+            return found.user
+        }
+    }
+
+    /// Finds the LDAP entry for a login name. A client that logs in again sends the full user ID,
+    /// which the LDAP server does not know.
+    private func candidate(
+        _ name: String,
+        in directory: LDAPDirectory
+    ) async throws -> LDAPDirectory.Candidate? {
+        guard name.hasPrefix("@") else { return try await directory.find(name) }
+        guard let user = localUser(name) else { return nil }
+        let identities = try await gateway.account(user)?.factors().identities ?? []
+        if let known = identities.first(where: \.isLDAP) {
+            return try await directory.find(knownBy: known.subject)
+        }
+        return try await directory.find(String(user.localpart))
+    }
+
+    /// Verifies the password of a logged-in user for user-interactive authentication. It accepts
+    /// the local password or the user's LDAP password.
+    func confirmPassword(
+        _ password: String,
+        of account: AccountView,
+        _ factors: Factors
+    ) async throws -> AccountView {
+        do throws(any Error) {
+            return try await checkPassword(password, of: account.userID)
+        } catch let refusal as MatrixError where refusal == .wrongPassword {
+            for identity in factors.identities where identity.isLDAP {
+                let isRight = try await queryLDAP { directory in
+                    guard let found = try await directory.find(knownBy: identity.subject) else {
+                        return false
+                    }
+                    return try await directory.verifyPassword(password, of: found)
+                }
+                guard isRight == true else { continue }
+                try await refundGuess(at: account.userID)
+                return account
+            }
+            throw refusal
+        }
+    }
+
+    /// Returns whether an account with these factors can log in with an LDAP password.
+    func hasLDAPLogin(_ factors: Factors) -> Bool {
+        accounts.ldap != nil && factors.identities.contains(where: \.isLDAP)
+    }
+
+    private func refundGuess(at user: UserID) async throws {
+        gateway.refund(try guess(at: ByteString(user), try await gateway.account(user)))
+    }
+
+    /// Runs an LDAP query. Returns nil if no LDAP server is configured.
+    private func queryLDAP<Value>(
+        _ query: (LDAPDirectory) async throws -> Value?
+    ) async throws -> Value? {
+        guard let directory = accounts.ldap else { return nil }
+        do {
+            return try await query(directory)
+        } catch let failure as LDAPFailure {
+            gateway.reportError(failure, request.template)
+            throw LDAPLoginError(reason: .unavailable)
+        }
+    }
+}
+
+extension Gateway {
+    fileprivate func pause(until end: MonotonicTime) async {
+        let now = MonotonicTime.now
+        guard now < end else { return }
+        await withCheckedContinuation { continuation in
+            timers.schedule(afterMilliseconds: end.milliseconds(since: now)) {
+                continuation.resume()
+            }
+        }
+    }
+
+    package func lock(_ user: UserID, byLDAP isLocked: Bool) async throws {
+        try await lock(user, for: .byLDAP, isLocked)
+    }
+}
+
+/// Operations on the accounts that are linked to LDAP, for use by LDAP sync.
+extension AccountAdministration {
+    package func ldapMembers() async throws -> [LDAPSyncPlan.Member] {
+        try await gateway.reading.latestOfAll().accounts().compactMap { account in
+            guard !account.isDeactivated else { return nil }
+            let subjects = try account.factors().identities.filter(\.isLDAP).map(\.subject)
+            return subjects.isEmpty
+                ? nil
+                : LDAPSyncPlan.Member(
+                    userID: account.userID,
+                    subjects: subjects,
+                    isLocked: account.locks.contains(.byLDAP)
+                )
+        }
+    }
+
+    package func lock(_ user: UserID, byLDAP isLocked: Bool) async throws {
+        try await gateway.lock(user, byLDAP: isLocked)
+    }
+}

@@ -1,0 +1,53 @@
+import AdminDefinitions
+import AdminProtocol
+import MatrixModel
+import NodeRuntime
+import Providers
+
+/// The commands for LDAP sync.
+extension AdminCommands {
+    /// Looks up all LDAP-linked accounts on the LDAP server.
+    ///
+    /// - Parameter isConfirmed: Whether to lock all accounts that LDAP no longer admits, regardless
+    ///   of their number.
+    func syncLDAP(isConfirmed: Bool) throws(AdminFailure) -> LDAPResponse {
+        guard let ldapSync else {
+            throw AdminFailure(
+                code: "M_NOT_FOUND",
+                message: "LDAP is not configured. Set `ldap.uris` in the configuration."
+            )
+        }
+        do {
+            let plan = try ldapSync.makePlan()
+            if isConfirmed { try ldapSync.apply(on: plan, isConfirmed: true) }
+            return LDAPResponse(
+                users: Int64(plan.total),
+                missing: plan.missing.map(\.raw),
+                reappeared: plan.returned.map(\.raw),
+                state: isConfirmed ? "missing users were locked" : ldapSync.problem?.text ?? "ok"
+            )
+        } catch let failure as LDAPFailure {
+            throw AdminFailure(code: "E-LDAP-UNREACHABLE", message: "\(failure)")
+        } catch {
+            throw AdminFailure(code: "E-ADMIN-UNKNOWN", message: "\(error)")
+        }
+    }
+}
+
+extension LDAPSync {
+    /// The LDAP field in the results of `status` and `cluster status`.
+    var statusFields: [AdminValue.Member] { [.init("ldap", .string(problem?.text ?? "ok"))] }
+}
+
+extension LDAPSync.Problem {
+    var text: String {
+        switch self {
+        case .failed(let reason): reason
+        case .suspicious(let missing, let total):
+            """
+            \(missing) of \(total) users are missing from LDAP. These accounts will not be locked \
+            until you run `warbler ldap confirm`.
+            """
+        }
+    }
+}

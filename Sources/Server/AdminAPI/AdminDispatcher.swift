@@ -1,0 +1,123 @@
+import Accounts
+import AdminDefinitions
+package import AdminProtocol
+package import BackupService
+package import Configuration
+import GatewayCore
+import Homeserver
+package import NodeRuntime
+
+/// The entry point for all local and remote admin commands. It authorizes, audits and dispatches
+/// each request.
+///
+/// The dispatcher responds as soon as the node starts. Commands that need the partitions are
+/// refused until the partitions are ready.
+package struct AdminDispatcher: Sendable {
+    let configuration: Configuration
+    let health: Health
+    let view: Shared<ClusterView?>
+    let recovery: Shared<ClusterRecovery?>
+    let commands: Shared<AdminCommands?>
+
+    package init(
+        configuration: Configuration,
+        health: Health,
+        view: Shared<ClusterView?>,
+        recovery: Shared<ClusterRecovery?>,
+        commands: Shared<AdminCommands?>
+    ) {
+        self.configuration = configuration
+        self.health = health
+        self.view = view
+        self.recovery = recovery
+        self.commands = commands
+    }
+
+    /// Authorizes a request, records it in the audit log as its rule requires, and runs its
+    /// handler.
+    package func dispatch(
+        _ request: AdminRequest,
+        _ progress: (AdminValue) -> Void
+    ) throws(AdminFailure) -> AdminValue {
+        guard let caller = request.caller else {
+            throw .denied("The request is not authenticated.")
+        }
+        let rule = try CommandRule.matching(request)
+        // Read this once. A command that is not audited because the node is starting must not then
+        // run because the node has started.
+        let ready = commands.withLock { $0 }
+        let permit = try permit(request, rule, ready)
+        func work() throws(AdminFailure) -> AdminValue {
+            try withoutActuallyEscaping(progress) { progress in
+                let context = CommandContext(
+                    dispatcher: self,
+                    ready: ready,
+                    caller: caller,
+                    progress: progress
+                )
+                return CommandHandlers.shared.run(request, in: context)
+            }.get()
+        }
+        guard rule.audit != .unaudited else { return try work() }
+        var auditEvent = auditEvent(of: request, as: permit.role)
+        // Read the owners first, so that a user who loses the role through this command is also
+        // notified.
+        let owners = ready?.gateway.owners ?? []
+        let value: AdminValue
+        // A remote command cannot get this far without a quorum.
+        if rule.audit == .repair, request.remoteUser == nil {
+            value = try AuditSpool(in: configuration.data.directory).recording(auditEvent, work)
+        } else {
+            guard let ready else { throw notReady }
+            if permit.needsApproval { auditEvent.action = "approval.request" }
+            value = try ready.audited(auditEvent, onlyReads: rule.audit == .read) {
+                () throws(AdminFailure) in
+                if permit.needsApproval { return try ready.requestApproval(request, rule) }
+                try ready.recordProvisioner(request, rule)
+                return try work()
+            }
+        }
+        if case .local(let user) = caller, rule.audit != .read {
+            ready?.accountService.notify(owners, of: request.command, by: user)
+        }
+        return value
+    }
+
+    /// Authorizes a request, and audits the denial of a remote one. A local request reads no state,
+    /// because the local socket must work without a quorum.
+    private func permit(
+        _ request: AdminRequest,
+        _ rule: CommandRule,
+        _ ready: AdminCommands?
+    ) throws(AdminFailure) -> CommandAuthorization {
+        guard let remoteUser = request.remoteUser else {
+            let decision = Access.decide(.localSocket, rule.action)
+            guard decision.outcome == .yes else { throw .denied(decision.reason) }
+            return CommandAuthorization(role: .owner, needsApproval: false)
+        }
+        guard let ready else { throw notReady }
+        do throws(AdminFailure) {
+            return try ready.authorize(request, rule)
+        } catch {
+            if error.isDenial {
+                ready.recordRefusal(
+                    of: auditEvent(of: request, as: ready.gateway.role(of: remoteUser))
+                )
+            }
+            throw error
+        }
+    }
+
+    private func auditEvent(of request: AdminRequest, as role: Role) -> AuditEvent {
+        AuditEvent(request, on: configuration.server.name, role: role.name)
+    }
+
+    var notReady: AdminFailure {
+        guard !health.reasons.contains(.noQuorum) else { return Health.withoutQuorum }
+        return AdminFailure(
+            code: "E-NODE-REPLAY",
+            message:
+                "The node is still starting. Try again when `warbler status` reports that it is ready."
+        )
+    }
+}

@@ -1,0 +1,59 @@
+import AdminProtocol
+import AuditLog
+import GatewayCore
+import Homeserver
+import MatrixModel
+import NodeRuntime
+import Primitives
+
+extension AuditEvent {
+    /// Whether the action consists only of commands, each of which is committed in one log entry
+    /// together with its audit entry.
+    fileprivate var isAuditedAtomically: Bool {
+        let nouns: [Substring] = ["user", "role", "approval", "access", "report", "media"]
+        return nouns.contains(noun) && action != "user.invite"
+    }
+}
+
+extension AdminCommands {
+    /// Runs an action with auditing. The action does not run if its audit entry cannot be written.
+    ///
+    /// A read, or an action that consists of more than commands, gets one audit entry before it
+    /// starts and another with its outcome.
+    func audited(
+        _ event: AuditEvent,
+        onlyReads: Bool,
+        _ body: () throws(AdminFailure) -> AdminValue
+    ) throws(AdminFailure) -> AdminValue {
+        let recordsStart = onlyReads || !event.isAuditedAtomically
+        if recordsStart { try record(event.with(.begun)) }
+        let result = AuditScope.recording(event) { Result(catching: body) }
+        switch result {
+        case .success: if recordsStart { recordOutcome(event) }
+        case .failure(let failure):
+            let failed = event.with(
+                failure.isDenial ? .refused : .failed,
+                [AuditDetail("code", failure.code)]
+            )
+            if recordsStart { recordOutcome(failed) } else { recordAttempt(failed) }
+        }
+        return try result.get()
+    }
+
+    func recordRefusal(of event: AuditEvent) { recordAttempt(event.with(.refused)) }
+
+    private func record(_ event: AuditEvent) throws(AdminFailure) {
+        try waiting { [gateway] in try await gateway.record(event) }
+    }
+
+    /// Records an attempt that had no effect. The entry is skipped without a quorum, so that the
+    /// caller does not wait for one a second time.
+    private func recordAttempt(_ event: AuditEvent) {
+        if !health.reasons.contains(.noQuorum) { try? record(event) }
+    }
+
+    /// Records the outcome of an action, or spools it on disk if the audit log cannot be written.
+    private func recordOutcome(_ event: AuditEvent) {
+        do { try record(event) } catch { try? AuditSpool(in: files.directory).add(event) }
+    }
+}

@@ -1,0 +1,145 @@
+import AdminProtocol
+package import AuditLog
+import Encryption
+import Glibc
+import KeyFiles
+
+/// An export of the audit log, in a directory format that third-party tools can also read. See
+/// `Specs/Reference/Formats/Audit.md`.
+package struct AuditExportDirectory: Sendable {
+    private static let entryKeysDirectory = "entry-keys"
+    /// Large enough for a bundle of entries of the maximum size.
+    private static let fileBytesMax = 17 << 20
+
+    private let path: String
+    package let checkpoint: Checkpoint
+    package let key: CheckpointKey
+
+    package init(_ path: String) throws {
+        guard let checkpoint = try Checkpoint(file: path + "/checkpoint"),
+            let key = CheckpointKey(try text(of: path + "/key"))
+        else {
+            throw AdminFailure.badArgument(
+                """
+                \(path) is not a complete audit log export. Create one with `warbler audit export \
+                DIRECTORY`.
+                """
+            )
+        }
+        self.path = path
+        self.checkpoint = checkpoint
+        self.key = key
+    }
+
+    /// Writes a new export to `path`. The checkpoint is written last, so an interrupted export has
+    /// none.
+    package init(
+        writing path: String,
+        fetch: AuditPage.Fetch,
+        progress: (_ auditEntries: UInt64, _ all: UInt64) -> Void
+    ) throws {
+        guard try fileNames(in: path).isEmpty else {
+            throw AdminFailure.badArgument(
+                "\(path) is not empty. Specify a new or empty directory."
+            )
+        }
+        var page = try fetch(0, true)
+        self.path = path
+        checkpoint = page.checkpoint
+        key = page.key
+        try ensureDirectory(path)
+        var tiles = Tiles()
+        var (auditEntries, entryKeys): ([[UInt8]], [[UInt8]]) = ([], [])
+        while tiles.tree.size < checkpoint.size, !page.items.isEmpty {
+            for offset in page.items.indices where tiles.tree.size < checkpoint.size {
+                auditEntries.append(page.items[offset])
+                if offset < page.entryKeys.count { entryKeys.append(page.entryKeys[offset]) }
+                try tiles.append(MerkleTree.hash(ofLeaf: page.items[offset][...])).forEach(write)
+                let end = tiles.tree.size
+                guard auditEntries.count == Tiles.width || end == checkpoint.size else { continue }
+                for (directory, some) in [
+                    (Tiles.bundleDirectory, auditEntries), (Self.entryKeysDirectory, entryKeys),
+                ]
+                where !some.isEmpty {
+                    try write((Tiles.path(in: directory, upTo: end), Tiles.bundle(some)))
+                }
+                (auditEntries, entryKeys) = ([], [])
+            }
+            progress(tiles.tree.size, checkpoint.size)
+            if tiles.tree.size < checkpoint.size { page = try fetch(tiles.tree.size, false) }
+        }
+        try tiles.partial.forEach(write)
+        try write(("key", Array("\(key)\n".utf8)))
+        try write(("checkpoint", Array(checkpoint.note.utf8)))
+        guard checkpoint.matches(tiles.tree) else {
+            throw AdminFailure.inconsistentAuditLog(
+                """
+                The server's audit entries do not match its signed checkpoint. Keep \(path) as \
+                evidence.
+                """
+            )
+        }
+    }
+
+    private func write(_ file: Tiles.File) throws {
+        var directory = path
+        for name in file.path.split(separator: "/").dropLast() {
+            directory += "/\(name)"
+            if access(directory, F_OK) != 0 { try ensureDirectory(directory) }
+        }
+        try createPrivateFile(file.bytes, to: "\(path)/\(file.path)")
+    }
+
+    private func read(_ name: String) throws -> [UInt8]? {
+        guard access("\(path)/\(name)", F_OK) == 0 else { return nil }
+        var file = try FileStream("\(path)/\(name)")
+        let count = min(file.count, Self.fileBytesMax)
+        return try file.read(count)
+    }
+
+    /// Returns the entries in `range`, which must be within one tile.
+    package func auditEntries(_ range: Range<UInt64>) throws -> [DecryptedAuditEntry] {
+        let tile = Tiles.range(around: range.lowerBound, in: checkpoint.size)
+        func entries(_ directory: String) throws -> [ArraySlice<UInt8>] {
+            Tiles.entries(of: try read(Tiles.path(in: directory, upTo: tile.upperBound)) ?? [])
+        }
+        let (leaves, entryKeys) = (
+            try entries(Tiles.bundleDirectory), try entries(Self.entryKeysDirectory)
+        )
+        guard leaves.count == tile.count else {
+            throw AdminFailure.inconsistentAuditLog(
+                "The export is incomplete. Run `warbler audit verify` for details."
+            )
+        }
+        return range.map { index in
+            let offset = Int(index - tile.lowerBound)
+            return DecryptedAuditEntry(Array(leaves[offset]), at: index) { _ in
+                offset < entryKeys.count ? Array(entryKeys[offset]) : nil
+            }
+        }
+    }
+
+    package func verify(
+        against checkpoints: [Checkpoint],
+        witness: Witness?,
+        progress: @escaping (_ lines: UInt64) -> Void = { _ in }
+    ) throws -> ExportCheck.VerificationResult {
+        var check = ExportCheck(checkpoint, by: key, read: read)
+        check.savedCheckpoints = checkpoints
+        check.progress = progress
+        if let witness, let seen = try witness.checkpoint() {
+            check.savedCheckpoints.append(seen)
+            check.witnessed = try witness.hashes(upTo: seen.size).next
+        }
+        return try check.run()
+    }
+}
+
+extension Checkpoint {
+    /// Reads a checkpoint. Returns nil if the file does not exist or does not contain one.
+    package init?(file: String) throws { self.init(note: try text(of: file)) }
+}
+
+private func text(of file: String) throws -> String {
+    String(decoding: try readSmallFile(file) ?? [], as: UTF8.self)
+}

@@ -1,0 +1,89 @@
+import Backups
+import Blobs
+import Encryption
+import Homeserver
+import Keyspace
+import MultiRaft
+import NodeRuntime
+import Primitives
+import Platform
+
+/// The media check of a restore drill. It verifies the name and size of every referenced file in
+/// the backup, and the contents of a sample.
+struct DrillMediaCheck {
+    /// The size of the random sample. Each drill takes a new one, so spreading corruption is found
+    /// over several weeks.
+    private static let readMax = 100
+    private static let readBytesMax = 256 << 20
+
+    let source: SnapshotSource
+    let target: BackupTarget
+    /// The manifest as it was before the check began.
+    let manifest: BackupManifest
+
+    private struct Found {
+        var present: [(blob: Digest, bytes: Int)] = []
+        var missing: [Digest] = []
+    }
+
+    /// Throws if files are missing or corrupt, after shipping again those that this node has.
+    func check(_ checkNotStopped: () throws -> Void) throws {
+        var found = try compareListing()
+        if found.missing.count > manifest.files.waiting {
+            // This node may not have applied recent deletions yet.
+            let node = source.node
+            try blocking { try await node.readBarrier(node.map.all) }
+            found = try compareListing()
+        }
+        var wrong = found.missing.count > manifest.files.waiting ? found.missing : []
+        var read = 0
+        for (blob, bytes) in found.present.shuffled().prefix(Self.readMax) {
+            guard read == 0 || read + bytes <= Self.readBytesMax else { continue }
+            try checkNotStopped()
+            read += bytes
+            do {
+                if try !target.isIntact(blob) { wrong.append(blob) }
+            } catch {
+                // The file was deleted meanwhile, both locally and in the backup.
+                guard source.media.has(blob) else { continue }
+                throw error
+            }
+        }
+        guard let first = wrong.first else { return }
+        var repaired = 0
+        for blob in wrong where source.media.has(blob) {
+            try checkNotStopped()
+            do {
+                try target.put(blob, from: source.media)
+                repaired += 1
+            } catch is BlobError { continue }
+        }
+        throw ArchiveError.corrupt(
+            "uploaded files in the backup were missing or corrupt (\(wrong.count) "
+                + "affected, \(repaired) copied to the backup again), for example "
+                + "media/\(first)"
+        )
+    }
+
+    /// Compares the target's files with the log entries that the manifest covers.
+    private func compareListing() throws -> Found {
+        let listing = try target.media()
+        var found = Found()
+        for partition in source.node.map.all {
+            let end = manifest.ends[partition] ?? .zero
+            try source.node.readBlobChanges(of: partition) { changes, last in
+                for change in changes where change.index <= end {
+                    guard let size = change.size else { continue }
+                    let bytes = BlobDirectory.fileSize(of: Int(clamping: size))
+                    if listing[change.blob] == bytes {
+                        found.present.append((change.blob, bytes))
+                    } else if source.replicator?.isLost(change.blob) != true {
+                        found.missing.append(change.blob)
+                    }
+                }
+                return last < end
+            }
+        }
+        return found
+    }
+}

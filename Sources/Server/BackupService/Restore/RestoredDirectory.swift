@@ -1,0 +1,128 @@
+import Backups
+import Configuration
+import Encryption
+import Homeserver
+import KeyFiles
+import KeyValue
+import MessageLog
+import NodeRuntime
+import Partitions
+import Primitives
+import RocksKeyValue
+import Platform
+
+/// A writer that fills an empty data directory from a restore source. The result is a single-node
+/// cluster that other nodes can join.
+struct RestoredDirectory {
+    let configuration: Configuration
+    let mode: StoreMode
+    /// The root key, which is read only once because reading it from the environment clears the
+    /// variable.
+    let root: RootKey
+
+    /// Writes the data of `reader` up to `end`.
+    ///
+    /// - Parameter progress: Called once per second with the percentage done and the seconds
+    ///   remaining.
+    func fill<Source: RestoreSource & ~Copyable>(
+        from reader: inout Source,
+        until end: HybridTimestamp,
+        progress: (_ percent: Int, _ secondsLeft: Int) -> Void = {
+            writeError("Restoring: \($0)% complete, about \($1) s remaining")
+        }
+    ) throws -> RestoredLogs {
+        let directory = configuration.data.directory
+        var manifest = reader.manifest
+        var later = try reader.laterHistory()
+        if let last = later?.manifest {
+            // The later timeline's audit log and its keys are restored too, so none of its IDs may
+            // be reused.
+            manifest.incarnation = max(manifest.incarnation, last.incarnation)
+            manifest.lastNode = max(manifest.lastNode, last.lastNode)
+            manifest.keyLogEnd = max(manifest.keyLogEnd, last.keyLogEnd)
+            manifest.nextKeyID = max(manifest.nextKeyID, last.nextKeyID)
+        }
+        let identity = DataDirectoryIdentity(
+            serverName: manifest.serverName,
+            partitions: Int(manifest.partitions),
+            mode: mode.name
+        )
+        try identity.write(in: directory)
+        try NodeFiles.createDirectory(directory + "/keys")
+        let (high, low) = (manifest.cluster.high, manifest.cluster.low)
+        let ring = try ClusterRingFile(directory: directory + "/keys").create(
+            ClusterRing.create(
+                withUnsafeBytes(of: (high.bigEndian, low.bigEndian)) { Array($0) },
+                epoch: manifest.wrapEpoch + 1,
+                root: root.secret,
+                milliseconds: WallTime.now.milliseconds,
+                random: Entropy.bytes
+            )
+        )
+        var settings = configuration
+        settings.partitions.count = Int(manifest.partitions)
+        let files = try NodeFiles(
+            settings,
+            mode,
+            for: .filling,
+            root: root,
+            infoLog: { _, _ in },
+            backgroundError: { _ in }
+        )
+        var writer = RestoredLogs(manifest, until: end, in: files.log, under: ring.currentWrapKey)
+        writer.agreed = reader.agreed
+        writer.audit.pending = try reader.pendingAuditEntries()
+        writer.audit.isOfLaterTimeline = later != nil
+        var media = RestoredMedia(directory)
+        let begun = WallTime.now
+        var lastProgress = begun
+        while let item = try reader.next() {
+            switch item {
+            case .keys(let keys):
+                try writer.take(keys)
+                writer.revived = reader.revivedIDs
+            case .records(let partition, let entries) where reader.isReadingLaterHistory:
+                try writer.noteLater(entries, of: partition)
+            case .records(let partition, let entries):
+                if partition != .audit { try writer.take(entries, of: partition) }
+                if later == nil { try writer.takeAudit(from: entries, of: partition) }
+            case .blob(let name, let isLast, let bytes):
+                try media.take(bytes, of: name, isLast: isLast)
+            case .manifest, .end: break
+            }
+            let now = WallTime.now
+            guard now > lastProgress.adding(milliseconds: 1_000) else { continue }
+            lastProgress = now
+            let left = Int(
+                Double(now.milliseconds(since: begun)) / 1_000
+                    * (1 / max(reader.progress, 0.001) - 1)
+            )
+            progress(Int(reader.progress * 100), left)
+        }
+        let firstLaterKey = reader.manifest.nextKeyID
+        while let item = try later?.next() {
+            switch item {
+            case .keys(let keys): try writer.take(keys.filter { $0.id >= firstLaterKey })
+            case .records(let partition, let entries):
+                try writer.takeAudit(from: entries, of: partition)
+            case .blob, .manifest, .end: break
+            }
+        }
+        writer.audit.problem = later == nil ? reader.auditError : later?.auditError
+        writer.corruptFiles =
+            try media.corruptCount
+            + media.copy(from: reader) { percent in
+                guard WallTime.now > lastProgress.adding(milliseconds: 1_000) else { return }
+                lastProgress = WallTime.now
+                let left =
+                    Double(lastProgress.milliseconds(since: begun)) / 1_000 * Double(100 - percent)
+                    / Double(percent + 1)
+                progress(percent, Int(left))
+            }
+        let watermarks = try writer.finish()
+        try files.log.flush(wait: true)
+        try files.watermark.save(watermarks)
+        try files.close()
+        return writer
+    }
+}

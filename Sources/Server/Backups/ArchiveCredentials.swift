@@ -1,0 +1,22 @@
+package import Encryption
+
+/// The keys for reading an archive: one to decrypt it and one to verify its signature.
+package struct ArchiveCredentials: Sendable {
+    /// The key that decrypts an archive.
+    package enum Key: Sendable {
+        /// The recovery key, which decrypts everything.
+        case recovery(RecoveryKey)
+        /// The server's key, which decrypts the log entries that the nodes already hold, but not
+        /// the backed-up keys.
+        case servers(SecretKey)
+    }
+
+    package var key: Key
+    /// The expected signer, or nil to skip signature verification.
+    package var signer: BackupSigner.PublicKey?
+
+    package init(_ key: Key, signer: BackupSigner.PublicKey?) {
+        self.key = key
+        self.signer = signer
+    }
+}

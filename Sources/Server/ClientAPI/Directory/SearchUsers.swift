@@ -1,0 +1,38 @@
+import GatewayCore
+import HTTPService
+import MatrixModel
+import Queries
+
+/// `POST /_matrix/client/v3/user_directory/search`
+/// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3user_directorysearch>
+extension Endpoint {
+    static let searchUsers = Endpoint(.post, "/user_directory/search") { call in
+        let body = try call.body()
+        let term = try body.requiredText("search_term")
+        let limit = try body.integer("limit")
+        guard limit ?? 1 > 0 else {
+            throw MatrixError.invalidParam("limit must be a positive integer")
+        }
+        return Reply(
+            try await call.gateway.reading.latestOfAll()
+                .users(named: term, limit: limit.map { Int(clamping: $0) }, by: call.requester)
+        )
+    }
+}
+
+/// `GET /_matrix/client/v1/mutual_rooms`
+/// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv1mutual_rooms>
+extension Endpoint {
+    static let mutualRooms = Endpoint(.get, "/mutual_rooms", prefixes: APIPrefixes.first) { call in
+        guard let text = call.request.query("user_id") else {
+            throw MatrixError.missingParam("user_id")
+        }
+        guard let other = UserID(text), other != call.user else {
+            throw MatrixError.invalidParam("user_id must be the ID of another user")
+        }
+        return Reply(
+            try await call.latest(call.user, other)
+                .mutualRooms(with: other, from: call.request.query("from"), by: call.requester)
+        )
+    }
+}

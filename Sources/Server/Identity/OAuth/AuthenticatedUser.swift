@@ -1,0 +1,73 @@
+package import Encryption
+package import MatrixModel
+package import Primitives
+
+/// A user who has proved ownership of an account.
+package struct AuthenticatedUser: Sendable, Hashable {
+    package let userID: UserID
+    /// The account's password version at authentication. The authentication becomes invalid when
+    /// the version changes.
+    package let passwordVersion: UInt64
+    package let authenticatedAt: WallTime
+    /// Whether the user also presented a second factor, either here or at an external provider.
+    package var hasSecondFactor: Bool
+
+    package init(
+        userID: UserID,
+        passwordVersion: UInt64,
+        authenticatedAt: WallTime,
+        hasSecondFactor: Bool = false
+    ) {
+        self.userID = userID
+        self.passwordVersion = passwordVersion
+        self.authenticatedAt = authenticatedAt
+        self.hasSecondFactor = hasSecondFactor
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.string(userID)
+        writer.varint(passwordVersion)
+        writer.varint(authenticatedAt)
+        writer.bool(hasSecondFactor)
+    }
+
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        userID = try reader.string()
+        passwordVersion = try reader.varint()
+        authenticatedAt = try reader.wallTime()
+        hasSecondFactor = try reader.bool()
+    }
+
+    // MARK: In a browser that is logged in
+
+    /// Encrypts the value as a browser session token.
+    ///
+    /// - Parameter browser: The hash of the separate secret that the browser holds.
+    package func sealed(
+        in browser: Digest,
+        until end: WallTime,
+        by codec: EncryptedTokenCodec,
+        nonce: [UInt8]
+    ) -> String {
+        var writer = ByteWriter(reserving: 128)
+        writer.raw(browser.bytes)
+        encode(into: &writer)
+        return codec.seal(writer.bytes, until: end, nonce: nonce)
+    }
+
+    /// Decrypts a browser session token. Returns nil if it is invalid, has expired or belongs to
+    /// another browser.
+    package static func open(
+        _ text: String,
+        in browser: Digest,
+        by codec: EncryptedTokenCodec,
+        now: WallTime
+    ) -> Self? {
+        guard let payload = codec.open(text.utf8, now: now) else { return nil }
+        var reader = ByteReader(payload.content)
+        guard let owner = try? reader.raw(Digest.count), Digest(owner) == browser else {
+            return nil
+        }
+        return try? Self(from: &reader)
+    }
+}

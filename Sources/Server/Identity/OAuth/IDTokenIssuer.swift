@@ -1,0 +1,53 @@
+package import Encryption
+package import MatrixModel
+package import Primitives
+
+/// An issuer of OpenID Connect ID tokens, which identify the user to a client that requests the
+/// `openid` scope. ID tokens grant no access to this server. All nodes sign with the same key.
+package struct IDTokenIssuer: Sendable {
+    private static let lifetimeSeconds: UInt64 = 3_600
+
+    private let key: SigningKey
+    private let keyID: String
+
+    package init(key: SecretKey) {
+        let seed = key.expanded(for: .idToken).exposedBytes
+        guard let signing = SigningKey(version: "1", seed: seed) else {
+            preconditionFailure("any 32 bytes are a signing key")
+        }
+        self.key = signing
+        keyID = Base64.encode(Cipher.sha256(signing.publicKey).prefix(8), urlSafe: true)
+    }
+
+    /// The JWK Set with which clients verify the signatures (RFC 7517).
+    package var keySet: JSONValue {
+        [
+            "keys": [
+                [
+                    "kty": "OKP", "crv": "Ed25519", "use": "sig", "alg": "EdDSA",
+                    "kid": .string(keyID),
+                    "x": .string(Base64.encode(key.publicKey, urlSafe: true)),
+                ]
+            ]
+        ]
+    }
+
+    package func mint(
+        from issuer: String,
+        of userID: UserID,
+        for client: String,
+        nonce: String?,
+        now time: WallTime
+    ) throws -> String {
+        let now = time.milliseconds / 1_000
+        let header: JSONValue = ["alg": "EdDSA", "typ": "JWT", "kid": .string(keyID)]
+        var claims: JSONValue = [
+            "iss": .string(issuer), "sub": .string(userID.raw), "aud": .string(client),
+            "iat": .integer(Int64(now)), "exp": .integer(Int64(now + Self.lifetimeSeconds)),
+        ]
+        if let nonce { claims["nonce"] = .string(nonce) }
+        let signed = [header, claims].map { Base64.encode($0.serialized(), urlSafe: true) }
+            .joined(separator: ".")
+        return signed + "." + Base64.encode(try key.sign(Array(signed.utf8)), urlSafe: true)
+    }
+}

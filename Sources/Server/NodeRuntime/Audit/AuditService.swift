@@ -1,0 +1,179 @@
+package import AdminProtocol
+package import AuditLog
+package import Configuration
+package import GatewayCore
+package import Homeserver
+package import Logging
+import MatrixModel
+import MultiRaft
+import Observability
+import Partitions
+import Primitives
+import Projections
+import Platform
+
+/// The background service that maintains the audit log.
+///
+/// Every node records its start, its configuration changes, failed logins and spooled events. The
+/// leader of the audit partition also signs checkpoints and destroys expired monthly keys.
+///
+/// `@unchecked Sendable`: after `start`, mutable state is accessed only on the timer's queue.
+package final class AuditService: @unchecked Sendable {
+    package static let signing = Command.Action.signCheckpoint(
+        SignCheckpoint(seed: ServerSecret.signingSeed.rawValue)
+    )
+    private static let checkpointMilliseconds: UInt64 = 60_000
+
+    package let key: CheckpointKey
+    private let node: RocksNode
+    private let gateway: Gateway
+    private let configuration: Configuration
+    private let syslog: SyslogShipper?
+    private let leads: @Sendable () -> Bool
+    private let logger: Logger
+    private let timer = EverySecond("wbl-audit")
+    private var hasRecordedStart = false
+    private var nextCheckpoint = MonotonicTime.zero
+    private var isFailing = false
+
+    package init(
+        _ node: RocksNode,
+        _ gateway: Gateway,
+        _ configuration: Configuration,
+        _ maintenance: NodeMaintenance,
+        _ logger: Logger
+    ) {
+        self.node = node
+        self.gateway = gateway
+        self.configuration = configuration
+        self.logger = logger
+        key = CheckpointSigner(of: node.serverName, seed: node.serverSecret(.signingSeed)).key
+        leads = { maintenance.partitions.contains { $0.partition == .audit && $0.isLeader } }
+        syslog = SyslogShipper(configuration.audit, node, gateway, leads: leads, logger)
+    }
+
+    /// Starts the service. Call this before serving requests. If the audit log is unavailable, the
+    /// node still serves and records its start later.
+    package func start() {
+        runMaintenance()
+        timer.start { [self] in runMaintenance() }
+        syslog?.start()
+    }
+
+    package func stop() {
+        syslog?.stop()
+        timer.stop { [gateway] in
+            try? gateway.waiting { try await gateway.reportFailedLogins(all: true) }
+        }
+    }
+
+    package func status() throws -> AdminValue {
+        let rows = node.view().reader(.audit)
+        return [
+            "entries": .integer(Int64(try rows.auditTree().size)),
+            "last_signed_entry": .integer(Int64(try rows.auditCheckpoint()?.size ?? 0)),
+            "verification_key": .string(key.description),
+            "syslog": try syslog?.status() ?? .null,
+        ]
+    }
+
+    private func runMaintenance() {
+        do {
+            try AuditSpool(in: configuration.data.directory).drain(record)
+            if !hasRecordedStart { try recordStart() }
+            guard !timer.isStopped else { return }
+            let leads = leads()
+            let hasPendingFailures =
+                try leads && node.view().reader(.audit).hasPendingLoginFailures()
+            if leads, MonotonicTime.now >= nextCheckpoint {
+                try destroyExpiredMonthKeys()
+                try perform(Self.signing)
+                nextCheckpoint = MonotonicTime.now.adding(milliseconds: Self.checkpointMilliseconds)
+            }
+            // This step comes last because it fails when the disk is nearly full.
+            try gateway.waiting { [gateway] in try await gateway.reportFailedLogins() }
+            if hasPendingFailures { try perform(.countLoginFailures(CountLoginFailures([]))) }
+            isFailing = false
+        } catch {
+            defer { isFailing = true }
+            guard !isFailing, !timer.isStopped else { return }
+            logger.log(
+                .warning,
+                "cannot write audit entries; retrying",
+                [.code: "E-AUDIT-UNAVAILABLE", .reason: LogValue("\(error)")]
+            )
+        }
+    }
+
+    private func record(_ events: [AuditEvent]) throws {
+        try gateway.waiting { [gateway] in try await gateway.record(events) }
+    }
+
+    private func perform(_ action: Command.Action, in partition: PartitionID = .audit) throws {
+        _ = try gateway.waiting { [gateway] in try await gateway.perform(action, in: partition) }
+    }
+
+    /// Records the node's start, and one entry for each setting that differs from the previous
+    /// start (or from the default on the first start).
+    private func recordStart() throws {
+        let name = "settings/\(node.number)"
+        let defaults = Configuration().auditedSettings
+        let now = configuration.auditedSettings.filter { defaults[$0.key] != $0.value }
+        var before: [ByteString: String] = [:]
+        let metadata = try node.view().reader(.audit).auditMetadata(name)
+        for one in try AdminValue(parsing: metadata ?? "{}").object ?? [] {
+            before[ByteString(one.name)] = one.value.string
+        }
+        let changed = Set(now.keys).union(before.keys.map(\.raw)).filter {
+            now[$0] != before[ByteString($0)]
+        }
+        let changes = changed.sorted().map { setting in
+            let unset = defaults[setting] ?? "null"
+            let change = AuditDetail.change(
+                from: before[ByteString(setting)] ?? unset,
+                to: now[setting] ?? unset
+            )
+            return AuditEvent("config.change", details: [AuditDetail("setting", setting)] + change)
+        }
+        let start = AuditEvent("node.start", details: [AuditDetail("version", BuildInfo.version)])
+        try record([start.with(.begun)] + changes)
+        if !changes.isEmpty {
+            let text = AdminValue.object(now.map { .init($0.key, .string($0.value)) }).json()
+            try perform(.setAuditMetadata(SetAuditMetadata(name, text)))
+        }
+        try record([start])
+        hasRecordedStart = true
+    }
+
+    private func destroyExpiredMonthKeys() throws {
+        let (now, days) = (gateway.time, UInt64(configuration.audit.identityRetentionDays))
+        let expired = try node.view().reader(.audit).monthKeys()
+            .flatMap { $0.expired(at: now, namesDays: days) }.filter { node.liveKey($0) != nil }
+        guard !expired.isEmpty else { return }
+        try AuditScope.recording(AuditEvent("audit.expire")) {
+            try perform(.destroyKeys(DestroyKeys(expired)), in: .keys)
+        }
+    }
+}
+
+extension Gateway {
+    /// Submits an action together with its audit entry as one log entry of the control partition.
+    /// For callers that cannot wait and that retry on their own.
+    func submit(
+        _ action: Command.Action,
+        as event: AuditEvent,
+        _ done: @escaping @Sendable (CommandOutcome) -> Void
+    ) {
+        run(event.action) { [self] in
+            guard let draft = try? await draft(of: event) else {
+                return done(.unavailable("Cannot write the audit entry"))
+            }
+            let command = Command(
+                id: node.mintCommandID(),
+                resultLifetime: Command.generatedIDLifetime,
+                action: .audited(Audited(action, draft))
+            )
+            node.submit(command, .control, done)
+        }
+    }
+}

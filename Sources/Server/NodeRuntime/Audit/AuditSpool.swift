@@ -1,0 +1,88 @@
+package import AdminProtocol
+import AuditLog
+package import Homeserver
+import KeyFiles
+import Primitives
+import Synchronization
+import Platform
+
+/// An on-disk queue of audit events that cannot be written to the audit log when they occur:
+/// actions on a stopped node, and actions that restore a quorum.
+///
+/// The file is in the data directory and is not encrypted, so it stores the actor but not the
+/// subject or the address.
+package struct AuditSpool: Sendable {
+    private static let version: UInt8 = 1
+    private static let bytesMax = 512 << 10
+    private static let fileLock = Mutex(())
+
+    private let path: String
+    package init(in directory: String) { path = directory + "/unrecorded" }
+
+    /// Appends an event. The event is durable when this method returns.
+    package func add(_ event: AuditEvent) throws(AdminFailure) {
+        var event = event
+        (event.subject, event.address, event.device, event.personal) = (nil, nil, nil, [])
+        event.details.append(AuditDetail("event_time", utc(WallTime.now)))
+        var writer = ByteWriter()
+        writer.u8(Self.version)
+        event.encode(into: &writer)
+        do {
+            try Self.fileLock.withLock { _ in
+                let all = (try readSmallFile(path) ?? []) + writer.bytes
+                guard all.count <= Self.bytesMax else {
+                    throw DecodeError.invalid("the file has reached its size limit")
+                }
+                try replaceFile(all, at: path)
+            }
+        } catch {
+            throw AdminFailure(
+                code: "E-AUDIT-UNAVAILABLE",
+                message: "Cannot queue the audit entry in \(path): \(error)"
+            )
+        }
+    }
+
+    /// Runs `body`, and records one event before it and one with its outcome.
+    package func recording(
+        _ event: AuditEvent,
+        _ body: () throws(AdminFailure) -> AdminValue
+    ) throws(AdminFailure) -> AdminValue {
+        try add(event.with(.begun))
+        var outcome = AuditEvent.Outcome.failed
+        defer { try? add(event.with(outcome)) }
+        let value = try body()
+        outcome = .done
+        return value
+    }
+
+    /// Records a command that the user of this process ran on the data of a stopped node.
+    package func add(
+        offline request: AdminRequest,
+        _ outcome: AuditEvent.Outcome = .done
+    ) throws(AdminFailure) {
+        var request = request
+        request.caller = .thisProcess
+        try add(AuditEvent(request, on: "", role: "owner").with(outcome))
+    }
+
+    /// Passes all queued events to `record` and deletes them after it returns. A crash between the
+    /// two steps causes the events to be delivered again.
+    func drain(_ record: ([AuditEvent]) throws -> Void) throws {
+        guard let bytes = try readSmallFile(path) else { return }
+        var reader = ByteReader(bytes)
+        var events: [AuditEvent] = []
+        while !reader.isAtEnd {
+            guard try reader.u8() == Self.version, let event = try? AuditEvent(from: &reader) else {
+                events.append(AuditEvent("audit.unreadable", .failed))
+                break
+            }
+            events.append(event)
+        }
+        try record(events)
+        try Self.fileLock.withLock { _ in
+            let rest = Array((try readSmallFile(path) ?? []).dropFirst(bytes.count))
+            if rest.isEmpty { try removeFile(path) } else { try replaceFile(rest, at: path) }
+        }
+    }
+}

@@ -1,0 +1,65 @@
+import Dispatch
+import Homeserver
+import MultiRaft
+import Partitions
+import PeerLinks
+import Primitives
+import Synchronization
+
+/// A task that stores this node's address in the control partition. It retries indefinitely,
+/// because there may be no quorum without this node.
+final class NodeAddressPublisher: Sendable {
+    private let isPublishing = Mutex(false)
+
+    /// Publishes `address`. Does nothing while an earlier address is being published; `links`
+    /// checks the row again afterwards.
+    func publish(
+        _ address: PeerAddress,
+        of own: NodeID,
+        _ node: RocksNode,
+        for links: ClusterLinks
+    ) {
+        guard let row = try? node.view().reader(.control).node(own) else { return }
+        let isBusy = isPublishing.withLock { isPublishing in
+            defer { isPublishing = true }
+            return isPublishing
+        }
+        guard !isBusy else { return }
+        var description = row.description
+        description.address = address.description
+        // The `join` change cancels a drain, so the drain must be repeated.
+        let changes: [ChangeNode.Change] =
+            [.join(description)] + (row.state == .draining ? [.drain] : [])
+        submit(changes[...], of: own, node, for: links)
+    }
+
+    private func submit(
+        _ changes: ArraySlice<ChangeNode.Change>,
+        of own: NodeID,
+        _ node: RocksNode,
+        for links: ClusterLinks
+    ) {
+        guard let change = changes.first else {
+            // The local state store may apply the change slightly later.
+            return DispatchQueue.global().asyncAfter(deadline: .now() + 1) { [self] in
+                isPublishing.withLock { $0 = false }
+                links.membersMayHaveChanged()
+            }
+        }
+        let command = Command(
+            id: node.mintCommandID(),
+            resultLifetime: Command.generatedIDLifetime,
+            action: .changeNode(ChangeNode(own, change))
+        )
+        node.submit(command, to: .control) { [self] outcome in
+            switch outcome {
+            case .answered: return submit(changes.dropFirst(), of: own, node, for: links)
+            case .rejected: return isPublishing.withLock { $0 = false }
+            case .unavailable, .outcomeUnknown: break
+            }
+            DispatchQueue.global().asyncAfter(deadline: .now() + 1) { [self] in
+                if links.isRunning { submit(changes, of: own, node, for: links) }
+            }
+        }
+    }
+}

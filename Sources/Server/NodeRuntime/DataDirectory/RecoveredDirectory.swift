@@ -1,0 +1,131 @@
+import Glibc
+import KeyFiles
+import LogFiles
+import Primitives
+package import Synchronization
+import Platform
+
+/// The replacement of a data directory's contents by a recovered copy that was built inside it.
+///
+/// Every step can be interrupted, and the next start resumes it. The old data is kept for a week,
+/// like replaced keys in a backup.
+package enum RecoveredDirectory {
+    private static let retentionMilliseconds: UInt64 = 7 * 24 * 3_600_000
+    private static let oldPrefix = "before-recovery-"
+    /// The files and directories that the server owns. Uploaded files are excluded because a
+    /// recovery does not change them. Administrators may keep other files here, such as a key or a
+    /// certificate.
+    private static let names = [
+        "log", "state", "keys", "mark", "identity", "peers", "closed", "joining",
+    ]
+
+    /// Returns whether the directory contains any server data.
+    package static func hasData(in directory: String) throws -> Bool {
+        try names.contains { name in
+            let path = "\(directory)/\(name)"
+            var status = stat()
+            guard lstat(path, &status) == 0 else { return false }
+            return try status.st_mode & S_IFMT != S_IFDIR || !fileNames(in: path).isEmpty
+        }
+    }
+
+    package static func removeData(in directory: String) throws {
+        for name in names + ["media"] { try remove("\(directory)/\(name)") }
+    }
+
+    /// A root key that came from the environment. The variable was cleared when it was read, and
+    /// the restarted process needs it again.
+    package static let rootKey = Mutex<(variable: String, key: String)?>(nil)
+
+    package static func path(in directory: String) -> String { directory + "/recovered" }
+    private static func markerPath(in directory: String) -> String { directory + "/recovering" }
+
+    package static func isPending(in directory: String) -> Bool {
+        access(markerPath(in: directory), F_OK) == 0
+    }
+
+    /// Re-executes the process if a recovery is pending, so that a supervisor sees no exit. Call
+    /// this last.
+    package static func restartIfPending(in directory: String) {
+        guard isPending(in: directory) else { return }
+        // Otherwise inherited sockets would keep their ports in use.
+        for name in (try? fileNames(in: "/proc/self/fd")) ?? [] {
+            if let open = Int32(name), open > STDERR_FILENO { _ = fcntl(open, F_SETFD, FD_CLOEXEC) }
+        }
+        if let (variable, key) = rootKey.withLock({ $0 }) { setenv(variable, key, 1) }
+        execv("/proc/self/exe", CommandLine.unsafeArgv)
+    }
+
+    /// Marks the recovered directory as complete. This cannot be undone.
+    package static func commit(in directory: String) throws {
+        try write("old \(oldPrefix)\(WallTime.now.milliseconds)", in: directory)
+    }
+
+    private static func write(_ text: String, in directory: String) throws {
+        try replaceFile(Array((text + "\n").utf8), at: markerPath(in: directory))
+    }
+
+    /// Moves a complete recovered directory into place, or deletes an incomplete one. Call this in
+    /// a claimed directory, before opening any files.
+    static func finish(in directory: String) throws {
+        let new = path(in: directory)
+        guard let text = try readSmallFile(markerPath(in: directory)) else {
+            if access(new, F_OK) == 0 { try remove(new) }
+            return
+        }
+        let words = String(decoding: text, as: UTF8.self).split(whereSeparator: \.isWhitespace)
+        guard words.count == 2, let old = words.last, old.hasPrefix(oldPrefix) else {
+            throw StartFailure(
+                "E-DISK-CORRUPT",
+                "Cannot complete the quorum loss recovery: the file "
+                    + "\(markerPath(in: directory)) is corrupt. This file names the directory that "
+                    + "contains the data from before the recovery.",
+                exitStatus: 74
+            )
+        }
+        let aside = "\(directory)/\(old)"
+        if words[0] == "old" {
+            try NodeFiles.createDirectory(aside)
+            try move(from: directory, to: aside)
+            try write("new \(old)", in: directory)
+        }
+        try move(from: new, to: directory)
+        try removeFile(markerPath(in: directory))
+        try NodeFiles.syncParentDirectory(of: markerPath(in: directory))
+        // If this is interrupted, the next start removes the directory because the marker is gone.
+        try remove(new)
+    }
+
+    private static func move(from source: String, to target: String) throws {
+        for name in try fileNames(in: source) where names.contains(name) {
+            guard rename("\(source)/\(name)", "\(target)/\(name)") == 0 else {
+                throw StartFailure(
+                    "E-DISK-IO",
+                    "Cannot move \(source)/\(name) to \(target): "
+                        + "\(String(cString: strerror(errno)))",
+                    exitStatus: 74
+                )
+            }
+        }
+        for path in [source, target] { try NodeFiles.syncParentDirectory(of: path + "/.") }
+    }
+
+    /// Deletes pre-recovery data after its retention period. It contains old keys, and erased
+    /// content must not stay readable indefinitely.
+    static func removeOld(in directory: String) {
+        let now = WallTime.now
+        for name in (try? NodeFiles.subdirectories(in: directory)) ?? []
+        where name.hasPrefix(oldPrefix) {
+            guard let then = UInt64(name.dropFirst(oldPrefix.count)),
+                WallTime(milliseconds: then).adding(milliseconds: retentionMilliseconds) < now
+            else { continue }
+            try? remove("\(directory)/\(name)")
+        }
+    }
+
+    package static func remove(_ path: String) throws {
+        do { try removeTree(path) } catch {
+            throw StartFailure("E-DISK-IO", "\(error)", exitStatus: 74)
+        }
+    }
+}

@@ -1,0 +1,32 @@
+import KeyFiles
+import Keyspace
+import MultiRaft
+package import Primitives
+
+/// A periodically written file that stores the time up to which this node has all of the cluster's
+/// entries. Quorum loss recovery reads it if the node was offline and must continue alone.
+package struct ClosedTimestampFile {
+    let directory: String
+    /// The previous reading. The file lags by one reading because applied entries may not be on
+    /// this disk yet.
+    private var previous = HybridTimestamp.zero
+
+    init(directory: String) { self.directory = directory }
+
+    private static func path(in directory: String) -> String { directory + "/closed" }
+
+    mutating func update(_ node: RocksNode) {
+        guard !node.isSingleNode else { return }
+        let now = node.map.groups.map { node.closedTimestamp($0) }.min() ?? .zero
+        defer { previous = now }
+        guard previous > .zero, previous < now else { return }
+        // A full disk is reported elsewhere.
+        try? replaceFile(Array("\(previous.raw)\n".utf8), at: Self.path(in: directory))
+    }
+
+    package static func read(in directory: String) -> HybridTimestamp {
+        let text = (try? readSmallFile(path(in: directory))) ?? nil
+        let digits = String(decoding: text ?? [], as: UTF8.self).prefix { $0.isNumber }
+        return HybridTimestamp(UInt64(digits) ?? 0)
+    }
+}

@@ -1,0 +1,249 @@
+package import ChangeFeeds
+import Dispatch
+import Homeserver
+import KeyValue
+package import Logging
+package import MultiRaft
+import Observability
+package import Partitions
+package import Primitives
+import Synchronization
+import Platform
+
+/// A node's periodic maintenance, such as flushing the state store, rotating the data key and
+/// sweeping the change feed.
+///
+/// `@unchecked Sendable`: `start` writes `timer` once, before the object is shared, and `scrubbed`
+/// and `closedTime` are accessed only on the queue.
+package final class NodeMaintenance: @unchecked Sendable {
+    static let entriesMax = 100_000
+    static let bytesMax = 64 << 20
+    static let flushSeconds = 60
+    /// About 200 KB per second, or one week for 100 GiB.
+    private static let scrubEntriesPerSecond = 200
+    private static let rotationCheckSeconds = 60
+    private static let closedTimeSeconds = 10
+    private static let oldDirectorySeconds = 3_600
+    private static let certificateCheckSeconds = 86_400
+
+    private let node: RocksNode
+    private let feed: ChangeFeed
+    private let disk: DiskReserve
+    private let health: Health
+    private let rotation: KeyRotation
+    private let clockCheckSeconds: Int
+    private let checkCertificate: @Sendable () -> Void
+    private let logger: Logger
+    private let queue = DispatchQueue(label: "wbl-upkeep")
+    private var timer: (any DispatchSourceTimer)?
+    private struct Times {
+        var sinceFlush = 0
+        var sinceStart = 0
+        /// The time of the last flush.
+        var lastFlush: WallTime?
+    }
+    /// The unavailable partitions that have already been logged.
+    private let reportedFaults = Mutex<Set<PartitionID>>([])
+    private let times = Mutex(Times())
+    private let seen = Mutex<[PartitionStatus]>([])
+    /// Accessed only by `everySecond`.
+    private var scrubbed = LogScrub()
+    private var closedTime: ClosedTimestampFile
+
+    package init(
+        node: RocksNode,
+        feed: ChangeFeed,
+        disk: DiskReserve,
+        health: Health,
+        rotation: KeyRotation,
+        directory: String,
+        clockCheckSeconds: Int,
+        checkCertificate: @escaping @Sendable () -> Void,
+        logger: Logger
+    ) {
+        closedTime = ClosedTimestampFile(directory: directory)
+        self.node = node
+        self.feed = feed
+        self.disk = disk
+        self.health = health
+        self.rotation = rotation
+        self.clockCheckSeconds = clockCheckSeconds
+        self.checkCertificate = checkCertificate
+        self.logger = logger
+    }
+
+    package func start() {
+        let source = DispatchSource.makeTimerSource(queue: queue)
+        node.updateStorageSpace(disk.level)
+        refreshStatus()
+        logFaults()
+        rotation.rotateIfDue(now: WallTime.now)
+        source.schedule(deadline: .now() + 1, repeating: 1)
+        source.setEventHandler { [self] in everySecond() }
+        source.resume()
+        timer = source
+        // This rewrites files and can take minutes. Closing the store cancels it.
+        DispatchQueue(label: "wbl-old-rows").async { [self] in dropOldRows() }
+    }
+
+    private func dropOldRows() {
+        do {
+            let count = try node.dropOldRows()
+            guard count > 0 else { return }
+            logger.log(
+                .notice,
+                "deleted state store data in an obsolete format",
+                [.count: LogValue(count)]
+            )
+        } catch {
+            // These errors mean that the node is stopping, which does not wait for this work.
+            if let error = error as? StoreError, [.closed, .busy].contains(error.code) { return }
+            logger.log(
+                .warning,
+                "cannot delete state store data in an obsolete format; will retry at the next start",
+                [.reason: LogValue("\(error)")]
+            )
+        }
+    }
+
+    package func stop() {
+        timer?.cancel()
+        queue.sync {}
+    }
+
+    /// Refreshes the partition status and the disk space level.
+    private func refreshStatus() {
+        let partitions = node.partitions()
+        seen.withLock { $0 = partitions }
+        let (changed, level) = disk.refresh()
+        // Low disk space affects only the partitions that this node leads.
+        if level != .enough, partitions.contains(where: \.isLeader) {
+            health.add(.outOfSpace)
+        } else {
+            health.remove(.outOfSpace)
+        }
+        guard changed else { return }
+        node.updateStorageSpace(level)
+        switch level {
+        case .enough: logger.log(.notice, "disk space recovered; accepting writes")
+        case .low:
+            logger.log(
+                .error,
+                "disk space low; rejecting writes to partitions led by this node",
+                [.code: "E-DISK-LOW"]
+            )
+        case .critical:
+            logger.log(
+                .error,
+                "disk space critical; also rejecting redactions and logouts",
+                [.code: "E-DISK-CRITICAL"]
+            )
+        }
+    }
+
+    private func logFaults() {
+        for fault in node.faults
+        where reportedFaults.withLock({ $0.insert(fault.partition).inserted }) {
+            let failure = StartFailure(fault)
+            logger.log(
+                fault.isShared ? .error : .critical,
+                "partition unavailable",
+                [
+                    .partition: LogValue(fault.partition.description),
+                    .code: LogValue(failure.code), .reason: LogValue(failure.message),
+                ]
+            )
+        }
+    }
+
+    private func logClockSkew() {
+        let skew = node.takeClockSkewReport()
+        // A node whose own clock is behind sees every peer as ahead.
+        let isBehind = (skew.aheadMilliseconds ?? 0) > 0
+        for refused in skew.refused where !isBehind {
+            logger.log(
+                .error,
+                "peer clock is too far ahead; rejecting its messages",
+                [
+                    .code: "E-CLOCK-SKEW", .node: LogValue(refused.replica.node),
+                    .reason: LogValue("\(refused.aheadMilliseconds) ms ahead"),
+                ]
+            )
+        }
+        if let ahead = skew.aheadMilliseconds {
+            logger.log(
+                .error,
+                "clock skew detected; using the time of the majority",
+                [
+                    .code: "E-CLOCK-SKEW",
+                    .reason: LogValue("the local clock is \(-ahead) ms ahead of the majority"),
+                ]
+            )
+        }
+    }
+
+    /// Reads part of the log to find corruption before the affected entries are needed.
+    private func scrub() {
+        do {
+            for finding in try node.scrub(&scrubbed, entryCount: Self.scrubEntriesPerSecond) {
+                logger.record(finding)
+            }
+        } catch {
+            if let error = error as? StoreError, [.closed, .busy].contains(error.code) { return }
+            logger.log(.warning, "log scrub failed", [.reason: LogValue("\(error)")])
+        }
+    }
+
+    private func everySecond() {
+        refreshStatus()
+        logFaults()
+        scrub()
+        feed.sweep(now: WallTime.now)
+        let (waited, age) = times.withLock {
+            $0.sinceFlush += 1
+            $0.sinceStart += 1
+            return ($0.sinceFlush, $0.sinceStart)
+        }
+        if age % Self.rotationCheckSeconds == 0 { rotation.rotateIfDue(now: WallTime.now) }
+        if age % clockCheckSeconds == 0 { logClockSkew() }
+        if age % Self.closedTimeSeconds == 0 { closedTime.update(node) }
+        if age % Self.oldDirectorySeconds == 0 {
+            RecoveredDirectory.removeOld(in: closedTime.directory)
+        }
+        if age % Self.certificateCheckSeconds == 0 { checkCertificate() }
+        let (entries, bytes) = node.unflushed
+        guard entries > 0,
+            entries >= Self.entriesMax || bytes >= Self.bytesMax || waited >= Self.flushSeconds
+        else { return }
+        times.withLock { $0.sinceFlush = 0 }
+        do {
+            try node.flush()
+            times.withLock { $0.lastFlush = WallTime.now }
+            health.remove(.faulty)
+        } catch {
+            health.add(.faulty)
+            logger.log(.error, "cannot flush the state store", [.reason: LogValue("\(error)")])
+        }
+    }
+
+    /// The status of all partitions, at most one second old. It is cached so that metrics do not
+    /// wait for the scheduler.
+    package var partitions: [PartitionStatus] { seen.withLock { $0 } }
+
+    /// The time at which the state store was last flushed because of the age or number of unflushed
+    /// entries.
+    package var lastFlush: WallTime? { times.withLock { $0.lastFlush } }
+}
+
+extension Logger {
+    package func record(_ finding: LogFinding) {
+        log(
+            .error,
+            "corrupt log entry detected",
+            [
+                .code: "E-LOG-CORRUPT", .partition: LogValue(finding.partition.description),
+                .reason: LogValue("\(finding.result)"),
+            ]
+        )
+    }
+}

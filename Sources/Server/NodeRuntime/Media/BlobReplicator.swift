@@ -1,0 +1,318 @@
+package import AdminProtocol
+package import Blobs
+package import Configuration
+import Dispatch
+package import Encryption
+package import GatewayCore
+import Homeserver
+import KeyValue
+import Keyspace
+package import Logging
+package import Media
+import MultiRaft
+import Observability
+import Partitions
+package import Primitives
+import Synchronization
+import Platform
+
+/// A service that ensures that this node has exactly the uploaded files that the state store
+/// references.
+///
+/// `@unchecked Sendable`: mutable state is either behind a lock or accessed only on the queue.
+package final class BlobReplicator: @unchecked Sendable {
+    private static let fetchBatchSize = 1_000
+    private static let retrySeconds = 30
+    /// The interval between sweeps, each of which covers part of the directory.
+    private static let sweepSeconds = 1_800
+    /// The minimum age of an orphaned file. A file can arrive before its row during an upload or
+    /// while a node lags.
+    private static let orphanAgeMilliseconds: UInt64 = 24 * 3_600_000
+
+    /// The total size of all files at the last measurement.
+    private final class DiskUsage: Sendable {
+        let bytes = Atomic<UInt64>(0)
+    }
+
+    /// A referenced file of which this node has no intact copy.
+    private struct MissingBlob: Sendable {
+        /// Whether a corrupt local copy exists.
+        var isCorrupt = false
+        /// Whether no other node has the file either, so that waiting for it is pointless.
+        var isUnrecoverable = false
+    }
+
+    package let library: MediaLibrary
+    private let node: RocksNode
+    private let directory: BlobDirectory
+    private let exchange: BlobExchange
+    private let disk: DiskReserve
+    private let logger: Logger
+    private let queue = DispatchQueue(label: "wbl-media", qos: .utility)
+    private var timer: (any DispatchSourceTimer)?
+    /// The index up to which each partition's blob changes have been processed.
+    private var seen: [PartitionID: LogIndex] = [:]
+    private var seconds = 0
+    private var round: UInt8 = 0
+    private let keepMilliseconds: UInt64
+    private let usage: DiskUsage
+    private let gateway = Mutex<Gateway?>(nil)
+    private let missingBlobs = Mutex<[Digest: MissingBlob]>([:])
+    private let others: @Sendable () -> Set<NodeID>
+    private let isStopped = Atomic(false)
+
+    package init(
+        _ node: RocksNode,
+        _ directory: BlobDirectory,
+        _ exchange: BlobExchange,
+        others: @escaping @Sendable () -> Set<NodeID>,
+        _ thumbnails: Thumbnailer,
+        _ disk: DiskReserve,
+        _ settings: Configuration.Media,
+        _ logger: Logger
+    ) {
+        let (usage, bytesMax) = (DiskUsage(), UInt64(settings.bytes))
+        self.usage = usage
+        keepMilliseconds = UInt64(settings.keepDays) * 24 * 3_600_000
+        self.node = node
+        self.directory = directory
+        self.exchange = exchange
+        self.others = others
+        self.disk = disk
+        self.logger = logger
+        library = MediaLibrary(
+            directory,
+            exchange,
+            thumbnails,
+            isQuorum: { node.isMajority($1, of: $0) },
+            hasSpace: { disk.level == .enough && usage.bytes.load(ordering: .relaxed) < bytesMax }
+        )
+    }
+
+    /// The number of files that no node has.
+    package var lost: Int { missingBlobs.withLock { $0.values.count(where: \.isUnrecoverable) } }
+
+    /// The statistics for `warbler status`. Missing files are referenced and still being fetched.
+    package var statistics: AdminValue {
+        [
+            "bytes": .integer(Int64(clamping: usage.bytes.load(ordering: .relaxed))),
+            "missing": .integer(Int64(missing)),
+            "lost": .integer(Int64(lost)),
+        ]
+    }
+
+    private var missing: Int { missingBlobs.withLock { $0.values.count { !$0.isUnrecoverable } } }
+
+    /// Returns whether no node has an intact copy of a file.
+    package func isLost(_ blob: Digest) -> Bool {
+        missingBlobs.withLock { $0[blob]?.isUnrecoverable == true }
+    }
+
+    /// Counts the files referenced before this call, and those still missing. Passes nil to `done`
+    /// if this node cannot determine the counts.
+    package func count(_ done: @escaping @Sendable (BlobInventory.Count?) -> Void) {
+        node.readBarrier(node.map.all) { [self] barrierError in
+            guard barrierError == nil else { return done(nil) }
+            queue.async { [self] in
+                let isKnown = node.map.all.reduce(true) { process($1) && $0 }
+                let named = try? node.map.all.reduce(0 as UInt64) { sum, partition in
+                    try node.view().reader(partition).allMediaUsage()
+                        .reduce(sum) { $0 + $1.row.files }
+                }
+                guard isKnown, let named else { return done(nil) }
+                done(BlobInventory.Count(referenced: named, missing: UInt64(missing)))
+            }
+        }
+    }
+
+    /// Fetches a replacement for a corrupt file. Calls `done` with whether another node supplied an
+    /// intact copy.
+    package func repair(_ blob: Digest, _ done: @escaping @Sendable (Bool) -> Void) {
+        let isNew = missingBlobs.withLock { missingBlobs in
+            defer { missingBlobs[blob, default: MissingBlob()].isCorrupt = true }
+            return missingBlobs[blob] == nil
+        }
+        if isNew {
+            logger.log(
+                .warning,
+                "corrupt media file; requesting a copy from other nodes",
+                [.file: LogValue("media/\(blob)")]
+            )
+        }
+        fetch(blob, done)
+    }
+
+    /// Starts replication.
+    ///
+    /// - Parameter gateway: The gateway through which expired media is deleted.
+    package func start(_ gateway: Gateway) {
+        self.gateway.withLock { $0 = gateway }
+        queue.async { [self] in
+            for partition in node.map.all { process(partition) }
+            updateUsage()
+        }
+        let timer = DispatchSource.makeTimerSource(queue: queue)
+        timer.schedule(
+            deadline: .now() + .seconds(Self.retrySeconds),
+            repeating: .seconds(Self.retrySeconds)
+        )
+        timer.setEventHandler { [self] in runMaintenance() }
+        timer.resume()
+        self.timer = timer
+    }
+
+    package func stop() {
+        isStopped.store(true, ordering: .relaxed)
+        timer?.cancel()
+        queue.sync {}
+    }
+
+    /// Schedules the processing of a partition's new blob changes.
+    package func partitionChanged(at partition: PartitionID) {
+        queue.async { [self] in process(partition) }
+    }
+
+    // MARK: =
+
+    /// Processes a partition's new blob changes and returns whether it reached the end.
+    @discardableResult
+    private func process(_ partition: PartitionID) -> Bool {
+        do {
+            return try node.readBlobChanges(of: partition, after: seen[partition] ?? .zero) {
+                guard !isStopped.load(ordering: .relaxed) else { return false }
+                for note in $0 { process(note) }
+                seen[partition] = $1
+                return true
+            }
+        } catch {
+            // The state store is corrupt or closed, which is reported elsewhere.
+            if let error = error as? StoreError, [.closed, .busy, .withheld].contains(error.code) {
+                return false
+            }
+            logger.log(
+                .warning,
+                "cannot read media metadata",
+                [.partition: LogValue(partition.description), .reason: LogValue("\(error)")]
+            )
+        }
+        return false
+    }
+
+    private func process(_ note: BlobChange) {
+        guard note.size != nil else {
+            missingBlobs.withLock { _ = $0.removeValue(forKey: note.blob) }
+            library.thumbnails.forget(note.blob)
+            return exchange.forget(note.blob)
+        }
+        guard !directory.has(note.blob) else { return }
+        missingBlobs.withLock { $0[note.blob] = MissingBlob() }
+        fetch(note.blob)
+    }
+
+    private func fetch(_ blob: Digest, _ done: @escaping @Sendable (Bool) -> Void = { _ in }) {
+        guard disk.level == .enough else { return done(false) }
+        let isCorrupt = missingBlobs.withLock { $0[blob]?.isCorrupt == true }
+        exchange.fetch(blob, isUrgent: false, replacing: isCorrupt) { [weak self] fetched in
+            self?.note(fetched, blob)
+            done(fetched == .here)
+        }
+    }
+
+    private func note(_ fetched: BlobExchange.FetchResult, _ blob: Digest) {
+        switch fetched {
+        case .here: missingBlobs.withLock { _ = $0.removeValue(forKey: blob) }
+        case .missing(let nodes):
+            // A node that is down may still have the file.
+            let isUnrecoverable = others().isSubset(of: nodes)
+            missingBlobs.withLock { $0[blob]?.isUnrecoverable = isUnrecoverable }
+        }
+    }
+
+    /// Retries missing files in random order. Lost files come last so that they do not delay the
+    /// others.
+    private func fetchAgain() {
+        let all = missingBlobs.withLock { Array($0) }.shuffled()
+        let awaited = all.filter { !$0.value.isUnrecoverable } + all.filter(\.value.isUnrecoverable)
+        for (blob, _) in awaited.prefix(Self.fetchBatchSize) { fetch(blob) }
+    }
+
+    private func runMaintenance() {
+        seconds += Self.retrySeconds
+        fetchAgain()
+        updateUsage()
+        guard seconds >= Self.sweepSeconds else { return }
+        seconds = 0
+        removeExpired()
+        sweep(round)
+        round = (round + 1) % 16
+    }
+
+    private func updateUsage() {
+        let sum = try? node.map.all.reduce(0 as UInt64) { sum, partition in
+            try node.view().reader(partition).allMediaUsage().reduce(sum) { $0 + $1.row.bytes }
+        }
+        if let sum { usage.bytes.store(sum, ordering: .relaxed) }
+    }
+
+    /// Deletes expired media. Each partition's leader handles the users of that partition.
+    private func removeExpired() {
+        guard let gateway = gateway.withLock({ $0 }) else { return }
+        let led = node.partitions().filter(\.isLeader).map(\.partition)
+            .filter(node.map.all.contains)
+        guard !led.isEmpty else { return }
+        // Finding the avatars reads all rooms, so it is done once. If it fails, no age limit
+        // applies, but the media of erased users is still deleted.
+        let roomAvatars =
+            keepMilliseconds > 0
+            ? try? gateway.waiting { try await gateway.roomAvatars() } : nil
+        let now = WallTime.now
+        let limit = roomAvatars == nil ? nil : now.subtracting(milliseconds: keepMilliseconds)
+        for partition in led {
+            guard !isStopped.load(ordering: .relaxed) else { return }
+            do {
+                try gateway.waiting {
+                    try await gateway.removeExpiredMedia(
+                        in: partition,
+                        before: limit,
+                        sparing: roomAvatars ?? []
+                    )
+                }
+            } catch {
+                logger.log(
+                    .warning,
+                    "cannot delete expired media; will retry",
+                    [
+                        .partition: LogValue(partition.description),
+                        .reason: LogValue("\(error)"),
+                    ]
+                )
+            }
+        }
+    }
+
+    /// Deletes unreferenced files in one sixteenth of the directory, such as abandoned uploads and
+    /// files restored from a backup.
+    private func sweep(_ part: UInt8) {
+        var orphans: Set<Digest> = []
+        for first in part << 4...part << 4 | 15 {
+            orphans.formUnion(
+                directory.names(beginningWith: first, olderThan: Self.orphanAgeMilliseconds)
+            )
+        }
+        guard !orphans.isEmpty, let gateway = gateway.withLock({ $0 }) else { return }
+        do {
+            // A lagging or rebuilt replica references too few files, and would treat the rest as
+            // orphans.
+            let node = node
+            try gateway.waiting { try await node.readBarrier(node.map.all) }
+            for partition in node.map.all {
+                try node.readBlobChanges(of: partition) { notes, _ in
+                    for note in notes where note.size != nil { orphans.remove(note.blob) }
+                    return !isStopped.load(ordering: .relaxed)
+                }
+            }
+        } catch { return }
+        guard !isStopped.load(ordering: .relaxed) else { return }
+        for blob in orphans { directory.remove(blob) }
+    }
+}

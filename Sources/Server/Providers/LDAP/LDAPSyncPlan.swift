@@ -1,0 +1,53 @@
+package import MatrixModel
+package import Primitives
+
+/// A plan of the accounts to lock and unlock, based on which users still exist on the LDAP server.
+package struct LDAPSyncPlan: Sendable, Equatable {
+    /// A local account that is linked to LDAP.
+    package struct Member: Sendable, Equatable {
+        package var userID: UserID
+        /// The user's LDAP identifiers. A user with several LDAP entries can log in with any of
+        /// them.
+        package var subjects: [String]
+        /// Whether the account was locked because the user was missing from LDAP.
+        package var isLocked: Bool
+        package init(userID: UserID, subjects: [String], isLocked: Bool) {
+            self.userID = userID
+            self.subjects = subjects
+            self.isLocked = isLocked
+        }
+    }
+
+    /// The accounts to lock.
+    package private(set) var missing: [UserID] = []
+    /// The accounts to unlock.
+    package private(set) var returned: [UserID] = []
+    /// The number of members who were not locked before this sync.
+    package private(set) var total = 0
+
+    /// The number of users who may disappear at once without suspicion, in an organisation of any
+    /// size.
+    private static let safeCountMax = 5
+    private static let safeFractionDivisor = 10
+
+    /// Computes the plan.
+    ///
+    /// - Parameter gone: The subjects that no longer exist on the LDAP server or no longer match
+    ///   the filter.
+    package init(of members: [Member], missing gone: Set<ByteString>) {
+        for member in members {
+            if !member.isLocked { total += 1 }
+            switch (member.subjects.allSatisfy { gone.contains(ByteString($0)) }, member.isLocked) {
+            case (true, false): missing.append(member.userID)
+            case (false, true): returned.append(member.userID)
+            default: break
+            }
+        }
+    }
+
+    /// Whether implausibly many users are missing, which suggests an LDAP fault or an accidental
+    /// change. No account is then locked until an administrator confirms the result.
+    package var isSuspicious: Bool {
+        missing.count > Self.safeCountMax && missing.count * Self.safeFractionDivisor > total
+    }
+}

@@ -1,0 +1,138 @@
+import Egress
+import MatrixModel
+import Homeserver
+import Primitives
+import Queries
+
+/// The configuration of a pusher, as set with `POST /pushers/set`.
+struct PusherConfiguration: Sendable {
+    let app: String
+    let pushKey: String
+    let url: EgressURL
+    /// The client's `data` without the URL, which is passed to the gateway with each notification.
+    let data: JSONValue
+    /// Whether the client requested only IDs, regardless of the server's setting.
+    let wantsIDsOnly: Bool
+
+    /// Returns nil unless `content` describes an HTTP pusher.
+    ///
+    /// - Parameter content: The body of the request.
+    init?(_ content: JSONValue) {
+        guard content["kind"]?.string == "http", let app = content["app_id"]?.string,
+            let pushKey = content["pushkey"]?.string, var data = content["data"],
+            let url = data["url"]?.string.flatMap({ EgressURL($0) })
+        else { return nil }
+        self.app = app
+        self.pushKey = pushKey
+        self.url = url
+        data["url"] = nil
+        self.data = data
+        wantsIDsOnly = data["format"]?.string == "event_id_only"
+    }
+}
+
+/// The delivery state of one pusher: its queued notifications, badge and retries.
+struct Pusher {
+    /// The maximum queue length. The oldest notifications are dropped, because users do not read
+    /// more than this on a phone.
+    static let pendingMax = 100
+
+    let id: PusherID
+    /// Distinguishes this pusher from an earlier one with the same ID.
+    let serial: UInt64
+    let configuration: PusherConfiguration
+    let setAt: WallTime
+    /// The queued notifications, in order within each partition.
+    private(set) var pending: [PushNotification] = []
+    /// The position in each partition of the last event that was queued or previously sent.
+    private(set) var queued: [PartitionID: StreamPosition]
+    /// The badge count that the app shows, if known.
+    var badge: Int?
+    /// Whether the app may show an incorrect badge count.
+    var badgeMayBeStale = false
+    var isBusy = false
+    private(set) var failures = 0
+
+    init(
+        _ id: PusherID,
+        serial: UInt64,
+        _ configuration: PusherConfiguration,
+        setAt: WallTime,
+        pushed: [PartitionID: StreamPosition]
+    ) {
+        self.id = id
+        self.serial = serial
+        self.configuration = configuration
+        self.setAt = setAt
+        queued = pushed
+    }
+
+    mutating func queue(_ push: PushNotification) {
+        guard push.position > queued[push.partition] ?? .zero else { return }
+        queued[push.partition] = push.position
+        pending.append(push)
+        if pending.count > Self.pendingMax { pending.removeFirst() }
+    }
+
+    /// Returns the next notification to send. It drops those that have been read, and those that
+    /// are too old unless they are the newest.
+    mutating func next(
+        since time: WallTime,
+        isUnread: (PushNotification) -> Bool
+    ) -> PushNotification? {
+        while let first = pending.first {
+            let isTooOld = first.timestamp < time && pending.count > 1
+            if !isTooOld, isUnread(first) { return first }
+            pending.removeFirst()
+        }
+        return nil
+    }
+
+    mutating func delivered(_ push: PushNotification?, badge: Int) {
+        self.badge = badge
+        failures = 0
+        if let push { pending.removeAll { $0.eventID == push.eventID } }
+    }
+
+    /// Records a failure and returns the delay before the next attempt, in milliseconds.
+    mutating func failed() -> Int {
+        failures += 1
+        return min(600_000, 1_000 << min(failures - 1, 10))
+    }
+}
+
+extension PusherConfiguration {
+    /// Returns the body of `POST /_matrix/push/v1/notify`.
+    func notification(
+        _ push: PushNotification?,
+        badge: Int,
+        setAt: WallTime,
+        details: PushDetails?
+    ) -> [UInt8] {
+        var device: JSONValue = [
+            "app_id": .string(app), "pushkey": .string(pushKey),
+            "pushkey_ts": .integer(Int64(clamping: setAt.milliseconds / 1_000)), "data": data,
+        ]
+        var delivered: JSONValue = ["counts": ["unread": .integer(Int64(badge))]]
+        if let push {
+            let isUrgent =
+                push.highlights || push.type == "m.room.encrypted"
+                || push.tweaks.contains { $0.key == "sound" }
+            delivered["event_id"] = .string(push.eventID.raw)
+            delivered["room_id"] = .string(push.roomID.raw)
+            delivered["prio"] = .string(isUrgent ? "high" : "low")
+            if let details, !wantsIDsOnly {
+                device["tweaks"] = .object(push.tweaks)
+                delivered["type"] = .string(push.type.raw)
+                delivered["sender"] = .string(push.sender.raw)
+                delivered["sender_display_name"] = details.senderName.map { .string($0) }
+                delivered["room_name"] = details.roomName.map { .string($0) }
+                delivered["user_is_target"] = push.isInvitation ? true : nil
+                delivered["content"] = try? JSONValue(parsing: details.content, limits: .stored)
+            }
+        }
+        delivered["devices"] = [device]
+        let body: JSONValue = ["notification": delivered]
+        return body.serialized()
+    }
+}

@@ -1,0 +1,177 @@
+import Encryption
+package import Homeserver
+package import MatrixModel
+package import Primitives
+import Projections
+
+/// A stored value with the log index of its row, for optimistic concurrency control. An update
+/// passes the index and is rejected if the row has been replaced since.
+package struct Stored<Value: Sendable>: Sendable {
+    package let value: Value
+    /// The log index that set the value, or zero if there is no row.
+    package let index: LogIndex
+    package init(value: Value, index: LogIndex) {
+        self.value = value
+        self.index = index
+    }
+}
+
+/// A read-only view of one account that decrypts its data on demand.
+package struct AccountView: Sendable {
+    package let userID: UserID
+    private let row: AccountRow
+    private let view: ReadView
+
+    init(_ userID: UserID, _ row: AccountRow, _ view: ReadView) {
+        self.userID = userID
+        self.row = row
+        self.view = view
+    }
+
+    package var keyID: UInt64 { row.keyID }
+    package var createdAt: WallTime { row.createdAt }
+    package var isAdministrator: Bool { row.isAdministrator }
+    package var isDeactivated: Bool { row.isDeactivated }
+    /// Whether this is the account that sends server notices. It belongs to no user.
+    package var isServerNoticesUser: Bool { userID.isServerNoticesUser }
+
+    package var locks: AccountLocks { row.locks }
+
+    /// Returns the account's authentication factors other than its password.
+    package func factors() throws(MatrixError) -> Factors {
+        try view.mappingErrors {
+            let sealed = try view.home(of: userID).encryptedFactors(of: userID)
+            let bytes = try sealed.flatMap { try view.decryptor.decrypt($0, for: .factors(userID)) }
+            return try bytes.map { try Factors(versioned: $0[...]) } ?? Factors()
+        }
+    }
+
+    /// Returns the user's remote CLI logins.
+    package func cliLogins() throws -> [ExpiringName] {
+        try view.home(of: userID).cliLogins(of: userID)
+    }
+
+    /// The version of the password. A password confirmation is valid while this number is
+    /// unchanged.
+    package var passwordVersion: UInt64 { row.passwordVersion }
+
+    /// The networks from which the user has logged in, as the identifiers that the gateways assign.
+    package var networks: [UInt64] { row.networks }
+
+    package func passwordHash() throws(MatrixError) -> String? {
+        try open(row.encryptedCredentials, .credentials(userID))
+    }
+
+    /// Whether the account has a password. An account with an external identity may have none.
+    package var hasPassword: Bool {
+        get throws(MatrixError) { try passwordHash()?.hasPrefix("$") ?? false }
+    }
+
+    package func profile() throws(MatrixError) -> Profile { try storedProfile().value }
+
+    /// Returns the profile with its version, for a read-modify-write update.
+    package func storedProfile() throws(MatrixError) -> Stored<Profile> {
+        try view.mappingErrors {
+            let row = try view.home(of: userID).profile(userID)
+            let bytes = try row.flatMap {
+                try view.decryptor.decrypt($0.ciphertext, for: .profile(userID))
+            }
+            return Stored(
+                value: try bytes.map { try Profile($0) } ?? Profile(),
+                index: row?.index ?? .zero
+            )
+        }
+    }
+
+    /// Returns the account as it appears to other members of a room.
+    package func member() throws(MatrixError) -> Member {
+        let profile = try profile()
+        return Member(
+            userID: userID,
+            keyID: row.keyID,
+            displayName: profile.displayName,
+            avatarURL: profile.avatarURL
+        )
+    }
+
+    package func joinedRoomCount() throws(MatrixError) -> Int {
+        try view.mappingErrors { try view.rooms(of: userID).count }
+    }
+
+    /// Returns an item of account data as a JSON object. `roomID` is nil for global items.
+    package func accountData(
+        _ type: ByteString,
+        in roomID: RoomID? = nil
+    ) throws(MatrixError) -> [UInt8]? {
+        try view.mappingErrors { try view.accountData(userID, roomID, type) }
+    }
+
+    /// Returns an item of account data with its version, for a read-modify-write update.
+    package func storedAccountData(
+        _ type: ByteString,
+        in roomID: RoomID? = nil
+    ) throws(MatrixError) -> Stored<[UInt8]?> {
+        try view.mappingErrors { try view.storedAccountData(userID, roomID, type) }
+    }
+
+    /// Returns a stored filter as the JSON object that the client uploaded.
+    package func filter(_ id: String) throws(MatrixError) -> [UInt8]? {
+        try view.mappingErrors { try view.filter(userID, id) }
+    }
+
+    /// Returns the account's OpenID tokens, which may include expired ones.
+    package func openIDTokens() throws(MatrixError) -> [ExpiringName] {
+        try view.mappingErrors { try view.home(of: userID).openIDTokens(of: userID) }
+    }
+
+    /// Returns whether a result is stored for one of the account's commands, which proves that the
+    /// command was executed.
+    package func hasResult(to command: CommandID) throws(MatrixError) -> Bool {
+        try view.mappingErrors {
+            let rows = view.home(of: userID)
+            return try rows[rows.keys.commandResult(command)] != nil
+        }
+    }
+
+    package func roomsJoined() throws(MatrixError) -> [RoomID] {
+        try view.mappingErrors { try view.rooms(of: userID) }
+    }
+
+    // MARK: Devices
+
+    /// A device of the account.
+    package struct Device: Sendable {
+        package let id: DeviceID
+        /// The display name, or nil if there is none or it was erased.
+        package let name: String?
+    }
+
+    package func deviceIDs() throws(MatrixError) -> [DeviceID] {
+        try view.mappingErrors { try view.home(of: userID).devices(userID).map(\.deviceID) }
+    }
+
+    package func devices() throws(MatrixError) -> [Device] {
+        let rows = try view.mappingErrors { try view.home(of: userID).devices(userID) }
+        var devices: [Device] = []
+        for (id, row) in rows { devices.append(try device(id, row)) }
+        return devices
+    }
+
+    package func device(_ id: DeviceID) throws(MatrixError) -> Device? {
+        let row = try view.mappingErrors { try view.home(of: userID).device(userID, id) }
+        guard let row else { return nil }
+        return try device(id, row)
+    }
+
+    private func device(_ id: DeviceID, _ row: DeviceRow) throws(MatrixError) -> Device {
+        Device(id: id, name: try open(row.sealedName, .device(userID, id)))
+    }
+
+    private func open(_ sealed: [UInt8], _ binding: ItemBinding) throws(MatrixError) -> String? {
+        try view.mappingErrors {
+            try view.decryptor.decrypt(sealed, for: binding).map {
+                String(decoding: $0, as: UTF8.self)
+            }
+        }
+    }
+}

@@ -1,0 +1,74 @@
+import ChangeFeeds
+package import Encryption
+package import Homeserver
+import Keyspace
+package import MatrixModel
+package import Primitives
+
+/// The metadata of an uploaded file, with the key that decrypts the file.
+package struct MediaView: Sendable {
+    package let userID: UserID
+    package let isQuarantined: Bool
+    package let media: StoredMedia
+    package let key: SecretKey
+    package let type: String
+    /// The file name, or an empty string if there is none.
+    package let name: String
+}
+
+extension ReadService {
+    /// Calls `body` with the ID of each file that is uploaded, deleted or quarantined.
+    package func whenMediaChanges(_ body: @escaping @Sendable (String) -> Void) {
+        feed.observe { change in
+            if case .media(let id) = change { body(id) }
+        }
+    }
+
+    /// Returns the row of a file. If this node has no stored file with that ID, it reads again
+    /// after a read barrier.
+    package func mediaRow(_ id: MediaID) async throws -> MediaRow? {
+        guard map.all.contains(id.partition) else { return nil }
+        let known = try mappingErrors { try view().reader(id.partition).media(id.text) }
+        if case .stored? = known?.content { return known }
+        let newest = try await latest(in: id.partition)
+        return try mappingErrors { try newest.reader(id.partition).media(id.text) }
+    }
+
+    /// Decrypts the metadata in `row`. Returns nil if the file is not stored or its owner was
+    /// erased.
+    package func media(_ id: MediaID, _ row: MediaRow) throws(MatrixError) -> MediaView? {
+        guard case .stored(let media) = row.content else { return nil }
+        return try mappingErrors {
+            let binding = ItemBinding.media(row.userID, id.text)
+            guard var bytes = try renderer.decryptor.decrypt(media.sealed, for: binding) else {
+                return nil
+            }
+            defer { Cipher.wipe(&bytes) }
+            var details = try MediaDetails(versioned: bytes[...])
+            defer { Cipher.wipe(&details.key) }
+            return MediaView(
+                userID: row.userID,
+                isQuarantined: row.isQuarantined,
+                media: media,
+                key: SecretKey(details.key),
+                type: details.type,
+                name: details.name
+            )
+        }
+    }
+
+    /// Returns the users in a partition who have uploaded files that are still stored.
+    package func usersWithMedia(in partition: PartitionID) throws(MatrixError) -> [UserID] {
+        try mappingErrors { try view().reader(partition).allMediaUsage().map(\.name) }
+    }
+
+    /// Returns whether the account's content key has been destroyed.
+    package func isErased(_ account: AccountView) -> Bool {
+        if case .destroyed = renderer.decryptor.key(account.keyID) { true } else { false }
+    }
+
+    /// Returns the totals of a user's uploads from the local replica.
+    package func mediaUsage(of userID: UserID) throws(MatrixError) -> MediaUsageRow {
+        try mappingErrors { try view().home(of: userID).mediaUsage(of: userID) }
+    }
+}

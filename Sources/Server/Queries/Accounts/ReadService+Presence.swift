@@ -1,0 +1,109 @@
+import ChangeFeeds
+import Homeserver
+package import MatrixModel
+import MatrixRules
+import Primitives
+import Projections
+import Sync
+
+extension ReadService {
+    /// Propagates presence to other nodes and wakes the syncs that wait for it. Call this about
+    /// once a second. It reads the state store.
+    package func tickPresence() {
+        guard let presence else { return }
+        let toWake = presence.tick(
+            rooms: { try? self.view().rooms(of: $0) },
+            usersSharingRooms: { (try? self.view().contacts(of: $0)) ?? [] }
+        )
+        feed.notify(toWake)
+    }
+}
+
+extension ReadView {
+    /// Serves `GET /presence/{userId}/status` to the user and to users who share a room with them.
+    /// Other requesters cannot even find out whether the user exists.
+    package func presence(
+        of userID: UserID,
+        by requester: Requester
+    ) throws(MatrixError) -> [UInt8] {
+        try mappingErrors {
+            if userID != requester.userID {
+                let theirs = Set(try rooms(of: userID))
+                guard !theirs.isEmpty,
+                    try rooms(of: requester.userID).contains(where: { theirs.contains($0) })
+                else {
+                    throw MatrixError.forbidden(
+                        "You do not have permission to see this user's presence"
+                    )
+                }
+            }
+            let seen =
+                service.presence?.currentPresence(userID)
+                ?? PresenceEvent(userID.raw, .offline, activeAgo: nil, status: "")
+            var writer = JSONWriter()
+            seen.writeContent(into: &writer)
+            return writer.finish()
+        }
+    }
+
+    private static var contactsMax: Int { 200 }
+    private static var contactsPerRoomMax: Int { 50 }
+
+    /// Returns a sample of the users who share a room with `userID`. Large rooms contribute only a
+    /// few.
+    fileprivate func contacts(of userID: UserID) throws -> [UserID] {
+        var found: Set<UserID> = []
+        for roomID in try rooms(of: userID) where found.count < Self.contactsMax {
+            guard let room = try rows(of: roomID) else { continue }
+            var scanned = 0
+            try room.reader.states(of: room.room, type: "m.room.member") { member in
+                if let key = member.event.stateKey,
+                    Membership(ofContent: member.event.clear[...]) == .join
+                {
+                    found.insert(UserID(trusted: key.raw))
+                }
+                scanned += 1
+                return scanned < Self.contactsPerRoomMax
+            }
+        }
+        return Array(found)
+    }
+}
+
+extension SyncFetch {
+    /// Adds the presence changes of other users that pass the filter.
+    ///
+    /// - Returns: The client's new presence cursor, and whether more updates are pending.
+    func addPresence(
+        _ plan: SyncPlan,
+        to body: inout SyncBody
+    ) throws -> (mark: PresenceCursor?, hasMore: Bool) {
+        let wanted = filter.presence
+        guard let presence = view.service.presence, !wanted.matchesNothing,
+            wanted.permits(type: "m.presence")
+        else { return (since?.presence, false) }
+        var newRooms: [RoomID] = []
+        for room in plan.rooms where since != nil {
+            guard case .join(since: nil, _) = room.section else { continue }
+            newRooms.append(account.memberships[room.roomMembership].roomID)
+        }
+        let updates = try presence.updates(
+            for: user,
+            since: since?.presence,
+            newRooms: newRooms,
+            rooms: {
+                // This read makes a memory-only pass fail. The rooms are then read from a new view,
+                // because the rows may be newer than this pass's view and their changes would not
+                // be reported again.
+                _ = try view.rooms(of: user)
+                return try view.service.view().rooms(of: user)
+            }
+        )
+        let events = updates.events.filter {
+            let sender = UserID(trusted: $0.userID)
+            return wanted.permits(sender: sender) && !account.preferences.ignored.contains(sender)
+        }
+        body.add(presence: events.map(\.bytes), endsLongPoll: updates.isUnseen)
+        return (updates.cursor, updates.hasMore)
+    }
+}

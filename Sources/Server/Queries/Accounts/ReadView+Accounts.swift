@@ -1,0 +1,111 @@
+import Encryption
+import Homeserver
+import Keyspace
+package import MatrixModel
+import MatrixRules
+package import Primitives
+import Projections
+
+/// The user and device to which an access token was issued.
+package struct TokenOwner: Sendable {
+    package let userID: UserID
+    package let deviceID: DeviceID
+    /// The ID of the account's content key.
+    package let keyID: UInt64
+    package let isLocked: Bool
+    /// For refreshable tokens, the latest refresh generation that the client has used.
+    package let refreshGeneration: UInt64
+    /// The time at which the client first used that generation.
+    package let refreshedAt: WallTime
+}
+
+extension ReadView {
+    /// Returns an account, or nil if it does not exist.
+    package func account(_ userID: UserID) throws(MatrixError) -> AccountView? {
+        try mappingErrors {
+            try home(of: userID).account(userID).map { AccountView(userID, $0, self) }
+        }
+    }
+
+    /// Returns the account that is linked to an external identity, given the name that the gateways
+    /// assign to the identity.
+    package func externalAccount(_ name: String) throws(MatrixError) -> UserID? {
+        try mappingErrors { try home(of: ByteString(name)).externalAccount(name) }
+    }
+
+    /// Returns all accounts, sorted by user ID.
+    package func accounts() throws(MatrixError) -> [AccountView] {
+        try mappingErrors {
+            var found: [AccountView] = []
+            for partition in served {
+                try reader(partition).accounts { userID, row in
+                    found.append(AccountView(userID, row, self))
+                    return true
+                }
+            }
+            return found.sorted { $0.userID < $1.userID }
+        }
+    }
+
+    package func owner(of tokenMAC: [UInt8], in partition: PartitionID) throws -> TokenOwner? {
+        let rows = reader(partition)
+        guard let token = try rows.token(tokenMAC), let account = try rows.account(token.userID),
+            !account.isDeactivated
+        else { return nil }
+        return TokenOwner(
+            userID: token.userID,
+            deviceID: token.deviceID,
+            keyID: account.keyID,
+            isLocked: !account.locks.isEmpty,
+            refreshGeneration: token.refreshGeneration,
+            refreshedAt: token.refreshedAt
+        )
+    }
+
+    /// Returns the rooms that a user has joined.
+    func rooms(of userID: UserID) throws -> [RoomID] {
+        try home(of: userID).memberships(userID)
+            .filter { $0.row.membership == Membership.join.name }.map(\.roomID)
+    }
+
+    /// Serves `GET /joined_rooms`.
+    package func joinedRooms(by requester: Requester) throws(MatrixError) -> [UInt8] {
+        try mappingErrors {
+            var writer = JSONWriter()
+            writer.beginObject()
+            writer.key("joined_rooms")
+            writer.beginArray()
+            for roomID in try rooms(of: requester.userID) { writer.string(roomID) }
+            writer.endArray()
+            writer.endObject()
+            return writer.finish()
+        }
+    }
+
+    // MARK: Encrypted items
+
+    /// Returns an item of account data, or nil if it is missing or erased. `roomID` is nil for
+    /// global items.
+    func accountData(_ userID: UserID, _ roomID: RoomID?, _ type: ByteString) throws -> [UInt8]? {
+        try storedAccountData(userID, roomID, type).value
+    }
+
+    /// Returns an item of account data with the log index of its row.
+    func storedAccountData(
+        _ userID: UserID,
+        _ roomID: RoomID?,
+        _ type: ByteString
+    ) throws -> Stored<[UInt8]?> {
+        let row = try home(of: userID).accountData(userID, roomID, type)
+        let content = try row.flatMap {
+            try decryptor.decrypt($0.ciphertext, for: .accountData(userID, roomID, type))
+        }
+        return Stored(value: content, index: row?.index ?? .zero)
+    }
+
+    /// Returns a stored filter as the client uploaded it.
+    func filter(_ userID: UserID, _ id: String) throws -> [UInt8]? {
+        guard let row = try home(of: userID).filter(userID, id) else { return nil }
+        return try decryptor.decrypt(row.ciphertext, for: .filter(userID, id))
+    }
+}

@@ -1,0 +1,133 @@
+package import Homeserver
+package import MatrixModel
+import MatrixRules
+import Primitives
+import Projections
+package import Sync
+
+extension ReadView {
+    /// The public device keys and cross-signing keys of a user, which other users need for
+    /// encryption and verification.
+    package struct PublicKeys: Sendable {
+        /// The identity keys of each device.
+        package var devices: [(id: DeviceID, keys: JSONValue)] = []
+        package var master: JSONValue?
+        package var selfSigning: JSONValue?
+        /// Returned only to the user who owns the key.
+        package var userSigning: JSONValue?
+    }
+
+    /// Returns a user's public keys, or nil if the account does not exist.
+    ///
+    /// - Parameter wanted: The device IDs. An empty array selects all devices.
+    package func publicKeys(
+        of userID: UserID,
+        _ wanted: [DeviceID],
+        for requester: Requester
+    ) throws(MatrixError) -> PublicKeys? {
+        guard let account = try account(userID) else { return nil }
+        return try mappingErrors {
+            let home = home(of: userID)
+            var signatures = try home.signatures(by: userID, of: userID).map { (userID, $0) }
+            if requester.userID != userID {
+                let own = self.home(of: requester.userID)
+                signatures += try own.signatures(by: requester.userID, of: userID)
+                    .map { (requester.userID, $0) }
+            }
+            func signed(_ published: [UInt8], _ id: ByteString?) throws -> JSONValue? {
+                guard !published.isEmpty else { return nil }
+                var object = try JSONValue(parsing: published, limits: .stored)
+                for (signer, signature) in signatures where signature.targetID == id {
+                    var all = object["signatures"] ?? .object([])
+                    var own = all[signer.raw] ?? .object([])
+                    own[signature.keyID.raw] = .string(signature.signature)
+                    all[signer.raw] = own
+                    object["signatures"] = all
+                }
+                return object
+            }
+            var found = PublicKeys()
+            let wanted = Set(wanted)
+            let devices = try home.publishedKeys(of: userID)
+            for (id, published) in devices where wanted.isEmpty || wanted.contains(id) {
+                guard var keys = try signed(published, ByteString(id)) else { continue }
+                if let name = try account.device(id)?.name {
+                    keys["unsigned"] = ["device_display_name": .string(name)]
+                }
+                found.devices.append((id, keys))
+            }
+            guard let keys = try home.crossSigningKeys(of: userID) else { return found }
+            let master = CrossSigningKeys.id(of: keys.master)
+            found.master = try signed(keys.master, master)
+            found.selfSigning = try signed(keys.selfSigning, nil)
+            if requester.userID == userID {
+                found.userSigning = try signed(keys.userSigning, nil)
+            }
+            return found
+        }
+    }
+
+    package func crossSigningKeys(of userID: UserID) throws(MatrixError) -> CrossSigningKeys? {
+        try mappingErrors { try home(of: userID).crossSigningKeys(of: userID) }
+    }
+
+    /// Returns a device's identity keys as the device signed them.
+    package func deviceKeys(of userID: UserID, _ deviceID: DeviceID) throws(MatrixError) -> [UInt8]?
+    {
+        try mappingErrors { try home(of: userID).deviceKeys(userID, deviceID)?.published }
+    }
+
+    /// Returns the numbers of a device's unclaimed keys.
+    package func keyCounts(of device: Requester) throws(MatrixError) -> DeviceSection {
+        try mappingErrors {
+            let home = home(of: device.userID)
+            return DeviceSection(try home.deviceCounts(device.userID, device.deviceID))
+        }
+    }
+
+    /// Serves `GET /keys/changes`: the device list changes that syncs between two tokens would
+    /// report.
+    package func deviceLists(
+        for requester: Requester,
+        from first: String,
+        to last: String
+    ) throws(MatrixError) -> DeviceSection {
+        guard let from = StreamToken(first), let to = StreamToken(last) else {
+            throw MatrixError.invalidParam("from and to must be sync tokens from this server")
+        }
+        let user = requester.userID
+        return try mappingErrors {
+            // Positions from another cluster timeline are meaningless, so any user's devices may
+            // have changed.
+            let isKnown = from.incarnation == settings.incarnation
+            let known = isKnown ? from.account : .zero
+            var lists = DeviceLists()
+            var rooms: Set<RoomID> = []
+            for (roomID, row) in try home(of: user).memberships(user) {
+                guard let room = try rows(of: roomID) else { continue }
+                let until = to[row.roomPartition] ?? applied(row.roomPartition)
+                switch row.membership {
+                case "join":
+                    rooms.insert(roomID)
+                    let since = isKnown && row.entered <= known ? from[row.roomPartition] : nil
+                    try lists.note(room, since: since, until: until)
+                case "leave", "ban":
+                    if row.index > known, row.previous == "join" {
+                        try lists.noteLeft(room, at: row.position)
+                    }
+                default: break
+                }
+            }
+            var section = DeviceSection()
+            let keyChanges = try home(of: user).keyUpdates(for: user).filter { $0.value > known }
+            try lists.write(
+                into: &section,
+                for: user,
+                keyChanges: keyChanges.map(\.key),
+                in: rooms,
+                self
+            )
+            return section
+        }
+    }
+}

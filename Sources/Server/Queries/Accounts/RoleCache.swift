@@ -1,0 +1,68 @@
+import ChangeFeeds
+package import Homeserver
+package import MatrixModel
+import Primitives
+import Projections
+import Synchronization
+
+/// An in-memory copy of the roles in this node's state store, for use on event loops. Authorisation
+/// of a command uses rows read after a read barrier instead.
+package final class RoleCache: Sendable {
+    private struct Known {
+        var given: [UserID: Role] = [:]
+        var founders: Set<UserID> = []
+
+        func role(of user: UserID) -> Role {
+            Role(assigned: given[user], isInitialOwner: founders.contains(user))
+        }
+    }
+
+    private let known = Mutex(Known())
+
+    package init() {}
+
+    /// Loads the roles of all accounts and subscribes to their changes.
+    package func follow(_ service: ReadService) throws {
+        service.feed.observe { [weak self] change in
+            guard let self else { return }
+            switch change {
+            case .role(let user, let role): known.withLock { $0.given[user] = role }
+            case .initialOwner(let user): known.withLock { _ = $0.founders.insert(user) }
+            default: break
+            }
+        }
+        let view = service.view()
+        let given = try view.reader(.control).assignedRoles()
+        known.withLock { $0.given.merge(given) { observed, _ in observed } }
+        for partition in view.served {
+            try view.reader(partition).accounts { user, row in
+                if row.isAdministrator { known.withLock { _ = $0.founders.insert(user) } }
+                return true
+            }
+        }
+    }
+
+    package func role(of user: UserID) -> Role { known.withLock { $0.role(of: user) } }
+
+    /// Returns the sorted users whose role matches, including deactivated accounts. Ordinary users
+    /// are not cached and are not returned.
+    package func users(where isWanted: (Role) -> Bool) -> [UserID] {
+        let known = known.withLock { $0 }
+        return known.founders.union(known.given.keys).filter { isWanted(known.role(of: $0)) }
+            .sorted()
+    }
+}
+
+/// A view of roles and approvals that was created after a read barrier.
+package struct AccessView: Sendable {
+    fileprivate let rows: StateReader
+
+    package func roleRow(of user: UserID) throws -> RoleRow { try rows.roleRow(of: user) }
+    package func erasures() throws -> [(id: String, row: ErasureRow)] { try rows.erasures() }
+}
+
+extension ReadService {
+    package func latestAccess() async throws -> AccessView {
+        AccessView(rows: try await latest(in: PartitionID.control).reader(.control))
+    }
+}

@@ -1,0 +1,48 @@
+/// The owner of all in-memory caches of decrypted content. Every such cache must be registered
+/// here, because plaintext must be removed from memory when its key is destroyed.
+final class DecryptedCaches: Sendable {
+    let renderer: EventRenderer
+    let accounts: AccountCache
+    let filters = FilterCache()
+    let unread: UnreadCounter
+    let directory: DirectoryCache
+    let users = UserDirectoryCache()
+    let tails: RoomTailCache
+    let initialSyncRooms: InitialSyncRoomCache
+    let histories: RoomHistoryCache
+    let sortKeys = RoomSortKeyCache()
+    let roomConfigurations = RoomSyncConfigurationCache()
+    let slidingRequests = SlidingRequestCache()
+
+    init(
+        renderer: EventRenderer,
+        accounts: AccountCache,
+        unread: UnreadCounter,
+        directory: DirectoryCache,
+        initialSyncRooms: InitialSyncRoomCache,
+        histories: RoomHistoryCache
+    ) {
+        self.renderer = renderer
+        self.accounts = accounts
+        self.unread = unread
+        self.directory = directory
+        self.initialSyncRooms = initialSyncRooms
+        self.histories = histories
+        tails = RoomTailCache(max: 512, parsed: unread.events)
+    }
+
+    func removeAll() {
+        renderer.clearCaches()
+        accounts.removeAll()
+        filters.removeAll()
+        unread.removeAll()
+        directory.removeAll()
+        users.removeAll()
+        tails.removeAll()
+        initialSyncRooms.removeAll()
+        histories.removeAll()
+        sortKeys.removeAll()
+        roomConfigurations.removeAll()
+        slidingRequests.removeAll()
+    }
+}

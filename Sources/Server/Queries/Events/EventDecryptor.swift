@@ -1,0 +1,239 @@
+import Encryption
+package import Homeserver
+package import MatrixModel
+import Primitives
+import Synchronization
+
+/// An error that prevents stored data from being served. In contrast to a `MatrixError`, it is not
+/// caused by the client.
+package enum ReadFailure: Error {
+    /// A key has not reached this node yet. Only requests for the affected room or account fail,
+    /// with status 503.
+    case keyAbsent(UInt64)
+    /// The data does not decrypt with the correct key, so it is corrupt.
+    case decryptionFailed(String)
+}
+
+/// A decryptor for the event content and account items that the leader encrypted. It caches one
+/// content key per room and user, and drops all of them when any key is destroyed.
+package final class EventDecryptor: Sendable {
+    private struct Pair: Hashable {
+        let room: UInt64
+        let user: UInt64
+        let epoch: UInt32
+    }
+
+    private struct ContentKeyCache: Sendable {
+        var keys: [Pair: ContentKey] = [:]
+        var generation: UInt64 = 0
+    }
+
+    private static let pairsMax = 16_384
+    static let saltCount = 16
+
+    private let lookUp: @Sendable (UInt64) -> KeyLookup
+    private let cache = Mutex(ContentKeyCache())
+
+    package init(keys: @escaping @Sendable (UInt64) -> KeyLookup) { lookUp = keys }
+
+    /// Drops the cached content keys. Call this when keys have been destroyed.
+    package func clearKeyCache() {
+        cache.withLock {
+            $0.keys = [:]
+            $0.generation += 1
+        }
+    }
+
+    struct DecryptedContent {
+        /// A JSON object.
+        let content: [UInt8]
+        let isErased: Bool
+    }
+
+    /// Returns false if one of the event's keys was destroyed, and throws if decryption fails.
+    package func canDecrypt(_ event: StoredEvent, in roomID: RoomID) throws -> Bool {
+        try !decrypt(EventRow(event), roomID: roomID, version: nil).isErased
+    }
+
+    /// Returns the content as clients see it.
+    func decrypt(_ row: EventRow, roomID: RoomID, version: RoomVersion?) throws -> DecryptedContent
+    {
+        if row.redactedBy != nil || row.senderSealed.isEmpty && row.subjectSealed.isEmpty {
+            return DecryptedContent(content: Array(row.clear), isErased: false)
+        }
+        guard let sender = try part(row.senderSealed, of: row, roomID) else {
+            return DecryptedContent(
+                content: try redactedContent(of: row, version: version),
+                isErased: true
+            )
+        }
+        var isErased = false
+        var content = merge(row.clear, sender.dropFirst(Self.saltCount))
+        if !row.subjectSealed.isEmpty {
+            if let subject = try part(row.subjectSealed, of: row, roomID) {
+                content = merge(content[...], subject[...])
+            } else {
+                isErased = true
+            }
+        }
+        return DecryptedContent(content: content, isErased: isErased)
+    }
+
+    /// Returns the part of the content that a redaction would preserve.
+    func redactedContent(of row: EventRow, version: RoomVersion?) throws -> [UInt8] {
+        // The create event is needed to determine the kind of room.
+        if row.type == "m.room.create" { return Array(row.clear) }
+        return try version?.redactedContent(type: row.type.raw, content: Array(row.clear))
+            ?? ContentParts.emptyObject
+    }
+
+    /// Decrypts one part of an event. Returns nil if its key was destroyed, and no bytes if the
+    /// event has no such part.
+    private func part(
+        _ sealed: ArraySlice<UInt8>,
+        of row: EventRow,
+        _ roomID: RoomID
+    ) throws -> [UInt8]? {
+        if sealed.isEmpty { return [] }
+        let header = try SealedHeader(of: sealed)
+        guard let key = try contentKey(header) else { return nil }
+        let binding = ContentBinding(
+            room: roomID.raw,
+            event: row.eventID.raw,
+            type: row.type.raw,
+            schema: header.schema
+        )
+        do throws(SealError) {
+            return try ContentSealer.open(sealed, for: binding, with: key)
+        } catch {
+            throw ReadFailure.decryptionFailed(row.eventID.raw)
+        }
+    }
+
+    private func contentKey(_ header: SealedHeader) throws -> ContentKey? {
+        let pair = Pair(
+            room: header.roomKey.raw,
+            user: header.userKey.raw,
+            epoch: header.epoch
+        )
+        let (known, generation) = cache.withLock { ($0.keys[pair], $0.generation) }
+        if let known { return known }
+        guard let room = try secret(header.roomKey.raw), let user = try secret(header.userKey.raw)
+        else { return nil }
+        let made = ContentKey(
+            room: RoomKey(id: header.roomKey, epoch: header.epoch, secret: room),
+            user: UserKey(id: header.userKey, secret: user)
+        )
+        cache.withLock {
+            // A key may have been destroyed in the meantime, so the derived key is used once and
+            // not cached.
+            guard $0.generation == generation else { return }
+            if $0.keys.count >= Self.pairsMax { $0.keys = [:] }
+            $0.keys[pair] = made
+        }
+        return made
+    }
+
+    func key(_ id: UInt64) -> KeyLookup { lookUp(id) }
+
+    private func secret(_ id: UInt64) throws -> SecretKey? {
+        switch lookUp(id) {
+        case .found(let key): return key
+        // A lost key was in a range of the log whose loss was accepted, so no replica will ever
+        // have it.
+        case .destroyed, .lost: return nil
+        case .absent: throw ReadFailure.keyAbsent(id)
+        }
+    }
+
+    /// Decrypts an account item. Returns nil if the user's key was destroyed.
+    func decrypt(_ sealed: [UInt8], for binding: ItemBinding) throws -> [UInt8]? {
+        if sealed.isEmpty { return nil }
+        let id = try ItemSealer.keyID(of: sealed[...])
+        guard let secret = try secret(id.raw) else { return nil }
+        do throws(SealError) {
+            return try ItemSealer.open(sealed, for: binding, with: UserKey(id: id, secret: secret))
+        } catch {
+            throw ReadFailure.decryptionFailed(binding.user)
+        }
+    }
+}
+
+/// Merges two JSON objects, with the members in key order. Both are canonical JSON, so members are
+/// copied without parsing. If both contain a key, the value in `first` is used.
+func merge(_ first: ArraySlice<UInt8>, _ second: ArraySlice<UInt8>) -> [UInt8] {
+    if second.count <= 2 { return first.isEmpty ? ContentParts.emptyObject : Array(first) }
+    if first.count <= 2 { return Array(second) }
+    let a = topMembers(of: first)
+    let b = topMembers(of: second)
+    var output: [UInt8] = []
+    output.reserveCapacity(first.count + second.count)
+    output.append(UInt8(ascii: "{"))
+    func add(_ member: ArraySlice<UInt8>) {
+        if output.count > 1 { output.append(UInt8(ascii: ",")) }
+        output += member
+    }
+    var (i, j) = (0, 0)
+    while i < a.count || j < b.count {
+        if j == b.count {
+            add(first[a[i].member])
+            i += 1
+        } else if i == a.count {
+            add(second[b[j].member])
+            j += 1
+        } else if first[a[i].key].elementsEqual(second[b[j].key]) {
+            add(first[a[i].member])
+            i += 1
+            j += 1
+        } else if first[a[i].key].lexicographicallyPrecedes(second[b[j].key]) {
+            add(first[a[i].member])
+            i += 1
+        } else {
+            add(second[b[j].member])
+            j += 1
+        }
+    }
+    output.append(UInt8(ascii: "}"))
+    return output
+}
+
+/// Returns the byte ranges of the top-level members of a canonical JSON object, and of their keys.
+private func topMembers(
+    of object: ArraySlice<UInt8>
+) -> [(key: Range<Int>, member: Range<Int>)] {
+    var found: [(key: Range<Int>, member: Range<Int>)] = []
+    var depth = 0
+    var isInString = false
+    var start = object.startIndex + 1
+    var keyEnd: Int?
+    var cursor = object.startIndex
+    func close(_ end: Int) {
+        if let keyEnd, start < end { found.append((start..<keyEnd, start..<end)) }
+        keyEnd = nil
+    }
+    while cursor < object.endIndex {
+        let byte = object[cursor]
+        if isInString {
+            if byte == UInt8(ascii: "\\") {
+                cursor += 1
+            } else if byte == UInt8(ascii: "\"") {
+                isInString = false
+                if depth == 1, keyEnd == nil { keyEnd = cursor + 1 }
+            }
+        } else {
+            switch byte {
+            case UInt8(ascii: "\""): isInString = true
+            case UInt8(ascii: "{"), UInt8(ascii: "["): depth += 1
+            case UInt8(ascii: "}"), UInt8(ascii: "]"):
+                depth -= 1
+                if depth == 0 { close(cursor) }
+            case UInt8(ascii: ",") where depth == 1:
+                close(cursor)
+                start = cursor + 1
+            default: break
+            }
+        }
+        cursor += 1
+    }
+    return found
+}

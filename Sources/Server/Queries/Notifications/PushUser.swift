@@ -1,0 +1,312 @@
+package import Homeserver
+import Keyspace
+package import MatrixModel
+import MatrixRules
+package import Primitives
+import Projections
+import Sync
+
+/// A user whom events may notify, with the user's notification preferences.
+package struct PushUser: Sendable {
+    package let userID: UserID
+    let preferences: AccountCache.NotificationPreferences
+}
+
+/// A notification of one user about one event. It may be queued for days, so it contains no
+/// decrypted event content.
+package struct PushNotification: Sendable {
+    package let userID: UserID
+    package let roomID: RoomID
+    /// The room's partition.
+    package let partition: PartitionID
+    package let position: StreamPosition
+    package let eventID: EventID
+    package let type: ByteString
+    package let sender: UserID
+    package let timestamp: WallTime
+    package let tweaks: [JSONValue.Member]
+    package let highlights: Bool
+    /// Whether the event invites the user.
+    package let isInvitation: Bool
+    let thread: EventID?
+
+    init(_ event: RenderedEvent, _ outcome: PushOutcome, to userID: UserID, in rows: RoomRows) {
+        self.userID = userID
+        roomID = rows.roomID
+        partition = rows.reader.partition
+        position = StreamPosition(event.position)
+        eventID = event.eventID
+        type = event.type
+        sender = event.sender
+        timestamp = event.timestamp
+        tweaks = outcome.tweaks
+        highlights = outcome.highlights
+        isInvitation = event.type == "m.room.member" && event.stateKey == ByteString(userID)
+        thread = event.threadRoot
+    }
+}
+
+/// The event content and display names that a push notification can include.
+package struct PushDetails: Sendable {
+    package let senderName: String?
+    package let roomName: String?
+    /// A JSON object, or no bytes if the event cannot be read.
+    package let content: [UInt8]
+}
+
+extension RoomRows {
+    /// Returns the user as the recipient for push rule evaluation. The display name is loaded only
+    /// for custom rules, because the defaults do not use it.
+    func recipient(
+        _ userID: UserID,
+        _ preferences: AccountCache.NotificationPreferences
+    ) throws -> PushRecipient {
+        guard !preferences.areDefaults,
+            let member = try currentState("m.room.member", ByteString(userID))
+        else {
+            return PushRecipient(userID)
+        }
+        let content = try? JSONDocument(parsing: member.content).root
+        let name = content?["displayname"]?.string
+        return PushRecipient(userID, displayName: name)
+    }
+}
+
+extension ReadView {
+    /// Returns nil if the account does not exist or is deactivated.
+    package func pushUser(_ userID: UserID) throws -> PushUser? {
+        guard let account = try home(of: userID).account(userID), !account.isDeactivated else {
+            return nil
+        }
+        return PushUser(userID: userID, preferences: try preferences(of: userID))
+    }
+
+    /// Returns whether the account is locked. Notifications for a locked account stay queued.
+    package func isLocked(_ userID: UserID) throws -> Bool {
+        try home(of: userID).account(userID)?.locks.isEmpty == false
+    }
+
+    /// Returns the rooms whose events may notify a user.
+    package func pushRooms(of userID: UserID) throws -> [RoomID] { try rooms(of: userID) }
+
+    /// Returns whether a user is joined, according to the room's own state.
+    package func isMember(_ userID: UserID, of roomID: RoomID) throws -> Bool {
+        guard let rows = try rows(of: roomID) else { return false }
+        let own = try rows.reader.state("m.room.member", ByteString(userID), in: rows.room)
+        return own.map { Membership(ofContent: $0.event.clear[...]) == .join } ?? false
+    }
+
+    /// Returns the current sender name, room name and content of a notification's event.
+    package func details(of notification: PushNotification) -> PushDetails {
+        let room = try? rows(of: notification.roomID)
+        func stateText(_ type: ByteString, _ stateKey: ByteString, _ name: String) -> String? {
+            guard let event = try? room?.currentState(type, stateKey) else { return nil }
+            return (try? JSONDocument(parsing: event.content).root)?[name]?.string
+        }
+        let result = try? room?.event(at: notification.position)
+        return PushDetails(
+            senderName: stateText("m.room.member", ByteString(notification.sender), "displayname"),
+            roomName: stateText("m.room.name", "", "name"),
+            content: result.map { Array($0.content) } ?? []
+        )
+    }
+
+    /// Evaluates the push rules of several users for one event.
+    ///
+    /// - Parameter readers: The users who are in the room or whom the event invites.
+    /// - Returns: The notifications and the event's sender, who is considered to have read all
+    ///   earlier events.
+    package func notices(
+        of position: StreamPosition,
+        in roomID: RoomID,
+        to readers: [PushUser]
+    ) throws -> (sender: UserID, notices: [PushNotification])? {
+        guard let rows = try rows(of: roomID), let event = try rows.event(at: position) else {
+            return nil
+        }
+        return (
+            event.sender, try readers.compactMap { try notification(of: event, in: rows, to: $0) }
+        )
+    }
+
+    private func notification(
+        of event: RenderedEvent,
+        in rows: RoomRows,
+        to reader: PushUser
+    ) throws -> PushNotification? {
+        guard event.redactedBy == nil, event.sender != reader.userID,
+            !reader.preferences.ignored.contains(event.sender),
+            let head = try rows.reader.head(rows.room),
+            let parsed = service.caches.unread.events.parsed(event, in: rows)
+        else { return nil }
+        let outcome = reader.preferences.rules.evaluate(
+            parsed,
+            in: try service.caches.unread.room(rows, head).push,
+            for: try rows.recipient(reader.userID, reader.preferences)
+        )
+        return outcome.notifies
+            ? PushNotification(event, outcome, to: reader.userID, in: rows) : nil
+    }
+
+    /// Returns the unread notifications that have not yet been sent to one of the user's pushers,
+    /// ordered by position within each partition.
+    ///
+    /// - Parameter pushed: The last position in each partition that was sent to the pusher.
+    /// - Parameter time: Events before this time are omitted.
+    package func missedNotifications(
+        to reader: PushUser,
+        after pushed: [PartitionID: StreamPosition],
+        since time: WallTime
+    ) throws -> [PushNotification] {
+        var found: [PushNotification] = []
+        for roomID in try rooms(of: reader.userID) {
+            guard let counts = try unread(of: reader, in: roomID), counts.total.notifications > 0,
+                let rows = try rows(of: roomID)
+            else { continue }
+            let floor = pushed[rows.reader.partition]?.next ?? .zero
+            var left = min(settings.pageRowsMax, 1_000)
+            try rows.timeline(from: floor, to: end(of: rows), reverse: true) { scanned in
+                left -= 1
+                let event = try scanned.render()
+                guard event.timestamp >= time, left > 0 else { return false }
+                if let notification = try notification(of: event, in: rows, to: reader),
+                    try isUnread(notification, by: reader)
+                {
+                    found.append(notification)
+                }
+                return true
+            }
+        }
+        for (roomID, row) in try home(of: reader.userID).memberships(reader.userID)
+        where row.membership == Membership.invite.name {
+            let floor = pushed[row.roomPartition] ?? .zero
+            guard row.position > floor else { continue }
+            let result = try notices(of: row.position, in: roomID, to: [reader])
+            found += result?.notices.filter { $0.timestamp >= time } ?? []
+        }
+        return found.sorted { ($0.partition, $0.position) < ($1.partition, $1.position) }
+    }
+
+    /// Returns whether a notification is still unread. The user may have read it on another device.
+    package func isUnread(_ notification: PushNotification, by reader: PushUser) throws -> Bool {
+        if notification.isInvitation {
+            guard let membershipRow = try membershipRow(notification) else { return true }
+            return membershipRow.position == notification.position
+                && membershipRow.membership == Membership.invite.name
+        }
+        guard !reader.preferences.ignored.contains(notification.sender),
+            try isMember(reader.userID, of: notification.roomID),
+            let rows = try rows(of: notification.roomID),
+            try rows.event(at: notification.position)?.redactedBy == nil
+        else { return false }
+        return try !readPositions(of: reader, in: rows).hasRead(
+            notification.position.raw,
+            thread: notification.thread
+        )
+    }
+
+    /// Returns the account's membership row for the room, or nil if the invitation has not reached
+    /// the account's partition yet.
+    private func membershipRow(_ invitation: PushNotification) throws -> MembershipRow? {
+        let row = try home(of: invitation.userID).membership(
+            invitation.userID,
+            invitation.roomID
+        )
+        return row.flatMap { $0.position < invitation.position ? nil : $0 }
+    }
+
+    /// Returns how far `reader` has read a room. Sending an event counts as reading up to it.
+    func readPositions(of reader: PushUser, in rows: RoomRows) throws -> ReadPositions {
+        // Counting also finds the events that the user has sent.
+        _ = try unread(of: reader, in: rows.roomID)
+        return try service.caches.unread.readPositions(of: reader.userID, in: rows)
+    }
+
+    /// Returns the number of a member's unread notifications in a room.
+    package func unreadCount(of reader: PushUser, in roomID: RoomID) throws -> Int {
+        try unread(of: reader, in: roomID)?.total.notifications ?? 0
+    }
+
+    /// Returns the number of the user's pending invitations, excluding those from ignored users.
+    ///
+    /// - Parameter notification: The notification that is being sent. An invitation counts even if
+    ///   it has not reached the account's partition yet.
+    package func invitationCount(
+        of reader: PushUser,
+        with notification: PushNotification?
+    ) throws -> Int {
+        let known = try home(of: reader.userID).memberships(reader.userID).count {
+            $0.row.membership == Membership.invite.name
+                && !reader.preferences.ignored.contains($0.row.sender)
+        }
+        guard let notification, notification.isInvitation, try membershipRow(notification) == nil
+        else { return known }
+        return known + 1
+    }
+
+    private func unread(of reader: PushUser, in roomID: RoomID) throws -> UnreadCounts? {
+        guard let rows = try rows(of: roomID), let head = try rows.reader.head(rows.room),
+            let own = try rows.reader.state(
+                "m.room.member",
+                ByteString(reader.userID),
+                in: rows.room
+            ),
+            Membership(ofContent: own.event.clear[...]) == .join
+        else { return nil }
+        let unread = service.caches.unread
+        return try unread.count(
+            for: reader.userID,
+            reader.preferences,
+            in: rows,
+            try unread.room(rows, head),
+            lastReceipt: head.lastReceipt,
+            member: own.position.raw,
+            end: end(of: rows),
+            pool: unreadPool
+        )
+    }
+
+    /// Returns the users whose receipts in a room changed at or after a log index.
+    package func readers(of roomID: RoomID, since index: LogIndex) throws -> Set<UserID> {
+        guard index > .zero, let rows = try rows(of: roomID) else { return [] }
+        let before = LogIndex(index.raw - 1)
+        return Set(try rows.reader.receipts(in: rows.room, since: before).map(\.userID))
+    }
+
+    // MARK: Pushers
+
+    /// A stored pusher, with the JSON object that the client used to set it.
+    package struct Pusher: Sendable {
+        package let id: PusherID
+        package let deviceID: DeviceID
+        package let setAt: WallTime
+        package let content: [UInt8]
+    }
+
+    package func pushers(of userID: UserID) throws(MatrixError) -> [Pusher] {
+        try mappingErrors {
+            try home(of: userID).pushers(of: userID).compactMap { id, row in
+                try decryptor.decrypt(row.sealed, for: .pusher(userID, id)).map {
+                    Pusher(id: id, deviceID: row.deviceID, setAt: row.setAt, content: $0)
+                }
+            }
+        }
+    }
+
+    /// Returns all users who have a pusher with this ID.
+    package func owners(of pusher: PusherID) throws(MatrixError) -> [UserID] {
+        try mappingErrors { try served.flatMap { try reader($0).owners(of: pusher) } }
+    }
+
+    /// Returns the users in a partition who have pushers.
+    package func usersWithPushers(in partition: PartitionID) throws -> [UserID] {
+        try reader(partition).usersWithPushers()
+    }
+
+    package func pushed(
+        to pusher: PusherID,
+        of userID: UserID
+    ) throws -> [PartitionID: StreamPosition] {
+        try home(of: userID).pushed(to: pusher, of: userID)
+    }
+}

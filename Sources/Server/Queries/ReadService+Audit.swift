@@ -1,0 +1,17 @@
+package import Homeserver
+package import MatrixModel
+import Primitives
+import Projections
+
+extension ReadService {
+    /// Returns the keys that encrypt a month's audit entries, or nil if the month has none yet.
+    package func monthKeys(_ month: UInt64) async throws -> MonthKeys? {
+        try await latest(in: PartitionID.audit).reader(.audit).monthKeys(month...month).last
+    }
+
+    /// Returns the ID of a user's content key from the local replica, or nil if it has no such
+    /// account.
+    package func keyID(of userID: UserID) throws -> UInt64? {
+        try view().home(of: userID).account(userID)?.keyID
+    }
+}

@@ -1,0 +1,61 @@
+package import ChangeFeeds
+import Homeserver
+package import KeyValue
+import Keyspace
+package import MultiRaft
+import Primitives
+
+extension ReadService {
+    /// Creates the read service of a node. This is the only place that connects the two.
+    ///
+    /// - Parameter presence: The presence state, or nil if presence is disabled.
+    /// - Parameter onCorruption: Called when a read finds corrupt rows.
+    /// - Parameter failed: Called for all other read failures.
+    package convenience init<Store: KeyValueStore>(
+        _ node: Node<Store>,
+        settings: ReadSettings,
+        feed: ChangeFeed,
+        presence: PresenceTracker? = nil,
+        onCorruption: @escaping @Sendable (StoreError) -> Void = { _ in },
+        failed: @escaping @Sendable (any Error) -> Void = { _ in }
+    ) {
+        let map = node.map
+        self.init(
+            settings: settings,
+            map: map,
+            feed: feed,
+            keys: { node.key($0) },
+            barrier: { node.readBarrier($0, $1) },
+            makeStoreView: {
+                let view = node.lazyView()
+                // A sync calls the closure once per partition, so the closure avoids calling into a
+                // generic type.
+                let positions = view.positions
+                return StoreView(
+                    CorruptionReportingReader(view.store, onCorruption: onCorruption),
+                    spaces: view.spaces,
+                    map: map,
+                    withheld: view.withheld
+                ) {
+                    positions[$0] ?? .zero
+                }
+            },
+            now: node.time.wall,
+            broadcastTyping: { node.broadcastTyping($0, in: $1, milliseconds: $2) },
+            freshness: ReplicaFreshness(node),
+            // A write is acknowledged only after its rows have been written.
+            isAlwaysCurrent: { node.isSingleNode },
+            presence: presence,
+            deleteToDevice: { taken, done in
+                let command = Command(
+                    id: node.mintCommandID(),
+                    resultLifetime: 0,
+                    action: .takeToDevice(taken)
+                )
+                // The result is ignored, because the next sync finds any messages that remain.
+                node.submit(command, to: map.partition(of: taken.userID)) { _ in done() }
+            },
+            failed: failed
+        )
+    }
+}

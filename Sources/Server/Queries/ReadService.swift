@@ -1,0 +1,318 @@
+package import ChangeFeeds
+package import Homeserver
+import KeyValue
+package import Keyspace
+package import MatrixModel
+package import MultiRaft
+package import Primitives
+import Sync
+
+/// The service for all read-only queries. It produces response bodies as bytes and is independent
+/// of the transport.
+///
+/// Rows are read through a `ReadView`. Other modules obtain one from `latest`, which waits for the
+/// read barrier, so a read cannot accidentally miss an acknowledged write. `/sync` is the
+/// exception, because its token records what the client has seen.
+///
+/// Functions that do not wait read the store synchronously. Call them from the read pool, never
+/// from an event loop or the cooperative pool.
+package final class ReadService: Sendable {
+    /// A read barrier. It calls `done` when this node has applied everything that was committed in
+    /// the given partitions before the call, or with the error that prevented confirming this.
+    package typealias Barrier =
+        @Sendable ([PartitionID], _ done: @escaping @Sendable (NodeError?) -> Void) -> Void
+    /// Notifies the other nodes that a user is typing in a room for the given number of
+    /// milliseconds, or has stopped.
+    package typealias BroadcastTyping =
+        @Sendable (_ userID: UserID, _ roomID: RoomID, _ milliseconds: UInt64) -> Void
+    /// Schedules a job on the read pool.
+    package typealias Execute = @Sendable (@escaping @Sendable () -> Void) -> Void
+    /// Schedules several jobs on the read pool at once.
+    package typealias ExecuteAll = @Sendable ([@Sendable () -> Void]) -> Void
+
+    package let settings: ReadSettings
+    package let map: PartitionMap
+    let feed: ChangeFeed
+    let now: @Sendable () -> WallTime
+    let caches: DecryptedCaches
+    let roomAccessCache: RoomAccessCache
+    private let makeStoreView: @Sendable () -> StoreView
+    private let barrier: Barrier
+    let broadcastTyping: BroadcastTyping
+    let freshness: ReplicaFreshness
+    private let isAlwaysCurrent: @Sendable () -> Bool
+    /// The presence state, or nil if presence is disabled.
+    package let presence: PresenceTracker?
+    let toDeviceCleaner: ToDeviceCleaner
+    private let failed: @Sendable (any Error) -> Void
+
+    /// Creates a read service from its dependencies.
+    ///
+    /// - Parameter keys: Looks up a key in the node's key directory.
+    /// - Parameter makeStoreView: Returns a new view of the state store.
+    /// - Parameter isAlwaysCurrent: Returns whether the local rows contain every acknowledged
+    ///   write, in which case no read barrier is needed.
+    /// - Parameter presence: The presence state, or nil if presence is disabled.
+    /// - Parameter deleteToDevice: Deletes delivered to-device messages, and calls back when the
+    ///   command has been decided.
+    /// - Parameter failed: Receives the cause of a read failure. The client receives only a generic
+    ///   error.
+    package init(
+        settings: ReadSettings,
+        map: PartitionMap,
+        feed: ChangeFeed,
+        keys: @escaping @Sendable (UInt64) -> KeyLookup,
+        barrier: @escaping Barrier,
+        makeStoreView: @escaping @Sendable () -> StoreView,
+        now: @escaping @Sendable () -> WallTime,
+        broadcastTyping: @escaping BroadcastTyping = { _, _, _ in },
+        freshness: ReplicaFreshness = .singleNode,
+        isAlwaysCurrent: @escaping @Sendable () -> Bool = { false },
+        presence: PresenceTracker? = nil,
+        deleteToDevice: @escaping ToDeviceCleaner.DeleteMessages = { _, done in done() },
+        failed: @escaping @Sendable (any Error) -> Void = { _ in }
+    ) {
+        self.settings = settings
+        self.map = map
+        self.feed = feed
+        self.barrier = barrier
+        self.broadcastTyping = broadcastTyping
+        self.freshness = freshness
+        self.isAlwaysCurrent = isAlwaysCurrent
+        self.presence = presence
+        toDeviceCleaner = ToDeviceCleaner(deleteToDevice)
+        self.makeStoreView = makeStoreView
+        self.now = now
+        self.failed = failed
+        let caches = DecryptedCaches(
+            renderer: EventRenderer(
+                decryptor: EventDecryptor(keys: keys),
+                cacheBytes: settings.cacheBytes,
+                failed: failed
+            ),
+            accounts: AccountCache(max: settings.accountsMax),
+            unread: UnreadCounter(max: settings.unreadMax, rowsMax: settings.unreadRowsMax),
+            directory: DirectoryCache(bytes: settings.directoryBytes),
+            initialSyncRooms: InitialSyncRoomCache(bytes: settings.initialSyncCacheBytes),
+            histories: RoomHistoryCache(bytes: settings.historyBytes)
+        )
+        self.caches = caches
+        roomAccessCache = RoomAccessCache(max: settings.roomAccessEntriesMax)
+        // The reference is weak to avoid a retain cycle between the node and its readers.
+        feed.observe { [weak caches] change in
+            if case .keysDestroyed = change { caches?.removeAll() }
+        }
+        if let presence {
+            feed.observe { [weak presence] change in
+                switch change {
+                case .user(let userID, .memberships): presence?.invalidateRooms(of: userID)
+                case .tokensRevoked(let userID, let devices):
+                    presence?.end(userID, devices: devices)
+                case .deactivated(let userID): presence?.end(userID, devices: nil)
+                default: break
+                }
+            }
+        }
+    }
+
+    var renderer: EventRenderer { caches.renderer }
+
+    /// The number of to-device messages that were dropped from full inboxes since the start.
+    package var messagesDropped: Int { feed.messagesDropped }
+
+    /// Removes all decrypted content from memory. For tests.
+    package func clearDecryptedCaches() { caches.removeAll() }
+
+    // MARK: Views
+
+    /// Returns a view of the local rows without a read barrier. Use it for syncs, or after a
+    /// barrier.
+    func view() -> ReadView { ReadView(service: self, store: makeStoreView()) }
+
+    /// Returns a view of the local rows without a read barrier, for callers that follow the change
+    /// feed and read again after each change.
+    package func localView() -> ReadView { view() }
+
+    /// Returns a view that contains all acknowledged writes in the partitions of these rooms, users
+    /// and aliases.
+    package func latest(_ ids: some Sequence<some ByteStringRepresentable>) async throws -> ReadView
+    {
+        try await latest(in: Set(ids.map { map.partition(of: $0) }))
+    }
+
+    /// Returns a view that contains all acknowledged writes in all partitions that are in service.
+    package func latestOfAll() async throws -> ReadView {
+        try await latest(in: Set(makeStoreView().served))
+    }
+
+    private func latest(in partitions: Set<PartitionID>) async throws -> ReadView {
+        if isAlwaysCurrent() {
+            let view = view()
+            if view.store.withheld.isDisjoint(with: partitions) { return view }
+        }
+        let error: NodeError? = await withCheckedContinuation { continuation in
+            barrier(partitions.sorted()) { continuation.resume(returning: $0) }
+        }
+        if let error { throw error }
+        return view()
+    }
+
+    /// Returns a view that contains all acknowledged writes in one partition.
+    func latest(in partition: PartitionID) async throws -> ReadView {
+        try await latest(in: [partition])
+    }
+
+    /// A callback form of `latest` for callers that are not in a task. The view is created on the
+    /// thread on which the barrier completes.
+    package func latest(
+        _ ids: some Sequence<some ByteStringRepresentable>,
+        _ done: @escaping @Sendable (Result<ReadView, NodeError>) -> Void
+    ) {
+        barrier(Set(ids.map { map.partition(of: $0) }).sorted()) { [self] error in
+            done(error.map { .failure($0) } ?? .success(view()))
+        }
+    }
+
+    /// Calls `done` when this node has applied everything that was committed in a partition before
+    /// the call. Passes false if that cannot be confirmed.
+    package func catchUp(_ partition: PartitionID, _ done: @escaping @Sendable (Bool) -> Void) {
+        barrier([partition]) { done($0 == nil) }
+    }
+
+    /// Returns a view for a page of a room that starts at `token`. The local view is used if it has
+    /// reached the token's position in the room's partition. Otherwise this waits for a read
+    /// barrier.
+    package func view(of roomID: RoomID, from token: String?) async throws -> ReadView {
+        let view = view()
+        let partition = map.partition(of: roomID)
+        if let offset = token.flatMap({ PageToken($0) })?.position(in: partition),
+            StreamPosition(offset) <= .after(view.applied(partition))
+        {
+            return view
+        }
+        return try await latest(in: [partition])
+    }
+
+    /// Returns the owner of an access token, or nil if the token is invalid.
+    ///
+    /// A local hit is valid until the change feed reports otherwise. A miss is retried after a read
+    /// barrier, because the local replica may not have applied the login yet.
+    package func session(
+        _ tokenMAC: [UInt8],
+        in partition: PartitionID
+    ) async throws -> TokenOwner? {
+        if let known = try localOwner(of: tokenMAC, in: partition) { return known }
+        return try await latestSession(tokenMAC, in: partition)
+    }
+
+    /// Returns the owner of an access token after a read barrier.
+    package func latestSession(
+        _ tokenMAC: [UInt8],
+        in partition: PartitionID
+    ) async throws -> TokenOwner? {
+        try await latest(in: [partition]).owner(of: tokenMAC, in: partition)
+    }
+
+    /// Returns the account to which a login token belongs, or nil if the token does not exist.
+    package func account(
+        ofLoginToken tokenMAC: [UInt8],
+        in partition: PartitionID
+    ) async throws -> AccountView? {
+        let view = try await latest(in: [partition])
+        return try view.reader(partition).loginToken(tokenMAC).flatMap {
+            try view.account($0.userID)
+        }
+    }
+
+    /// Returns the owner of an access token from the local replica. The replica may not have
+    /// applied a logout yet, so the caller must know that it is fresh enough.
+    package func localOwner(
+        of tokenMAC: [UInt8],
+        in partition: PartitionID
+    ) throws -> TokenOwner? {
+        try view().owner(of: tokenMAC, in: partition)
+    }
+
+    /// Runs a read barrier for several partitions, and passes its error, if any, to `done`.
+    func catchUp(
+        _ partitions: [PartitionID],
+        _ done: @escaping @Sendable (NodeError?) -> Void
+    ) {
+        barrier(partitions, done)
+    }
+
+    /// Runs the read barriers for an initial sync: first for the account's partition, then for the
+    /// partitions of its rooms. Calls `done` on the read pool.
+    func prepareFirstSync(
+        of userID: UserID,
+        on execute: @escaping Execute,
+        _ done: @escaping @Sendable ((any Error)?) -> Void
+    ) {
+        barrier([map.partition(of: userID)]) { [self] error in
+            execute { [self] in
+                if let error { return done(error) }
+                do {
+                    let view = view()
+                    let partitions = Set(try view.rooms(of: userID).map { map.partition(of: $0) })
+                    // Partitions that are out of service are omitted from the response.
+                    barrier(partitions.intersection(view.served).sorted()) { error in
+                        execute { done(error) }
+                    }
+                } catch {
+                    done(error)
+                }
+            }
+        }
+    }
+
+    /// Calls `body` as soon as the access tokens of the given devices are revoked. Nil means all of
+    /// the user's devices. Session caches must drop those tokens immediately.
+    package func whenTokensEnd(
+        _ body: @escaping @Sendable (_ userID: UserID, _ devices: [DeviceID]?) -> Void
+    ) {
+        feed.observe { change in
+            switch change {
+            case .tokensRevoked(let user, let devices): body(user, devices)
+            case .deactivated(let user): body(user, nil)
+            default: break
+            }
+        }
+    }
+
+    /// Calls `body` as soon as a user is locked or unlocked.
+    package func whenLocked(_ body: @escaping @Sendable (_ userID: UserID) -> Void) {
+        feed.observe { change in
+            if case .locked(let user) = change { body(user) }
+        }
+    }
+
+    // MARK: Failures
+
+    /// Runs a read and converts internal errors to Matrix errors.
+    func mappingErrors<Value>(_ body: () throws -> Value) throws(MatrixError) -> Value {
+        do {
+            return try body()
+        } catch let error as MatrixError {
+            throw error
+        } catch ReadFailure.keyAbsent {
+            throw MatrixError(
+                .unknown,
+                "The encryption key of this room has not reached this server node yet. Try again.",
+                status: 503
+            )
+        } catch let error as StoreError where error.code == .withheld {
+            throw .outOfService
+        } catch NodeError.outOfService(_) {
+            throw .outOfService
+        } catch is NodeError {
+            throw MatrixError(.unknown, "The server is not ready. Try again later.", status: 503)
+        } catch {
+            failed(error)
+            let why =
+                error is ReadFailure
+                ? "The stored data for this request is corrupt. Contact your server administrator."
+                : "The server cannot read its database"
+            throw MatrixError(.unknown, why, status: 500)
+        }
+    }
+}

@@ -1,0 +1,45 @@
+/// The limits and server identity that `ReadService` uses.
+package struct ReadSettings: Sendable {
+    package var serverName: String
+    /// The cluster's timeline. A token from another timeline results in an initial sync.
+    package var incarnation: UInt64
+    /// The size of the cache of decrypted events.
+    package var cacheBytes = 32 << 20
+    /// The default number of timeline events per room in an initial sync.
+    package var firstTimelineEvents = 20
+    /// The default number of timeline events per room in an incremental sync.
+    package var laterTimelineEvents = 50
+    package var pageEvents = 10
+    package var pageEventsMax = 1_000
+    /// The number of rows that one page may scan for events that pass a filter.
+    package var pageRowsMax = 20_000
+    /// The size of events at which a page is full, or a room's timeline in a sync becomes limited.
+    package var pageBytesMax = 2 << 20
+    /// The size of a sync response after which each further room contains only one event.
+    package var syncBytesMax = 16 << 20
+    /// The size at which a sync fails. This limit is needed because room state cannot be truncated.
+    package var syncBytesHardMax = 256 << 20
+    /// The number of rows that are scanned to count one room's unread events. Older events are not
+    /// counted.
+    package var unreadRowsMax = 5_000
+    package var publicRoomsMax = 500
+    /// The size of the room directory cache.
+    package var directoryBytes = 16 << 20
+    /// The size of the cache of recently read history. It shares most of its events with the event
+    /// cache.
+    package var historyBytes = 24 << 20
+    /// The size of the cache of the room sections that initial syncs share.
+    package var initialSyncCacheBytes = 24 << 20
+    package var aliasesMax = 100
+    /// The number of users whose memberships and push rules are cached.
+    package var accountsMax = 4_096
+    /// The number of user and room pairs whose history visibility is cached.
+    package var roomAccessEntriesMax = 4_096
+    /// The number of user and room pairs whose unread counts are cached.
+    package var unreadMax = 65_536
+
+    package init(serverName: String, incarnation: UInt64) {
+        self.serverName = serverName
+        self.incarnation = incarnation
+    }
+}

@@ -1,0 +1,102 @@
+package import Homeserver
+import Keyspace
+package import MatrixModel
+package import Primitives
+import Projections
+import Sync
+
+/// An uploaded file in a list for administrators.
+package struct MediaListItem: Sendable {
+    package let id: MediaID
+    package let row: MediaRow
+}
+
+extension ReadView {
+    /// Returns the files that a room's events refer to, by sender. References in end-to-end
+    /// encrypted events are not visible to the server.
+    package func mediaReferenced(in roomID: RoomID) throws(MatrixError) -> [UserID: Set<ByteString>]
+    {
+        try mappingErrors {
+            guard let rows = try rows(of: roomID) else { return [:] }
+            var found: [UserID: Set<ByteString>] = [:]
+            try rows.timeline(from: .zero, to: .end, reverse: false) { scanned in
+                guard let header = scanned.header, !header.hasType("m.room.member"),
+                    !header.hasType("m.sticker"), !header.hasType("m.room.encrypted")
+                else { return true }
+                let event = try scanned.render()
+                let named = mediaIDs(in: event.members)
+                if !named.isEmpty { found[event.sender, default: []].formUnion(named) }
+                return true
+            }
+            return found
+        }
+    }
+
+    /// Returns the IDs of this server's files that appear anywhere in `text`.
+    private func mediaIDs(in text: [UInt8]) -> Set<ByteString> {
+        let prefix = Array("mxc://\(settings.serverName)/".utf8)
+        var found: Set<ByteString> = []
+        var start = text.startIndex
+        while let first = text[start...].firstIndex(of: prefix[0]) {
+            start = first + 1
+            guard text[first...].starts(with: prefix) else { continue }
+            let id = text[(first + prefix.count)...].prefix(MediaID.textCount)
+            if let id = MediaID(String(decoding: id, as: UTF8.self)) {
+                found.insert(ByteString(id.text))
+            }
+        }
+        return found
+    }
+
+    /// Returns a page of a user's files. The order is not chronological.
+    package func media(
+        of userID: UserID,
+        after id: String = "",
+        limit: Int
+    ) throws(MatrixError) -> [MediaListItem] {
+        try mappingErrors {
+            let rows = home(of: userID)
+            return try rows.mediaIDs(of: userID, after: id, limit: limit).compactMap { text in
+                guard let id = MediaID(text), let row = try rows.media(text) else { return nil }
+                return MediaListItem(id: id, row: row)
+            }
+        }
+    }
+
+    /// Returns whether the user has a file that was uploaded before `time`.
+    package func hasMedia(of userID: UserID, before time: WallTime) throws(MatrixError) -> Bool {
+        try mappingErrors {
+            let rows = home(of: userID)
+            return try rows.mediaIDs(of: userID, limit: .max).contains {
+                try rows.media($0).map { $0.createdAt < time } ?? false
+            }
+        }
+    }
+
+    /// Returns the media ID of a user's avatar.
+    package func picture(of userID: UserID) throws(MatrixError) -> Set<ByteString> {
+        try mappingErrors {
+            let picture = try account(userID)?.profile().avatarURL
+            return mediaIDs(in: Array((picture ?? "").utf8))
+        }
+    }
+
+    /// Returns the media IDs of all room avatars, regardless of who uploaded them and whether those
+    /// users are still members.
+    package func roomAvatars() throws(MatrixError) -> Set<ByteString> {
+        try mappingErrors {
+            var found: Set<ByteString> = []
+            // All partitions are read, so that the call fails instead of returning an incomplete
+            // result if one is out of service.
+            for partition in store.map.all {
+                let reader = reader(partition)
+                for (roomID, room) in try reader.named(reader.keys.rooms, as: RoomID.self) {
+                    let rows = RoomRows(roomID, room, reader, service.renderer)
+                    guard let event = try rows.currentState("m.room.avatar") else { continue }
+                    found.formUnion(mediaIDs(in: event.members))
+                }
+            }
+            return found
+        }
+    }
+}

@@ -1,0 +1,264 @@
+import Homeserver
+import Keyspace
+package import MatrixModel
+import Primitives
+import Projections
+import Sync
+
+/// The unparsed parameters of `GET /rooms/{roomId}/messages`.
+package struct MessagesRequest: Sendable {
+    package var roomID: RoomID
+    package var from: String?
+    package var to: String?
+    package var dir: String?
+    package var limit: String?
+    package var filter: String?
+
+    package init(
+        roomID: RoomID,
+        from: String? = nil,
+        to: String? = nil,
+        dir: String? = nil,
+        limit: String? = nil,
+        filter: String? = nil
+    ) {
+        self.roomID = roomID
+        self.from = from
+        self.to = to
+        self.dir = dir
+        self.limit = limit
+        self.filter = filter
+    }
+}
+
+extension ReadView {
+    /// Returns a page of a room's history. An empty `from` means the end for `dir=b`, and otherwise
+    /// the start.
+    package func messages(
+        _ request: MessagesRequest,
+        by requester: Requester
+    ) throws(MatrixError) -> [UInt8] {
+        try mappingErrors {
+            let backwards = try isBackwards(request.dir)
+            let limit = try pageLimit(request.limit)
+            let filter = try eventFilter(request.filter)
+            let access = try access(request.roomID, requester)
+            let end = end(of: access.rows)
+            // A token without a position in the room's partition was issued before the user had a
+            // room there. It excludes nothing in either direction.
+            let (first, last) = backwards ? (end, StreamPosition.zero) : (.zero, end)
+            let from = try resolvePosition(request.from, access, end, or: first) ?? first
+            let to = try resolvePosition(request.to, access, end, or: last)
+            var page = Page(start: from, limit: filter.limit.map { min($0, limit) } ?? limit)
+            let aggregation = try aggregation(access, requester)
+            if !filter.matchesNothing, filter.permits(room: request.roomID) {
+                let lower = backwards ? to ?? .zero : from
+                let upper = backwards ? from : to ?? end
+                try fill(
+                    &page,
+                    access,
+                    from: lower,
+                    to: upper,
+                    reverse: backwards,
+                    filter,
+                    ignoring: aggregation.ignored()
+                )
+            }
+            let events = try aggregate(&page, reverse: backwards, aggregation)
+            // Only an empty page omits `end`. Some clients restart pagination in an endless loop if
+            // the last non-empty page lacks it.
+            let stop = page.isFull || !page.events.isEmpty ? page.next : nil
+            return try write(page, events, from: from, end: stop, access, filter)
+        }
+    }
+
+    private func write(
+        _ page: Page,
+        _ events: [EventExtras],
+        from: StreamPosition,
+        end: StreamPosition?,
+        _ access: RoomAccess,
+        _ filter: EventFilter
+    ) throws -> [UInt8] {
+        let now = now()
+        let partition = access.rows.reader.partition
+        var writer = JSONWriter(reserving: 512 + page.events.count * 512)
+        writer.beginObject()
+        writer.key("chunk")
+        writer.beginArray()
+        for event in events {
+            event.write(into: &writer, roomID: access.rows.roomID, now: now)
+        }
+        writer.endArray()
+        if let end { writer.member("end", PageToken.before(partition, position: end.raw).text) }
+        writer.member("start", PageToken.before(partition, position: from.raw).text)
+        if filter.lazyLoadMembers, let newest = page.events.map(\.position).max() {
+            writer.key("state")
+            writer.beginArray()
+            let end = StreamPosition(newest).next
+            for sender in distinctSenders(page.events) {
+                let member = try access.state("m.room.member", ByteString(sender), before: end)
+                guard let member else { continue }
+                try access.stateExtras(member)
+                    .writeState(into: &writer, roomID: access.rows.roomID, now: now)
+            }
+            writer.endArray()
+        }
+        writer.endObject()
+        return writer.finish()
+    }
+
+    // MARK: Pages
+
+    /// The events of one page in the requested order, and the start of the next page.
+    struct Page {
+        var events: [RenderedEvent] = []
+        /// The position at which the next page starts.
+        var next: StreamPosition
+        var isFull = false
+        let limit: Int
+
+        init(start: StreamPosition, limit: Int) {
+            next = start
+            self.limit = limit
+        }
+    }
+
+    func fill(
+        _ page: inout Page,
+        _ access: RoomAccess,
+        from lower: StreamPosition,
+        to upper: StreamPosition,
+        reverse: Bool,
+        _ filter: EventFilter,
+        ignoring ignored: Set<UserID>
+    ) throws {
+        var rowsLeft = settings.pageRowsMax
+        var bytesLeft = settings.pageBytesMax
+        var found = page
+        func take(
+            _ position: StreamPosition,
+            _ event: () throws -> RenderedEvent?
+        ) rethrows -> Bool {
+            if found.events.count >= found.limit || rowsLeft <= 0 || bytesLeft <= 0 {
+                found.isFull = true
+                return false
+            }
+            rowsLeft -= filter.rowCost
+            found.next = reverse ? position : position.next
+            if let event = try event() {
+                found.events.append(event)
+                bytesLeft -= event.members.count
+            }
+            return true
+        }
+        let histories = service.caches.histories
+        if filter.matchesAllEvents, let ticket = histories.ticket(for: access, in: self) {
+            try access.readable(from: lower, to: upper, reverse: reverse) { start, end in
+                try access.rows.history(
+                    from: start,
+                    to: end,
+                    reverse: reverse,
+                    histories,
+                    ticket
+                ) { event in
+                    take(StreamPosition(event.position)) {
+                        event.isUnwanted(ignoring: ignored) ? nil : event
+                    }
+                }
+            }
+        } else {
+            try access.timeline(from: lower, to: upper, reverse: reverse) { scanned in
+                var cost = 0
+                defer { rowsLeft -= cost }
+                return try take(scanned.position) {
+                    let isUnwanted = scanned.header?.isHidden(ignoring: ignored) ?? false
+                    return isUnwanted ? nil : try render(scanned, filter, cost: &cost)
+                }
+            }
+        }
+        page = found
+    }
+
+    /// Returns the event if it passes the filter. An event that is rejected by type or sender is
+    /// not decrypted.
+    ///
+    /// - Parameter cost: In rows. It increases by one per KiB of an event that is decrypted and
+    ///   then rejected, because no byte limit covers such events.
+    func render(
+        _ scanned: RoomRows.ScannedEvent,
+        _ filter: EventFilter,
+        cost: inout Int
+    ) throws -> RenderedEvent? {
+        if filter.matchesAllEvents { return try scanned.render() }
+        if let header = scanned.header,
+            !filter.permits(type: header.typeText, sender: header.senderText)
+        {
+            return nil
+        }
+        let event = try scanned.render()
+        guard filter.permits(type: event.type, sender: event.sender) else { return nil }
+        if let wanted = filter.containsURL {
+            let content = try? JSONDocument(parsing: event.content).root
+            guard (content?["url"]?.string != nil) == wanted else {
+                cost += event.members.count / 1_024
+                return nil
+            }
+        }
+        return event
+    }
+
+    // MARK: Parameters
+
+    func isBackwards(_ dir: String?) throws(MatrixError) -> Bool {
+        switch dir {
+        case "b": return true
+        case nil, "", "f": return false
+        default: throw .invalidParam("dir must be b or f")
+        }
+    }
+
+    /// Parses the `limit` parameter and clamps it to the allowed range.
+    ///
+    /// - Parameter least: The value to which smaller limits are raised.
+    func pageLimit(_ text: String?, least: Int = 1) throws(MatrixError) -> Int {
+        guard let limit = try queryNumber(text, "limit") else { return settings.pageEvents }
+        return max(least, min(limit, settings.pageEventsMax))
+    }
+
+    func eventFilter(_ text: String?) throws(MatrixError) -> EventFilter {
+        guard let text, !text.isEmpty else { return .everything }
+        do {
+            let document = try JSONDocument(parsing: text, limits: JSONLimits())
+            let filter = try EventFilter(parsing: document.root)
+            try filter.checkIDs()
+            return filter
+        } catch let error as MatrixError {
+            throw error
+        } catch {
+            throw .invalidParam("filter must be a JSON object")
+        }
+    }
+
+    /// Converts a pagination token to a position. Returns nil for an empty or missing token, and
+    /// `other` for a token without a position in this room's partition.
+    func resolvePosition(
+        _ text: String?,
+        _ access: RoomAccess,
+        _ end: StreamPosition,
+        or other: StreamPosition
+    ) throws(MatrixError) -> StreamPosition? {
+        guard let text, !text.isEmpty else { return nil }
+        guard let token = PageToken(text) else {
+            throw .invalidParam("Invalid pagination token")
+        }
+        guard let position = token.position(in: access.rows.reader.partition) else { return other }
+        return min(end, StreamPosition(position))
+    }
+}
+
+/// Returns the distinct senders in the order of their first event.
+func distinctSenders(_ events: some Sequence<RenderedEvent>) -> [UserID] {
+    var seen: Set<UserID> = []
+    return events.compactMap { seen.insert($0.sender).inserted ? $0.sender : nil }
+}

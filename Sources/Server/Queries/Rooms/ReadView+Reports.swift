@@ -1,0 +1,54 @@
+package import Homeserver
+import Keyspace
+package import MatrixModel
+package import Primitives
+import Projections
+
+/// An abuse report as shown to the administrator who handles it.
+package struct ReportView: Sendable {
+    /// The partition of the reported room or user.
+    package let partition: PartitionID
+    package let report: OpenReport
+    /// The sender of the reported event, or nil if a whole room or a user was reported.
+    package let sender: UserID?
+    /// Nil if no reason was given or the reporting user was erased.
+    package let reason: String?
+}
+
+extension ReadView {
+    /// Returns the unresolved reports, oldest first.
+    package func reports() throws(MatrixError) -> [ReportView] {
+        try mappingErrors {
+            var found: [ReportView] = []
+            for partition in served {
+                for report in try reader(partition).reports() {
+                    found.append(try view(report, in: partition))
+                }
+            }
+            return found.sorted {
+                ($0.report.row.reportedAt, $0.report.row.index)
+                    < ($1.report.row.reportedAt, $1.report.row.index)
+            }
+        }
+    }
+
+    private func view(_ report: OpenReport, in partition: PartitionID) throws -> ReportView {
+        let rows = reader(partition)
+        let event = try report.eventID.flatMap { eventID in
+            // A report that names an event always names its room.
+            try rows.room(RoomID(trusted: report.roomID.raw)).flatMap {
+                try rows.event(eventID, in: $0)?.event
+            }
+        }
+        let reason = try decryptor.decrypt(
+            report.row.sealedReason,
+            for: .report(report.userID, report.roomID, report.eventID)
+        )
+        return ReportView(
+            partition: partition,
+            report: report,
+            sender: event?.sender,
+            reason: reason.map { String(decoding: $0, as: UTF8.self) }
+        )
+    }
+}

@@ -1,0 +1,205 @@
+import Homeserver
+import Keyspace
+package import MatrixModel
+import MatrixRules
+import Primitives
+import Projections
+import Sync
+
+/// The parameters of `GET /rooms/{roomId}/hierarchy`.
+package struct HierarchyRequest: Sendable {
+    /// The pagination token from the previous page.
+    package var from: String?
+    package var limit: Int?
+    /// The maximum number of levels below the room, or nil for no limit.
+    package var depthMax: Int?
+    package var isSuggestedOnly = false
+    package init() {}
+}
+
+/// A child room of a space, from an `m.space.child` event.
+private struct SpaceChild {
+    let roomID: RoomID
+    let event: RenderedEvent
+    /// The sort key. Children without one sort last.
+    let order: String?
+    let isSuggested: Bool
+
+    /// Returns nil if `via` lists no server, which is how a space removes a child.
+    init?(_ event: RenderedEvent) {
+        guard let key = event.stateKey, let roomID = RoomID(key.raw),
+            let content = try? JSONDocument(parsing: event.content).root,
+            let servers = content["via"]?.elements,
+            servers.contains(where: { $0.string != nil })
+        else { return nil }
+        self.roomID = roomID
+        self.event = event
+        order = content["order"]?.string.flatMap { order in
+            let isValid =
+                order.utf8.count <= 50 && order.utf8.allSatisfy { (0x20...0x7E).contains($0) }
+            return isValid ? order : nil
+        }
+        isSuggested = content["suggested"]?.bool ?? false
+    }
+
+    static func precedes(_ one: SpaceChild, _ other: SpaceChild) -> Bool {
+        // This character sorts after every valid `order`.
+        let last = "\u{7F}"
+        return (one.order ?? last, one.event.timestamp, one.roomID)
+            < (other.order ?? last, other.event.timestamp, other.roomID)
+    }
+
+    func write(into writer: inout JSONWriter) {
+        writer.beginObject()
+        writer.key("content")
+        writer.raw(event.content)
+        writer.member("origin_server_ts", Int64(clamping: event.timestamp.milliseconds))
+        writer.member("sender", event.sender)
+        writer.member("state_key", roomID)
+        writer.member("type", event.type)
+        writer.endObject()
+    }
+}
+
+extension ReadView {
+    private static var hierarchyPageMax: Int { 50 }
+    /// The limit on both the visited and the queued rooms of one traversal.
+    private static var hierarchyRoomsMax: Int { 5_000 }
+
+    /// Returns the rooms of a space and its subspaces that the requester may preview, in
+    /// depth-first pre-order. Each page traverses from the root again, so no state is stored
+    /// between pages.
+    package func hierarchy(
+        _ roomID: RoomID,
+        _ request: HierarchyRequest,
+        by requester: Requester
+    ) throws(MatrixError) -> [UInt8] {
+        try mappingErrors {
+            let skipped = try offset(request.from)
+            let limit = max(1, min(request.limit ?? Self.hierarchyPageMax, Self.hierarchyPageMax))
+            var waiting = [(roomID: roomID, depth: 0)]
+            var seen: Set<RoomID> = []
+            var shown = 0
+            var passed = 0
+            var writer = JSONWriter(reserving: 16_384)
+            writer.beginObject()
+            writer.key("rooms")
+            writer.beginArray()
+            while let (id, depth) = waiting.popLast(), seen.count < Self.hierarchyRoomsMax {
+                guard seen.insert(id).inserted else { continue }
+                guard let room = try publicSummary(of: id),
+                    try mayPreview(of: room, requester.userID)
+                else {
+                    guard depth > 0 else {
+                        throw MatrixError.forbidden("You do not have permission to view this room")
+                    }
+                    continue
+                }
+                if shown == limit || writer.bytes.count >= settings.pageBytesMax {
+                    writer.endArray()
+                    writer.member("next_batch", "o\(passed)")
+                    writer.endObject()
+                    return writer.finish()
+                }
+                let children = try children(of: room).filter {
+                    $0.isSuggested || !request.isSuggestedOnly
+                }
+                if depth < request.depthMax ?? .max,
+                    waiting.count + children.count <= Self.hierarchyRoomsMax
+                {
+                    waiting += children.reversed().map { ($0.roomID, depth + 1) }
+                }
+                passed += 1
+                guard passed > skipped else { continue }
+                shown += 1
+                write(room, children, into: &writer)
+            }
+            writer.endArray()
+            writer.endObject()
+            return writer.finish()
+        }
+    }
+
+    private func write(
+        _ room: PublicRoom,
+        _ children: [SpaceChild],
+        into writer: inout JSONWriter
+    ) {
+        writer.beginObject()
+        writer.key("children_state")
+        writer.beginArray()
+        for child in children { child.write(into: &writer) }
+        writer.endArray()
+        room.writeSummary(into: &writer)
+        writer.endObject()
+    }
+
+    private func children(of room: PublicRoom) throws -> [SpaceChild] {
+        guard room.roomType == "m.space", let rows = try rows(of: room.roomID) else { return [] }
+        var found: [SpaceChild] = []
+        try rows.currentState(.type("m.space.child")) { scanned in
+            if let child = SpaceChild(try scanned.render()) { found.append(child) }
+            return true
+        }
+        return found.sorted(by: SpaceChild.precedes)
+    }
+
+    /// Returns whether a user may see a room's summary: the user is a member or may join, or the
+    /// room is world-readable.
+    private func mayPreview(of room: PublicRoom, _ userID: UserID) throws -> Bool {
+        if room.isWorldReadable { return true }
+        switch room.joinRule.flatMap({ JoinRule(rawValue: $0) }) {
+        case .public, .knock, .knockRestricted: return true
+        case .restricted, .invite, .private, nil: break
+        }
+        if [.join, .invite].contains(try membership(of: userID, in: room.roomID)) { return true }
+        return try room.allowedRooms.prefix(100).contains {
+            try membership(of: userID, in: $0) == .join
+        }
+    }
+
+    private func membership(of userID: UserID, in roomID: RoomID) throws -> Membership? {
+        try room(roomID)?.membership(of: userID)
+    }
+
+    /// Serves `GET /room_summary/{roomIdOrAlias}`.
+    package func summary(
+        of roomID: RoomID,
+        by requester: Requester
+    ) throws(MatrixError) -> [UInt8] {
+        try mappingErrors {
+            guard let room = try publicSummary(of: roomID),
+                try mayPreview(of: room, requester.userID)
+            else {
+                throw MatrixError.notFound(
+                    "Room not found, or you do not have permission to view it"
+                )
+            }
+            var writer = JSONWriter(reserving: 512)
+            writer.beginObject()
+            let membership = try membership(of: requester.userID, in: roomID) ?? .leave
+            writer.member("membership", membership.name)
+            room.writeSummary(into: &writer)
+            writer.endObject()
+            return writer.finish()
+        }
+    }
+}
+
+extension PublicRoom {
+    /// Writes the directory fields and the fields that a client needs in order to join.
+    fileprivate func writeSummary(into writer: inout JSONWriter) {
+        if !allowedRooms.isEmpty {
+            writer.key("allowed_room_ids")
+            writer.array { for room in allowedRooms { $0.string(room) } }
+        }
+        if let encryption {
+            writer.member("encryption", encryption)
+            // Older versions of Element expect this name.
+            writer.member("im.nheko.summary.encryption", encryption)
+        }
+        writer.member("im.nheko.summary.room_version", version)
+        writer.member("room_version", version)
+        writeMembers(into: &writer)
+    }
+}

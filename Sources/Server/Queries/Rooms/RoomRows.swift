@@ -1,0 +1,218 @@
+import Homeserver
+import KeyValue
+import Keyspace
+import MatrixModel
+import MatrixRules
+import Primitives
+import Projections
+import Sync
+
+/// An accessor that reads and renders one room's rows in one view. It is cheap to create.
+struct RoomRows {
+    let roomID: RoomID
+    let room: RoomRow
+    let reader: StateReader
+    let renderer: EventRenderer
+    let version: RoomVersion?
+
+    init(_ roomID: RoomID, _ room: RoomRow, _ reader: StateReader, _ renderer: EventRenderer) {
+        self.roomID = roomID
+        self.room = room
+        self.reader = reader
+        self.renderer = renderer
+        version = RoomVersion(rawValue: room.version)
+    }
+
+    private func render(
+        _ event: UnsafeRawBufferPointer,
+        at position: StreamPosition
+    ) throws -> RenderedEvent {
+        try renderer.render(
+            event,
+            at: position,
+            in: reader.partition,
+            roomID: roomID,
+            version: version,
+            thread: { try thread($0, of: position) }
+        )
+    }
+
+    /// Returns the root of the thread that contains an event. An edit or a reaction names no
+    /// thread, but belongs to the thread of its target.
+    func thread(_ relation: Relation, of position: StreamPosition) throws -> EventID? {
+        if relation.kind == Relation.thread { return relation.eventID }
+        guard let location = try reader.location(of: relation.eventID), location.room == room.number
+        else { return nil }
+        return try reader[reader.keys.relation(room.number, location.position, position)]?.thread
+            .map { EventID(trusted: $0.raw) }
+    }
+
+    // MARK: Timeline
+
+    /// An event found by a scan. Callers can inspect its header and decrypt only the events that
+    /// they need.
+    struct ScannedEvent {
+        let position: StreamPosition
+        fileprivate let event: UnsafeRawBufferPointer
+        fileprivate let rows: RoomRows
+
+        var header: EventHeaderView? { EventHeaderView(event) }
+        func render() throws -> RenderedEvent { try rows.render(event, at: position) }
+    }
+
+    /// Visits the events with `lower ≤ position < upper`. `body` returns false to stop.
+    func timeline(
+        from lower: StreamPosition,
+        to upper: StreamPosition,
+        reverse: Bool,
+        _ body: (ScannedEvent) throws -> Bool
+    ) throws {
+        guard lower < upper else { return }
+        let keys = reader.keys
+        try reader.scan(
+            keys.timeline(room.number),
+            from: keys.timeline(room.number, lower),
+            to: keys.timeline(room.number, upper),
+            reverse: reverse
+        ) { key, value in
+            guard let position = key.u64(), let event = TimelineRow.event(in: value) else {
+                throw ReadFailure.decryptionFailed(roomID.raw)
+            }
+            return try body(
+                ScannedEvent(position: StreamPosition(position), event: event, rows: self)
+            )
+        }
+    }
+
+    func event(at position: StreamPosition) throws -> RenderedEvent? {
+        let key = reader.keys.timeline(room.number, position).bytes
+        return try reader.store.get(key, in: .state)?.withUnsafeBytes {
+            guard let event = TimelineRow.event(in: $0) else {
+                throw ReadFailure.decryptionFailed(roomID.raw)
+            }
+            return try render(event, at: position)
+        }
+    }
+
+    func event(_ eventID: EventID) throws -> RenderedEvent? {
+        guard let location = try reader.location(of: eventID), location.room == room.number else {
+            return nil
+        }
+        return try event(at: location.position)
+    }
+
+    // MARK: State
+
+    /// Returns the event in a state row, without decrypting it.
+    private func scanned(_ value: UnsafeRawBufferPointer) throws -> ScannedEvent {
+        guard let (position, event) = StateRow.parts(of: value) else {
+            throw ReadFailure.decryptionFailed(roomID.raw)
+        }
+        return ScannedEvent(position: position, event: event, rows: self)
+    }
+
+    /// Visits the current state events whose keys are in `from ..< to`.
+    private func currentState(
+        from lower: [UInt8],
+        to upper: [UInt8],
+        _ body: (ScannedEvent) throws -> Bool
+    ) throws {
+        try reader.scan(from: lower, to: upper) { _, value in try body(scanned(value)) }
+    }
+
+    enum StateRange {
+        case everything
+        case members
+        case allButMembers
+        case type(ByteString)
+    }
+
+    /// Visits the current state events, ordered by type and state key.
+    func currentState(
+        _ range: StateRange,
+        _ body: (ScannedEvent) throws -> Bool
+    ) throws {
+        let all = reader.keys.currentState(room.number)
+        let members = reader.keys.currentState(room.number, type: "m.room.member")
+        switch range {
+        case .everything: try currentState(from: all.bytes, to: all.end, body)
+        case .members: try currentState(from: members.bytes, to: members.end, body)
+        case .type(let type):
+            let one = reader.keys.currentState(room.number, type: type)
+            try currentState(from: one.bytes, to: one.end, body)
+        case .allButMembers:
+            var shouldContinue = true
+            try currentState(from: all.bytes, to: members.bytes) {
+                shouldContinue = try body($0)
+                return shouldContinue
+            }
+            guard shouldContinue else { return }
+            try currentState(from: members.end, to: all.end, body)
+        }
+    }
+
+    /// Visits the state as of immediately before `position`, ordered by type and state key. It
+    /// scans the current state and looks up the earlier event for each key that has changed since.
+    /// State keys are never deleted, so none is missed.
+    func state(
+        before position: StreamPosition,
+        _ range: StateRange,
+        _ body: (RenderedEvent) throws -> Bool
+    ) throws {
+        try currentState(range) { scanned in
+            if scanned.position < position { return try body(scanned.render()) }
+            guard let header = scanned.header else { return true }
+            let type = header.typeText
+            let event = try scanned.render()
+            guard position.raw > 0, let stateKey = event.stateKey,
+                let older = try state(type, stateKey, before: position)
+            else { return true }
+            return try body(older)
+        }
+    }
+
+    /// Returns one state event as of immediately before `position`.
+    func state(
+        _ type: ByteString,
+        _ stateKey: ByteString,
+        before position: StreamPosition
+    ) throws -> RenderedEvent? {
+        guard position.raw > 0 else { return nil }
+        let last = StreamPosition(position.raw - 1)
+        guard let found = try reader.state(type, stateKey, in: room, at: last) else { return nil }
+        return try event(at: found.position)
+    }
+
+    /// Returns one current state event.
+    func currentState(_ type: ByteString, _ stateKey: ByteString = "") throws -> RenderedEvent? {
+        let key = reader.keys.currentState(room.number, type, stateKey).bytes
+        return try reader.store.get(key, in: .state)?.withUnsafeBytes {
+            try scanned($0).render()
+        }
+    }
+
+    /// Returns one state event as of immediately before `until`, or the current one if `until` is
+    /// nil.
+    func state(
+        _ type: ByteString,
+        _ stateKey: ByteString,
+        until: StreamPosition?
+    ) throws -> RenderedEvent? {
+        guard let until else { return try currentState(type, stateKey) }
+        return try state(type, stateKey, before: until)
+    }
+
+    // MARK: Histories
+
+    func memberships(of userID: UserID) throws -> [VisibilityTimeline.Change<Membership>] {
+        try reader.history(of: "m.room.member", ByteString(userID), in: room).map {
+            .init(at: $0.position.raw, Membership($0.row.word) ?? .leave)
+        }
+    }
+
+    func visibilities() throws -> [VisibilityTimeline.Change<HistoryVisibility>] {
+        try reader.history(of: "m.room.history_visibility", "", in: room).map {
+            .init(at: $0.position.raw, HistoryVisibility(orShared: $0.row.word))
+        }
+    }
+}

@@ -1,0 +1,82 @@
+import Homeserver
+package import MatrixModel
+package import MatrixRules
+import Primitives
+import Projections
+
+/// A view of the room state that endpoints need for their own checks and for the evidence that they
+/// attach to commands. It reads only the unencrypted parts of the state.
+package struct RoomView: Sendable {
+    private let rows: StateReader
+    private let room: RoomRow
+    private let view: ReadView
+
+    fileprivate init?(_ roomID: RoomID, _ view: ReadView) throws {
+        rows = view.home(of: roomID)
+        guard let room = try rows.room(roomID) else { return nil }
+        self.room = room
+        self.view = view
+    }
+
+    /// The ID of the room's content key.
+    package var keyID: UInt64 { room.keyID }
+
+    package var version: RoomVersion? { RoomVersion(rawValue: room.version) }
+
+    package func membership(of user: UserID) throws(MatrixError) -> Membership {
+        Membership(of: try content("m.room.member", ByteString(user)))
+    }
+
+    /// Returns the first joined member, in user ID order, that satisfies `permits`.
+    package func firstJoined(
+        where permits: (UserID) -> Bool
+    ) throws(MatrixError) -> UserID? {
+        try view.mappingErrors {
+            var found: UserID?
+            try rows.states(of: room, type: "m.room.member") { placed in
+                guard let user = placed.event.stateKey.flatMap({ UserID($0.raw) }), permits(user),
+                    Membership(ofContent: placed.event.clear[...]) == .join
+                else { return true }
+                found = user
+                return false
+            }
+            return found
+        }
+    }
+
+    package func joinRules() throws(MatrixError) -> JoinRules {
+        JoinRules(try content("m.room.join_rules"))
+    }
+
+    package func power() throws(MatrixError) -> RoomPower? {
+        let create = try view.mappingErrors { try rows.state("m.room.create", in: room)?.event }
+        guard let create else { return nil }
+        return RoomPower(
+            create: try? JSONDocument(parsing: create.clear).root,
+            by: create.sender.raw,
+            levels: try content("m.room.power_levels")
+        )
+    }
+
+    /// Returns whether the room is listed in the public directory.
+    package func isPublished() throws(MatrixError) -> Bool {
+        try view.mappingErrors { try rows.head(room)?.isPublic ?? false }
+    }
+
+    private func content(
+        _ type: ByteString,
+        _ key: ByteString = ""
+    ) throws(MatrixError) -> JSONView? {
+        try view.mappingErrors {
+            guard let event = try rows.state(type, key, in: room)?.event else { return nil }
+            return try JSONDocument(parsing: event.clear).root
+        }
+    }
+}
+
+extension ReadView {
+    /// Returns a room, or nil if it does not exist.
+    package func room(_ roomID: RoomID) throws(MatrixError) -> RoomView? {
+        try mappingErrors { try RoomView(roomID, self) }
+    }
+}

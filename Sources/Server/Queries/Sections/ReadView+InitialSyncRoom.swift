@@ -1,0 +1,233 @@
+import Homeserver
+import Keyspace
+import MatrixModel
+import MatrixRules
+import Primitives
+import Projections
+import Sync
+
+extension ReadView {
+    /// Builds the section of a room that is new to the reader from the shared `InitialSyncRoom`.
+    /// Returns nil if that is not sufficient, in which case the section must be read for this
+    /// reader.
+    func sharedInitialSection(_ request: SectionRequest) throws -> RoomSection? {
+        guard case .joined = request.membership, request.window.since == nil,
+            request.filter.required == nil, !request.filter.filter.wantsEnvelopes,
+            request.preferences.ignored.isEmpty
+        else { return nil }
+        let cache = service.caches.initialSyncRooms
+        let key = InitialSyncRoomCache.Key(roomID: request.roomID, filter: request.filter)
+        let (known, epoch) = cache.find(key)
+        let rows: RoomRows
+        if case .initialRoom(let initialRoom) = known {
+            let home = home(of: request.roomID)
+            rows = RoomRows(request.roomID, initialRoom.room, home, service.renderer)
+        } else if let found = try self.rows(of: request.roomID) {
+            rows = found
+        } else {
+            return nil
+        }
+        guard let head = try rows.reader.head(rows.room),
+            head.lastPosition < .after(request.window.until)
+        else { return nil }
+        let initialRoom: InitialSyncRoom
+        switch known {
+        case .initialRoom(let made) where made.last == head.lastPosition: initialRoom = made
+        case .requested(head.lastPosition):
+            // An unreadable event must fail only the syncs that would include it.
+            guard let made = try? self.initialRoom(rows, head, request.filter) else { return nil }
+            cache.keep(.initialRoom(made), key, epoch: epoch)
+            initialRoom = made
+        default:
+            cache.keep(.requested(head.lastPosition), key, epoch: epoch)
+            return nil
+        }
+        return try section(request, rows, head, initialRoom)
+    }
+
+    private func section(
+        _ request: SectionRequest,
+        _ rows: RoomRows,
+        _ head: RoomHeadRow,
+        _ initialRoom: InitialSyncRoom
+    ) throws -> RoomSection? {
+        let user = request.requester.userID
+        let access = RoomAccess(
+            rows,
+            userID: user,
+            memberships: try rows.memberships(of: user),
+            visibilities: initialRoom.visibilities
+        )
+        guard access.isJoined, initialRoom.timelineBytes < request.window.timelineBytes,
+            access.permitsAll(from: initialRoom.lowest, to: initialRoom.last),
+            initialRoom.redactions.allSatisfy(access.visible.permits)
+        else { return nil }
+        let builder = SectionBuilder(
+            request: request,
+            view: self,
+            rows: rows,
+            access: access,
+            tail: nil,
+            range: .zero..<initialRoom.last.next,
+            stateEnd: nil,
+            lastRelated: head.lastRelated
+        )
+        var section = initialRoom.section
+        for (index, extras) in initialRoom.section.timeline.enumerated() {
+            let event = extras.event
+            if event.sender == user, event.device == request.requester.deviceID {
+                section.timeline[index].transactionID = event.transactionID
+            }
+            let membership = access.membership(at: event.position)
+            if membership != .join { section.timeline[index].membership = membership.name }
+        }
+        if section.isLimited { try builder.addRelations(to: &section.timeline) }
+        var heroes: [UserID] = []
+        if let members = initialRoom.firstMembers {
+            heroes = RoomSummary.heroes(among: members, without: user)
+            section.summary?.heroes = heroes
+        }
+        if let includedMembers = initialRoom.includedMembers {
+            section.state.reserveCapacity(section.state.count + heroes.count + 1)
+            if !includedMembers.contains(user),
+                let own = try ownMember(of: access, before: initialRoom.stateEnd)
+            {
+                guard own.redactedBy == nil else { return nil }
+                if request.filter.filter.state.permits(type: own.type, sender: own.sender) {
+                    section.state.append(EventExtras(own))
+                }
+            }
+            for hero in heroes where !includedMembers.contains(hero) {
+                if let member = initialRoom.heroes[hero] { section.state.append(member) }
+            }
+        }
+        section.ephemeral = try ephemeral(builder, head)
+        section.countsThreads = request.filter.filter.unreadThreadNotifications
+        section.unread = try service.caches.unread.count(
+            for: user,
+            request.preferences,
+            in: rows,
+            initialRoom.pushContext,
+            head,
+            access.memberships,
+            end: .after(request.window.until),
+            pool: unreadPool
+        )
+        return section
+    }
+
+    private func ownMember(
+        of access: RoomAccess,
+        before end: StreamPosition
+    ) throws -> RenderedEvent? {
+        let changes = access.memberships
+        guard let last = changes.last, last.position >= end.raw else {
+            return try access.rows.currentState("m.room.member", ByteString(access.userID))
+        }
+        guard changes.count > 1 else { return nil }
+        return try access.rows.state("m.room.member", ByteString(access.userID), before: end)
+    }
+
+    private func ephemeral(_ builder: SectionBuilder, _ head: RoomHeadRow) throws -> [[UInt8]] {
+        let filter = builder.filter.ephemeral
+        guard head.lastReceipt > .zero, !filter.matchesNothing,
+            filter.permits(room: builder.rows.roomID), filter.permits(type: "m.receipt")
+        else { return try builder.ephemeral(head) }
+        let shared = try service.caches.initialSyncRooms.receipts(
+            of: builder.rows.roomID,
+            asOf: head.lastReceipt
+        ) {
+            let all = try builder.rows.reader.receipts(in: builder.rows.room, since: .zero)
+            let own = all.filter { $0.type == "m.read.private" }
+            let others = all.filter { $0.type != "m.read.private" }
+            return PublicReceipts(
+                lastReceipt: head.lastReceipt,
+                events: receiptEvents(others.map(ReceiptText.init)),
+                exceptions: Set(own.map(\.userID))
+            )
+        }
+        guard !shared.exceptions.contains(builder.user) else { return try builder.ephemeral(head) }
+        return shared.events + (builder.request.typing.map { [typingEvent($0)] } ?? [])
+    }
+
+    /// Reads the room as an anonymous user who has always been a member.
+    private func initialRoom(
+        _ rows: RoomRows,
+        _ head: RoomHeadRow,
+        _ filter: SharedFilter
+    ) throws -> InitialSyncRoom? {
+        let request = SectionRequest(
+            roomID: rows.roomID,
+            requester: Requester(userID: .anonymous, deviceID: DeviceID(trusted: "")),
+            membership: .joined(position: 0),
+            window: SectionWindow(
+                since: nil,
+                until: head.lastPosition.index,
+                timelineBytes: .max
+            ),
+            filter: filter,
+            preferences: AccountCache.NotificationPreferences(
+                version: .zero,
+                rules: .defaults,
+                areDefaults: true,
+                ignored: []
+            )
+        )
+        let builder = SectionBuilder(
+            request: request,
+            view: self,
+            rows: rows,
+            access: nil,
+            tail: nil,
+            range: .zero..<head.lastPosition.next,
+            stateEnd: nil,
+            // Bundled aggregations differ between readers.
+            lastRelated: .zero
+        )
+        let page = try builder.timeline()
+        guard let start = page.start else { return nil }
+        var lowest = StreamPosition.zero
+        if page.isLimited {
+            try rows.timeline(from: .zero, to: start, reverse: true) {
+                lowest = $0.position
+                return false
+            }
+        }
+        var section = request.emptySection
+        try builder.complete(&section, page, [])
+        let stateFilter = filter.filter.state
+        let includesMembers =
+            stateFilter.lazyLoadMembers && !stateFilter.matchesNothing
+            && stateFilter.permits(room: rows.roomID)
+        let stateEnd = builder.usesStateAfter ? builder.range.upperBound : start
+        var heroes: [UserID: EventExtras] = [:]
+        let firstMembers = try builder.isNamed() ? nil : builder.heroCandidates()
+        if includesMembers {
+            for (hero, _) in firstMembers ?? [] {
+                guard
+                    let event = try rows.state("m.room.member", ByteString(hero), before: stateEnd),
+                    stateFilter.permits(type: event.type, sender: event.sender)
+                else { continue }
+                let redaction = try event.redactedBy.flatMap(rows.event)
+                heroes[hero] = EventExtras(event, redactedBecause: redaction)
+            }
+        }
+        section.summary = RoomSummary(
+            heroes: nil,
+            joined: Int(head.counts.joined),
+            invited: Int(head.counts.invited)
+        )
+        return InitialSyncRoom(
+            room: rows.room,
+            last: head.lastPosition,
+            section: section,
+            stateEnd: stateEnd,
+            lowest: lowest,
+            visibilities: try rows.visibilities(),
+            includesMembers: includesMembers,
+            firstMembers: firstMembers,
+            heroes: heroes,
+            pushContext: try service.caches.unread.room(rows, head)
+        )
+    }
+}

@@ -1,0 +1,139 @@
+import ChangeFeeds
+import Homeserver
+import MatrixModel
+import MatrixRules
+import Primitives
+import Sync
+
+/// The set of a user's direct message rooms (`m.direct`), loaded on first use.
+final class DirectRooms {
+    private let user: UserID
+    private let view: ReadView
+    private var rooms: Set<RoomID>?
+
+    init(_ user: UserID, _ view: ReadView) {
+        self.user = user
+        self.view = view
+    }
+
+    func contains(_ roomID: RoomID) throws -> Bool {
+        if let rooms { return rooms.contains(roomID) }
+        let content = try view.accountData(user, nil, "m.direct")
+        let root = content.flatMap { try? JSONDocument(parsing: $0).root }
+        let listed = root?.members.flatMap { $0.value.elements.compactMap(\.string) } ?? []
+        // A longer string is not a room ID, and is costly to hash.
+        let rooms = Set(
+            listed.lazy.filter { $0.utf8.count <= identifierBytesMax }.map(RoomID.init(trusted:))
+        )
+        self.rooms = rooms
+        return rooms.contains(roomID)
+    }
+}
+
+extension SlidingFetch {
+    func extensions(
+        _ draft: inout Draft,
+        _ rooms: SentRooms,
+        _ typing: TypingUpdates
+    ) throws -> SlidingExtensions {
+        var extensions = SlidingExtensions()
+        if let toDevice = parameters.toDevice { extensions.toDevice = try messages(toDevice) }
+        if parameters.wantsKeys {
+            var section =
+                base.account.devices.counts[base.sync.requester.deviceID]
+                .map { DeviceSection($0) } ?? DeviceSection()
+            // A client whose position is no longer valid may have missed any change.
+            if known != nil || base.sync.isReset {
+                try base.addLists(
+                    draft.plan,
+                    excluding: messageOnlyRooms(draft),
+                    deferring: draft.deferred,
+                    to: &section
+                )
+            }
+            extensions.keys = section
+        }
+        if let scope = parameters.accountData {
+            extensions.accountData = try accountData(&draft, rooms, scope)
+        }
+        if parameters.receipts != nil { extensions.receipts = draft.receipts }
+        if let scope = parameters.typing {
+            let included = roomsInScope(typing.rooms.map(\.roomID), rooms, draft, scope)
+            extensions.typing = typing.rooms.filter { included.contains($0.roomID) }
+                .map { ($0.roomID, typingEvent($0.userIDs)) }
+        }
+        return extensions
+    }
+
+    /// Returns those of `roomIDs` that the client knows and that `scope` includes.
+    private func roomsInScope(
+        _ roomIDs: [RoomID],
+        _ rooms: SentRooms,
+        _ draft: Draft,
+        _ scope: SlidingSyncParameters.Scope
+    ) -> Set<RoomID> {
+        let candidates = Set(roomIDs.filter { rooms[$0] != nil })
+        if scope.isEverything || candidates.isEmpty { return candidates }
+        let included = base.account.memberships.enumerated().filter { number, entry in
+            candidates.contains(entry.roomID)
+                && (draft.selection.common == nil || entry.membership == .join)
+                && draft.selection[number].map { isWanted(entry, $0, scope) } == true
+        }
+        return Set(included.map(\.element.roomID))
+    }
+
+    private func accountData(
+        _ draft: inout Draft,
+        _ rooms: SentRooms,
+        _ scope: SlidingSyncParameters.Scope
+    ) throws -> SlidingExtensions.AccountData {
+        var data = SlidingExtensions.AccountData()
+        data.global = draft.items.global
+        if known != nil {
+            // This includes account data that was set before the client received the room.
+            for roomID in draft.initial {
+                draft.items.byRoom[roomID] = try base.roomData(of: roomID)
+            }
+        }
+        let included = roomsInScope(Array(draft.items.byRoom.keys), rooms, draft, scope)
+        data.rooms = draft.items.byRoom.sorted { $0.key < $1.key }
+            .filter { !$0.value.isEmpty && included.contains($0.key) }
+            .map { ($0.key, $0.value) }
+        return data
+    }
+
+    /// Returns the membership indexes of the rooms that are known, without a read, to have had only
+    /// messages.
+    private func messageOnlyRooms(_ draft: Draft) -> Set<Int> {
+        var messageOnlyRooms: Set<Int> = []
+        for room in draft.plan.rooms where draft.activities[room.roomMembership] == .eventsOnly {
+            guard case .join(let since?, let until) = room.section else { continue }
+            let roomID = base.account.memberships[room.roomMembership].roomID
+            let tail = view.service.caches.tails.tail(
+                of: roomID,
+                from: .after(since),
+                to: .after(until),
+                in: view
+            )
+            if tail != nil { messageOnlyRooms.insert(room.roomMembership) }
+        }
+        return messageOnlyRooms
+    }
+
+    /// Returns the to-device messages after the request's `since` token, which acknowledges the
+    /// earlier ones.
+    private func messages(
+        _ request: SlidingSyncParameters.ToDevice
+    ) throws -> SlidingExtensions.ToDevice {
+        var last =
+            request.since.flatMap { InboxToken($0, incarnation: view.settings.incarnation) }?
+            .position ?? .zero
+        var section = DeviceSection()
+        let counts = base.account.devices.counts[base.sync.requester.deviceID]
+        if let counts, counts.waiting > 0 {
+            try base.addMessages(to: &section, &last, limit: request.limit)
+        }
+        let token = InboxToken(incarnation: view.settings.incarnation, position: last)
+        return SlidingExtensions.ToDevice(next: token.text, messages: section.messages)
+    }
+}

@@ -1,0 +1,324 @@
+import ChangeFeeds
+import Homeserver
+import Keyspace
+import MatrixModel
+import MatrixRules
+import MultiRaft
+import Primitives
+import Projections
+import Sync
+
+extension SlidingFetch {
+    /// Adds the updates of the selected rooms to the draft.
+    ///
+    /// - Returns: The rooms that the client has after this response.
+    func addRooms(_ present: [CandidateRoom], _ draft: inout Draft) throws -> SentRooms {
+        let wantsNone = parameters.lists.isEmpty && parameters.subscriptions.isEmpty
+        if wantsNone, known?.rooms.isEmpty != false { return .none }
+        var updates = [SyncPlan.Section?](repeating: nil, count: base.account.memberships.count)
+        for room in draft.plan.rooms { updates[room.roomMembership] = room.section }
+        try addLeftRooms(&draft)
+        var isAsBefore = true
+        var ways: [SentRooms.SentConfiguration?] = []
+        ways.reserveCapacity(present.count)
+        for room in present {
+            let way =
+                try updates[room.entry] == nil && isSettled(room, draft.selection)
+                ? room.sent : addRoom(room, updates[room.entry], &draft)
+            // This also detects a new room that has not been sent, because the next token must
+            // record it.
+            isAsBefore = isAsBefore && way == room.before
+            ways.append(way)
+        }
+        if isAsBefore, let known { return known.rooms }
+        var sent: [(roomID: RoomID, way: SentRooms.SentConfiguration?)] = []
+        // If there are more rooms than a token can name, the last ones are sent again. Unselected
+        // rooms therefore come last.
+        var unwanted: [(roomID: RoomID, way: SentRooms.SentConfiguration?)] = []
+        sent.reserveCapacity(present.count)
+        for (room, way) in zip(present, ways) {
+            let roomID = base.account.memberships[room.entry].roomID
+            if draft.selection[room.entry] != nil {
+                sent.append((roomID, way))
+            } else {
+                unwanted.append((roomID, way))
+            }
+        }
+        return SentRooms(sent + unwanted)
+    }
+
+    /// The fast path of `addRooms` for a selection from `chooseAll`. The client's set of rooms is
+    /// unchanged afterwards.
+    func addUpdates(_ draft: inout Draft) throws -> SentRooms {
+        guard let known else { preconditionFailure("a client that knows its rooms has a position") }
+        for room in draft.plan.rooms {
+            let present = CandidateRoom(
+                entry: room.roomMembership,
+                isJoined: true,
+                before: known.rooms.others,
+                sent: known.rooms.others,
+                isNew: false
+            )
+            _ = try addRoom(present, room.section, &draft)
+        }
+        return known.rooms
+    }
+
+    /// Returns whether the room needs no update unless it has new activity.
+    private func isSettled(_ room: CandidateRoom, _ choice: RoomSelection) -> Bool {
+        guard let selection = choice[room.entry] else { return true }
+        return room.sent == selection.configuration.digest
+    }
+
+    private func addRoom(
+        _ room: CandidateRoom,
+        _ updates: SyncPlan.Section?,
+        _ draft: inout Draft
+    ) throws -> SentRooms.SentConfiguration? {
+        let entry = base.account.memberships[room.entry]
+        guard let selection = draft.selection[room.entry] else {
+            // Activity in an unselected room means that the room must later be sent in full again.
+            guard room.sent != nil, let updates else { return room.sent }
+            guard draft.activities[room.entry] == .unknown, case .join(let since?, _) = updates,
+                try isQuiet(entry, since: since)
+            else { return nil }
+            return room.sent
+        }
+        let way = selection.configuration.digest
+        if let sent = room.sent,
+            view.service.caches.roomConfigurations.covers(sent, selection.configuration)
+        {
+            if case .join(let since?, let until) = updates {
+                let window = SectionWindow(
+                    since: since,
+                    until: until,
+                    timelineBytes: try base.timelineBytes(after: draft.body.byteCount),
+                    hasNoReceipts: draft.activities[room.entry] == .eventsOnly
+                )
+                try addJoined(entry, selection, window, &draft)
+            }
+            // Without new activity, the client still has everything that was sent earlier.
+            return updates == nil ? room.sent : way
+        }
+        if room.isJoined {
+            guard !isDeferred(entry.partition, draft.deferred) else { return nil }
+            let window = SectionWindow(
+                since: nil,
+                until: base.applied(entry.partition),
+                timelineBytes: try base.timelineBytes(after: draft.body.byteCount)
+            )
+            guard try addJoined(entry, selection, window, &draft) else { return nil }
+        } else if let room = try base.stripped(entry, deferring: draft.deferred) {
+            draft.body.add(room)
+        }
+        draft.initial.append(entry.roomID)
+        return way
+    }
+
+    /// Returns whether the room has had no activity, from its head row. Used if the change feed
+    /// does not know.
+    private func isQuiet(_ entry: RoomMembership, since: LogIndex) throws -> Bool {
+        try base.deferringOnFailure(entry) {
+            guard let rows = try view.rows(of: entry.roomID),
+                let head = try rows.reader.head(rows.room)
+            else { return true }
+            return head.lastPosition < .after(since) && head.lastReceipt <= since
+        }
+    }
+
+    /// Adds a joined room. Returns false if there was nothing to send.
+    @discardableResult
+    private func addJoined(
+        _ entry: RoomMembership,
+        _ selection: RoomSelection.SelectedRoom,
+        _ window: SectionWindow,
+        _ draft: inout Draft
+    ) throws -> Bool {
+        try base.deferringOnFailure(entry) {
+            var request = base.request(entry, .joined(position: entry.position), window)
+            request.filter = selection.configuration.box
+            if let section = try view.sectionFromTail(request) {
+                draft.body.add(SlidingRoom(section))
+                return true
+            }
+            // The room's partition may apply a removal before the account's partition does.
+            guard try view.isMember(user, of: entry.roomID) else { return false }
+            let receipts = try receipts(entry, selection, window)
+            // A user who read the room on another device receives the new unread count.
+            request.isExpected = receipts.contains { $0.userID == user }
+            guard let section = try view.sectionFromRows(request) else {
+                note(receipts, entry, &draft)
+                return false
+            }
+            var room = SlidingRoom(section)
+            room.isInitial = window.since == nil
+            guard room.isInitial else {
+                if section.summary != nil { try describe(&room, entry) }
+                draft.body.add(room)
+                note(receipts, entry, &draft)
+                return true
+            }
+            try describe(&room, entry)
+            room.isDirect = try direct.contains(entry.roomID)
+            draft.body.add(room)
+            // Old receipts are sent only if they are the user's own or refer to an event in the
+            // timeline.
+            let shown = Set(section.timeline.map(\.event.eventID))
+            note(
+                receipts.filter { $0.userID == user || shown.contains($0.eventID) },
+                entry,
+                &draft
+            )
+            return true
+        }
+    }
+
+    // MARK: Receipts
+
+    private func receipts(
+        _ entry: RoomMembership,
+        _ selection: RoomSelection.SelectedRoom,
+        _ window: SectionWindow
+    ) throws -> [Receipt] {
+        guard let scope = parameters.receipts, !window.hasNoReceipts,
+            isWanted(entry, selection, scope),
+            let rows = try view.rows(of: entry.roomID)
+        else { return [] }
+        return try rows.reader.receipts(in: rows.room, since: window.since ?? .zero)
+            .filter { $0.type != "m.read.private" || $0.userID == user }
+    }
+
+    private func note(_ receipts: [Receipt], _ entry: RoomMembership, _ draft: inout Draft) {
+        // If the receipts do not fit in one event, the first event contains the most advanced ones.
+        if let event = receiptEvents(receipts.map(ReceiptText.init)).first {
+            draft.receipts.append((entry.roomID, event))
+        }
+    }
+
+    func isWanted(
+        _ entry: RoomMembership,
+        _ selection: RoomSelection.SelectedRoom,
+        _ scope: SlidingSyncParameters.Scope
+    ) -> Bool {
+        if scope.isEverything { return true }
+        if selection.isSubscribed, scope.rooms?.contains(entry.roomID) ?? true { return true }
+        return parameters.lists.enumerated().contains { number, list in
+            selection.lists & 1 << UInt64(number) != 0 && scope.lists?.contains(list.name) ?? true
+        }
+    }
+
+    // MARK: Names
+
+    /// Sets the room's name, avatar and heroes.
+    private func describe(_ room: inout SlidingRoom, _ entry: RoomMembership) throws {
+        guard let rows = try view.rows(of: entry.roomID) else { return }
+        func text(_ event: RenderedEvent?, _ key: String) -> String? {
+            let content = event.flatMap { try? JSONDocument(parsing: $0.content).root }
+            return content?[key]?.string.flatMap { $0.isEmpty ? nil : $0 }
+        }
+        room.name = text(try rows.currentState("m.room.name"), "name")
+        room.avatar = text(try rows.currentState("m.room.avatar"), "url")
+        room.heroes = try (room.section.summary?.heroes ?? []).map { hero in
+            let member = try rows.currentState("m.room.member", ByteString(hero))
+            return SlidingRoom.Hero(
+                userID: hero,
+                name: text(member, "displayname"),
+                avatar: text(member, "avatar_url")
+            )
+        }
+        if room.isInitial {
+            room.bumpedAt = try view.service.caches.sortKeys.bumpedAt(rows)
+        }
+    }
+
+    // MARK: Departures
+
+    /// Adds the rooms that the user has left, even outside the requested ranges, because the client
+    /// may have received them earlier.
+    private func addLeftRooms(_ draft: inout Draft) throws {
+        guard known != nil else { return }
+        var common: RoomSyncConfiguration?
+        for room in draft.plan.rooms {
+            guard case .leave(let since, let last) = room.section else { continue }
+            let entry = base.account.memberships[room.roomMembership]
+            guard !draft.deferred.contains(entry.partition) else {
+                // The leave is known from the account's partition and is reported only once, so it
+                // cannot be deferred.
+                if let section = try leftRoomSection(entry) { draft.body.add(SlidingRoom(section)) }
+                continue
+            }
+            let configuration = common ?? leftRoomConfiguration()
+            common = configuration
+            try base.deferringOnFailure(entry) {
+                let window = SectionWindow(
+                    since: since,
+                    until: StreamPosition(last).index,
+                    timelineBytes: try base.timelineBytes(after: draft.body.byteCount)
+                )
+                let origin = SectionRequest.ReaderMembership.left(
+                    last: last,
+                    wasIn: entry.entered > .zero
+                )
+                var request = base.request(entry, origin, window)
+                request.filter = configuration.box
+                guard var section = try view.section(request) else { return }
+                // Clients treat the user as joined unless the state contains the leave event, even
+                // if they received that event before.
+                if let event = try view.rows(of: entry.roomID)?.event(at: StreamPosition(last)) {
+                    section.state.removeAll {
+                        $0.event.type == event.type && $0.event.stateKey == event.stateKey
+                    }
+                    section.state.append(EventExtras(event))
+                }
+                var room = SlidingRoom(section)
+                room.isInitial = since == nil
+                draft.body.add(room)
+            }
+        }
+    }
+
+    /// Builds the section of a left room from the account's membership row, for a room that cannot
+    /// be read.
+    private func leftRoomSection(_ entry: RoomMembership) throws -> RoomSection? {
+        guard let row = try view.reader(base.sync.account).membership(user, entry.roomID) else {
+            return nil
+        }
+        let origin = PageToken.before(entry.partition, position: entry.position)
+        var section = RoomSection(
+            roomID: entry.roomID,
+            previousBatch: origin.text,
+            form: .required
+        )
+        let content: JSONValue = ["membership": .string(entry.membership.name)]
+        section.state = [
+            EventExtras(
+                RenderedEvent(
+                    position: entry.position,
+                    eventID: row.eventID,
+                    type: "m.room.member",
+                    stateKey: ByteString(user),
+                    sender: row.sender,
+                    timestamp: view.now(),
+                    redacts: nil,
+                    redactedBy: nil,
+                    threadRoot: nil,
+                    namesThread: false,
+                    device: nil,
+                    transactionID: nil,
+                    isErased: false,
+                    content: content.serialized()
+                )
+            )
+        ]
+        return section
+    }
+
+    /// Returns the union of the configurations of all lists and subscriptions.
+    private func leftRoomConfiguration() -> RoomSyncConfiguration {
+        let details = parameters.lists.map(\.detail) + parameters.subscriptions.map(\.detail)
+        let least = SlidingSyncParameters.Detail(required: .ownMember, timelineLimit: 1)
+        return view.service.caches.roomConfigurations.configuration(
+            for: SlidingSyncParameters.Detail(unionOf: details + [least])
+        )
+    }
+}

@@ -1,0 +1,186 @@
+import ChangeFeeds
+import Homeserver
+import MatrixModel
+import MatrixRules
+import Primitives
+import Sync
+
+/// A builder of sliding sync responses (MSC4186). It uses the same plan and sections as `/sync` and
+/// adds the selection of rooms. The server stores no connection state; the client's position token
+/// contains it.
+struct SlidingFetch {
+    let base: SyncFetch
+    let parameters: SlidingSyncParameters
+    /// The client's position, or nil if the client is starting or must restart.
+    let known: SlidingPosition?
+    let direct: DirectRooms
+
+    init(_ base: SyncFetch, _ parameters: SlidingSyncParameters, _ known: SlidingPosition?) {
+        self.base = base
+        self.parameters = parameters
+        self.known = known
+        direct = DirectRooms(base.user, base.view)
+    }
+
+    var view: ReadView { base.view }
+    var user: UserID { base.user }
+    private var service: ReadService { base.view.service }
+    private var memberships: [RoomMembership] { base.account.memberships }
+
+    /// The response under construction.
+    struct Draft {
+        let deferred: Set<PartitionID>
+        let plan: SyncPlan
+        /// The activity of each room, by membership index.
+        let activities: [FeedActivity]
+        let selection: RoomSelection
+        var items: SyncFetch.AccountItems
+        var body: SlidingBody
+        var receipts: [(roomID: RoomID, event: [UInt8])] = []
+        /// The rooms that this response sends in full.
+        var initial: [RoomID] = []
+    }
+
+    func compose(deferring deferred: Set<PartitionID>) throws -> SyncFetch.SyncResponse {
+        if let known, known.stream.account > base.applied(base.sync.account) {
+            // The client has newer memberships than this node, so the response is empty and the
+            // position is unchanged.
+            return response(known.text, SlidingBody(now: .zero, lists: []), SlidingExtensions())
+        }
+        let typing = service.feed.typingUpdates(
+            base.listening.subscription,
+            known: known?.stream.typing.typists ?? [],
+            roomsMax: TypingCursor.roomsMax,
+            now: service.now()
+        )
+        let activities = base.known()
+        let plan = base.plan(deferring: deferred, typing, activities)
+        let all = chooseAll(plan)
+        let candidates = all == nil ? candidates(plan) : []
+        let selection = try all ?? choose(among: candidates, deferring: deferred)
+        let isFirst = known == nil
+        var draft = Draft(
+            deferred: deferred,
+            plan: plan,
+            activities: activities,
+            selection: selection,
+            items: parameters.accountData == nil ? .init() : try base.accountData(plan),
+            body: SlidingBody(
+                now: service.now(),
+                lists: selection.counts,
+                reserving: isFirst ? 65_536 : 2_048
+            )
+        )
+        let rooms = try all == nil ? addRooms(candidates, &draft) : addUpdates(&draft)
+        let extensions = try extensions(&draft, rooms, typing)
+        let next = SlidingPosition(
+            stream: plan.next,
+            rooms: rooms,
+            user: user,
+            device: base.sync.requester.deviceID
+        )
+        // The next pass deletes the delivered to-device messages, and more may be pending.
+        let isAll =
+            extensions.toDevice?.messages.isEmpty != false
+            && hasSentAll(candidates, selection, rooms)
+        let request = base.sync.sliding.flatMap { isAll && $0.isCacheable ? $0 : nil }
+        let idle = request.map { ($0, selection.counts, extensions.idle) }
+        return response(
+            next.text,
+            draft.body,
+            extensions,
+            idle: idle.map { .sliding($0, lists: $1, $2) }
+        )
+    }
+
+    /// Returns whether the client's new position records every selected room as sent.
+    private func hasSentAll(
+        _ candidates: [CandidateRoom],
+        _ selection: RoomSelection,
+        _ sent: SentRooms
+    ) -> Bool {
+        if sent.isUniform, sent.others != nil { return true }
+        return candidates.allSatisfy {
+            selection[$0.entry] == nil || sent[memberships[$0.entry].roomID] != nil
+        }
+    }
+
+    private func response(
+        _ position: String,
+        _ body: SlidingBody,
+        _ extensions: SlidingExtensions,
+        idle: CaughtUpPosition.Idle? = nil
+    ) -> SyncFetch.SyncResponse {
+        SyncFetch.SyncResponse(
+            isEmpty: body.isEmpty && extensions.isEmpty,
+            body: body.finish(position: position, extensions),
+            next: position,
+            idle: idle
+        )
+    }
+
+    /// Returns whether the rooms of a partition cannot be served at present. Their sent state stays
+    /// unchanged.
+    func isDeferred(_ partition: PartitionID, _ deferred: Set<PartitionID>) -> Bool {
+        deferred.contains(partition) || base.isAhead(in: partition)
+    }
+
+    /// A room that the user has joined, is invited to or has knocked on, as of this response.
+    struct CandidateRoom {
+        /// The index into the account's memberships.
+        let entry: Int
+        let isJoined: Bool
+        /// The configuration with which the room was sent according to the client's position, or
+        /// nil if it was not sent.
+        let before: SentRooms.SentConfiguration?
+        /// The same as `before`, but nil if that refers to an earlier membership of the user.
+        let sent: SentRooms.SentConfiguration?
+        /// Whether the room was added after the client's position.
+        let isNew: Bool
+    }
+
+    private func candidates(_ plan: SyncPlan) -> [CandidateRoom] {
+        let rooms = base.account.rooms.value
+        let since = known?.stream
+        var candidates: [CandidateRoom] = []
+        candidates.reserveCapacity(rooms.all.count)
+        for home in rooms.partitions {
+            let areIn = home.isJoined(until: plan.accountUntil)
+            // The index in the account's partition up to which the client knows its rooms in this
+            // partition.
+            let sent = since.flatMap {
+                $0[home.partition] == nil ? nil : $0.roomsUntil(home.partition)
+            }
+            for number in home.rooms {
+                var isJoined = areIn
+                if !areIn {
+                    let entry = rooms.all[number]
+                    switch entry.membership(since: since, until: plan.accountUntil) {
+                    case .join: isJoined = true
+                    case .invite, .knock: isJoined = false
+                    case .leave, .ban, nil: continue
+                    }
+                }
+                let isKnown = since.map {
+                    isJoined
+                        ? sent.map { rooms.all[number].entered <= $0 } ?? false
+                        : rooms.all[number].index <= $0.account
+                }
+                // Most clients have received all rooms with the same configuration.
+                let before = known.flatMap {
+                    $0.rooms.isUniform ? $0.rooms.others : $0.rooms[rooms.all[number].roomID]
+                }
+                candidates.append(
+                    CandidateRoom(
+                        entry: number,
+                        isJoined: isJoined,
+                        before: before,
+                        sent: isKnown == true ? before : nil,
+                        isNew: isKnown == false
+                    )
+                )
+            }
+        }
+        return candidates
+    }
+}

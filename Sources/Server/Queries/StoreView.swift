@@ -1,0 +1,85 @@
+import KeyValue
+package import Keyspace
+package import Primitives
+package import Projections
+
+/// A consistent view of the rows of all partitions on this node.
+package struct StoreView: Sendable {
+    private let store: CorruptionReportingReader
+    private let spaces: RowSpaces
+    package let map: PartitionMap
+    /// The partitions that are out of service. Reading their rows fails.
+    let withheld: Set<PartitionID>
+    private let positions: @Sendable (PartitionID) -> LogIndex
+
+    /// - Parameter spaces: The location of each partition's rows in the store.
+    /// - Parameter applied: The applied indexes, taken before the view so that the view contains at
+    ///   least those entries.
+    package init(
+        _ store: CorruptionReportingReader,
+        spaces: RowSpaces,
+        map: PartitionMap,
+        withheld: Set<PartitionID> = [],
+        applied: @escaping @Sendable (PartitionID) -> LogIndex
+    ) {
+        self.store = store
+        self.spaces = spaces
+        self.map = map
+        self.withheld = withheld
+        positions = applied
+    }
+
+    package func reader(_ partition: PartitionID) -> StateReader {
+        StateReader(spaces[partition], store)
+    }
+
+    /// The partitions that are in service, which queries across all partitions use.
+    var served: [PartitionID] {
+        withheld.isEmpty ? map.all : map.all.filter { !withheld.contains($0) }
+    }
+
+    /// Returns a reader for the partition of a room, a user or an alias.
+    package func home(of id: some ByteStringRepresentable) -> StateReader {
+        reader(map.partition(of: id))
+    }
+
+    func applied(_ partition: PartitionID) -> LogIndex { positions(partition) }
+
+    /// Returns a copy in which every row read fails, for callers that must not block on the disk.
+    func withoutRows() -> StoreView {
+        StoreView(
+            CorruptionReportingReader(NoRows()),
+            spaces: spaces,
+            map: map,
+            withheld: withheld,
+            applied: positions
+        )
+    }
+}
+
+private struct NoRows: KeyValueReader {
+    private var refusal: StoreError {
+        StoreError(.busy, "this view cannot read from the state store")
+    }
+
+    func get(_ key: [UInt8], in family: ColumnFamily) throws(StoreError) -> [UInt8]? {
+        throw refusal
+    }
+
+    func multiGet(
+        _ keys: [[UInt8]],
+        in family: ColumnFamily
+    ) throws(StoreError) -> [[UInt8]?] {
+        throw refusal
+    }
+
+    func scan(
+        from lower: [UInt8],
+        to upper: [UInt8],
+        in family: ColumnFamily,
+        reverse: Bool,
+        _ body: (UnsafeRawBufferPointer, UnsafeRawBufferPointer) -> Bool
+    ) throws(StoreError) {
+        throw refusal
+    }
+}

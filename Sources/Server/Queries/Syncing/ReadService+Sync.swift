@@ -1,0 +1,489 @@
+import ChangeFeeds
+import Homeserver
+import Keyspace
+package import MatrixModel
+import MatrixRules
+import Primitives
+import Projections
+import Sync
+import Synchronization
+
+/// A sync request with parsed parameters. It is small, because thousands of waiting requests each
+/// hold one.
+struct PreparedSync: Sendable {
+    let requester: Requester
+    let account: PartitionID
+    /// The validated text of the sync token or sliding position. It is a quarter of the size of the
+    /// parsed form.
+    let since: String?
+    /// The parsed form of `since`, present only while a pass runs.
+    var sincePosition: SincePosition?
+    /// Nil for a `/sync` of all rooms.
+    let sliding: SlidingRequest?
+    /// Whether the client's token is from another timeline or release, so that the client may have
+    /// missed any change.
+    let isReset: Bool
+    let filter: SharedFilter
+    let fullState: Bool
+    let timeout: UInt64
+    /// The arrival time of the request (`ReplicaFreshness.now`).
+    let began: MonotonicTime
+
+    /// Whether the request waits until there is something to send.
+    var mayWait: Bool { since != nil && !fullState && timeout > 0 }
+
+    /// A copy without the parsed token, to be stored while the request waits.
+    var compacted: PreparedSync {
+        var sync = self
+        sync.sincePosition = nil
+        return sync
+    }
+}
+
+/// A client's position, parsed from its token.
+final class SincePosition: Sendable {
+    let stream: StreamToken
+    /// Set for a sliding sync.
+    let sliding: SlidingPosition?
+
+    init(_ stream: StreamToken) {
+        self.stream = stream
+        sliding = nil
+    }
+
+    init(_ position: SlidingPosition) {
+        stream = position.stream
+        sliding = position
+    }
+}
+
+/// A parsed filter, shared by all syncs that use it with the same state format.
+final class SharedFilter: Sendable {
+    let filter: SyncFilter
+    let stateForm: StateForm
+    /// The `required_state` of a sliding sync, or nil if the filter selects the state.
+    let required: RequiredState?
+    /// The size of the filter's source text.
+    let bytes: Int
+
+    init(
+        _ filter: SyncFilter,
+        _ stateForm: StateForm,
+        _ required: RequiredState? = nil,
+        bytes: Int = 0
+    ) {
+        self.filter = filter
+        self.stateForm = stateForm
+        self.required = required
+        self.bytes = bytes
+    }
+
+    /// Returns the filter for a request that specifies none.
+    static func all(_ stateForm: StateForm) -> SharedFilter {
+        switch stateForm {
+        case .before, .required: none
+        case .after: noneAfter
+        case .afterByProposal: noneAfterByProposal
+        }
+    }
+
+    static let none = SharedFilter(.none, .before)
+    private static let noneAfter = SharedFilter(.none, .after)
+    private static let noneAfterByProposal = SharedFilter(.none, .afterByProposal)
+}
+
+/// The result of one sync pass.
+enum SyncPassResult: Sendable {
+    case completed(SyncPass)
+    /// The token is ahead of this node, which must first apply at least these positions.
+    case behind([StreamToken.Position])
+}
+
+/// The output of one pass over everything that a sync may return.
+struct SyncPass: Sendable {
+    /// The complete response body, even if it contains no updates.
+    let body: [UInt8]
+    let isEmpty: Bool
+    let subscription: FeedSubscription
+    /// The change feed's serial number before the pass. Waiting starts from this number.
+    let serial: UInt64
+    /// The partitions that may lack writes that were acknowledged before the request arrived.
+    let possiblyStale: Set<PartitionID>
+    /// Nil if there may be more to send even without new changes.
+    let caughtUp: CaughtUpPosition?
+}
+
+/// The position of a device that has received everything. A request that resumes from it has
+/// nothing to receive until the change feed wakes it.
+struct CaughtUpPosition: Sendable {
+    /// The content of the response, apart from the token, if the request times out without changes.
+    enum Idle: Sendable {
+        /// The device's key counts as last sent.
+        case sync(DeviceSection)
+        case sliding(SlidingRequest, lists: [(name: ByteString, count: Int)], SlidingExtensions)
+    }
+
+    /// The token that the device received.
+    let next: String
+    let idle: Idle
+    let filter: SharedFilter
+    let subscription: FeedSubscription
+    let serial: UInt64
+
+    var body: [UInt8] {
+        switch idle {
+        case .sync(let device):
+            SyncBody(now: .zero, reserving: 64).finish(nextBatch: next, device)
+        case .sliding(_, let lists, let extensions):
+            SlidingBody(now: .zero, lists: lists).finish(position: next, extensions)
+        }
+    }
+
+    /// Returns whether this position is also caught up for `request`.
+    func satisfies(of request: SlidingRequest?) -> Bool {
+        switch (idle, request) {
+        case (.sync, nil): true
+        case (.sliding(let previous, _, _), let request?):
+            previous === request || previous.parameters == request.parameters
+        default: false
+        }
+    }
+}
+
+extension ReadService {
+    /// Runs one pass without waiting, like a sync with a timeout of zero.
+    package func sync(_ request: SyncRequest) throws(MatrixError) -> [UInt8] {
+        try mappingErrors {
+            guard case .completed(let syncPass) = try syncPass(prepare(request), isLast: true)
+            else {
+                preconditionFailure("a last look tells what there is")
+            }
+            return syncPass.body
+        }
+    }
+
+    func prepare(_ request: SyncRequest) throws -> PreparedSync {
+        let sincePosition = try request.since.flatMap {
+            try request.sliding == nil
+                ? self.sincePosition($0) : self.sincePosition($0, of: request.requester)
+        }
+        return PreparedSync(
+            requester: request.requester,
+            account: map.partition(of: request.requester.userID),
+            since: sincePosition == nil ? nil : request.since,
+            sincePosition: sincePosition,
+            sliding: request.sliding,
+            isReset: sincePosition == nil && request.since != nil,
+            filter: try syncFilter(request),
+            fullState: request.fullState,
+            timeout: request.timeout,
+            began: freshness.now()
+        )
+    }
+
+    /// Prepares a request that resumes from a caught-up position with the same filter, or returns
+    /// nil. It reads no rows, so it can run on any thread.
+    func prepare(_ request: SyncRequest, after caughtUp: CaughtUpPosition) -> PreparedSync? {
+        guard request.mayWait, request.since == caughtUp.next,
+            caughtUp.satisfies(of: request.sliding),
+            knownFilter(request) === caughtUp.filter
+        else { return nil }
+        return PreparedSync(
+            requester: request.requester,
+            account: map.partition(of: request.requester.userID),
+            since: caughtUp.next,
+            sliding: request.sliding,
+            isReset: false,
+            filter: caughtUp.filter,
+            fullState: false,
+            timeout: request.timeout,
+            began: freshness.now()
+        )
+    }
+
+    /// Parses a sync token. A token from another release or from before a restore yields nil and
+    /// thus an initial sync, because a client would respond to an error only by sending the token
+    /// again.
+    private func sincePosition(_ since: String) throws -> SincePosition? {
+        switch StreamToken.read(since) {
+        case .token(let token):
+            token.incarnation == settings.incarnation ? SincePosition(token) : nil
+        case .otherVersion: nil
+        case .invalid:
+            throw MatrixError.invalidParam(
+                "Invalid since parameter: not a sync token from this server"
+            )
+        }
+    }
+
+    /// Parses a sliding sync position in the same way. A client that restarts receives its rooms
+    /// again.
+    private func sincePosition(_ position: String, of device: Requester) throws -> SincePosition? {
+        switch SlidingPosition.read(position, by: device.userID, device.deviceID) {
+        case .position(let known):
+            known.stream.incarnation == settings.incarnation ? SincePosition(known) : nil
+        case .otherVersion: nil
+        case .unknown:
+            throw MatrixError(
+                .unknownPosition,
+                "Unknown pos parameter. Restart the sync without pos.",
+                status: 400
+            )
+        }
+    }
+
+    private func syncFilter(_ request: SyncRequest) throws -> SharedFilter {
+        if let known = knownFilter(request) { return known }
+        guard let text = request.filter else { return .all(request.stateForm) }
+        let userID = request.requester.userID
+        let isInline = Self.isInline(text)
+        let content: [UInt8]
+        if isInline {
+            content = Array(text.utf8)
+        } else {
+            guard let stored = try view().filter(userID, text) else {
+                throw MatrixError.noSuchFilter
+            }
+            content = stored
+        }
+        // Each user's client stores its own copy of a filter. Identical filters share one instance,
+        // so that they also share cached output.
+        let common = FilterCache.Key(
+            text: ByteString(String(decoding: content, as: UTF8.self)),
+            owner: "*",
+            stateForm: request.stateForm
+        )
+        let isCommon = !isInline && content.count <= Self.commonFilterBytesMax
+        if isCommon, let known = caches.filters.find(common) {
+            caches.filters.keep(known, Self.filterKey(text, request))
+            return known
+        }
+        let document: JSONDocument
+        do {
+            document = try JSONDocument(
+                parsing: content,
+                limits: isInline ? JSONLimits() : .stored
+            )
+        } catch {
+            throw MatrixError.invalidParam("filter must be a filter ID or a JSON object")
+        }
+        let filter = try SyncFilter(parsing: document.root)
+        let made = SharedFilter(filter, request.stateForm, bytes: content.count)
+        if isInline { try made.filter.checkIDs() }
+        if isCommon { caches.filters.keep(made, common) }
+        caches.filters.keep(made, Self.filterKey(text, request))
+        return made
+    }
+
+    private static var commonFilterBytesMax: Int { 2_048 }
+
+    private func knownFilter(_ request: SyncRequest) -> SharedFilter? {
+        guard let text = request.filter else { return SharedFilter.all(request.stateForm) }
+        return caches.filters.find(Self.filterKey(text, request))
+    }
+
+    private static func isInline(_ filter: String) -> Bool {
+        filter.utf8.first == UInt8(ascii: "{")
+    }
+
+    private static func filterKey(_ text: String, _ request: SyncRequest) -> FilterCache.Key {
+        FilterCache.Key(
+            text: ByteString(text),
+            owner: isInline(text) ? "" : ByteString(request.requester.userID),
+            stateForm: request.stateForm
+        )
+    }
+
+    // MARK: Sync passes
+
+    /// Subscribes to the change feed and then builds a response.
+    ///
+    /// A room whose keys have not reached this node is deferred to a later sync with the rest of
+    /// its partition, so that the token does not skip it.
+    ///
+    /// - Parameter isLast: Whether to respond with what this node has, even if the client's token
+    ///   is ahead.
+    /// - Parameter isPeek: Whether to use only data in memory. See `peek`.
+    func syncPass(
+        _ sync: PreparedSync,
+        isLast: Bool,
+        isPeek: Bool = false
+    ) throws -> SyncPassResult {
+        var deferred: Set<PartitionID> = []
+        while true {
+            let staleness = StalenessCheck(freshness, since: sync.began)
+            let listening = try listen(sync, isPeek: isPeek)
+            var view = isPeek ? peek() : view()
+            view.unreadPool = UnreadBudget.Pool()
+            // Rooms in these partitions are not reported as left. They resume when the partition is
+            // back in service.
+            let withheld = view.store.withheld
+            deferred.formUnion(withheld)
+            let account = try account(sync, listening, view)
+            guard !isPeek || account.memberships.count <= Self.peekRoomsMax else {
+                throw WouldBlock()
+            }
+            let fetch = SyncFetch(sync, listening, view, account)
+            let missing = fetch.missing.filter { !deferred.contains($0.partition) }
+            guard missing.isEmpty || isLast else { return .behind(missing) }
+            do {
+                let response = try fetch.compose(deferring: deferred)
+                var stalePartitions = staleness.possiblyStale(sync.account, account.memberships)
+                // With the latest keys, the deferred rooms can be sent.
+                if deferred != withheld {
+                    stalePartitions.formUnion(staleness.possiblyStale(.keys, []))
+                }
+                return .completed(
+                    SyncPass(
+                        body: response.body,
+                        isEmpty: response.isEmpty,
+                        subscription: listening.subscription,
+                        serial: listening.serial,
+                        possiblyStale: stalePartitions.subtracting(withheld),
+                        caughtUp: missing.isEmpty && deferred.isEmpty
+                            ? response.idle.map {
+                                CaughtUpPosition(
+                                    next: response.next,
+                                    idle: $0,
+                                    filter: sync.filter,
+                                    subscription: listening.subscription,
+                                    serial: listening.serial
+                                )
+                            } : nil
+                    )
+                )
+            } catch let failure as PartitionDeferred {
+                // Each iteration defers one more partition, so the loop terminates.
+                guard deferred.insert(failure.partition).inserted else { throw failure.cause }
+            }
+        }
+    }
+
+    /// Runs a pass on in-memory data only, for callers that must not block, such as an event loop.
+    /// Returns nil if that is not sufficient.
+    func peek(_ sync: PreparedSync) -> SyncPass? {
+        guard case .completed(let syncPass)? = try? syncPass(sync, isLast: false, isPeek: true)
+        else {
+            return nil
+        }
+        return syncPass
+    }
+
+    private func peek() -> ReadView { ReadView(service: self, store: view().store.withoutRows()) }
+
+    private struct WouldBlock: Error {}
+    private static let peekRoomsMax = 64
+
+    private func listen(_ sync: PreparedSync, isPeek: Bool) throws -> FeedListenResult {
+        let user = sync.requester.userID
+        let listening = feed.listen(userID: user, account: sync.account, now: now())
+        guard listening.isNew else { return listening }
+        guard !isPeek else { throw WouldBlock() }
+        feed.follow(listening.subscription, rooms: try view().rooms(of: user))
+        return feed.listen(userID: user, account: sync.account, now: now())
+    }
+
+    private func account(
+        _ sync: PreparedSync,
+        _ listening: FeedListenResult,
+        _ view: ReadView
+    ) throws -> AccountCache.Account {
+        let user = sync.requester.userID
+        return try caches.accounts.account(
+            user,
+            listening.account,
+            at: min(view.applied(sync.account), listening.bound(sync.account)),
+            memberships: { try view.memberships(of: user) },
+            preferences: { try view.preferences(of: user) },
+            devices: {
+                let rows = view.reader(sync.account)
+                return AccountCache.Devices(
+                    counts: try rows.allDeviceCounts(of: user),
+                    keyChanges: try rows.keyUpdates(for: user)
+                )
+            }
+        )
+    }
+}
+
+extension ReadView {
+    /// Returns the user's custom push rules with the log index that set them, or nil if the user
+    /// has not changed the defaults.
+    func pushRules(of user: UserID) throws -> (version: LogIndex, rules: PushRules)? {
+        let stored = try storedAccountData(user, nil, "m.push_rules")
+        guard let content = stored.value else { return nil }
+        // Unparsable rules fall back to the defaults, so that they cannot prevent syncing.
+        let view = try? JSONDocument(parsing: content).root
+        return (stored.index, PushRules(user: user, stored: view))
+    }
+
+    fileprivate func memberships(of user: UserID) throws -> RoomMemberships {
+        RoomMemberships(
+            try home(of: user).memberships(user).map { roomID, row in
+                RoomMembership(
+                    roomID: roomID,
+                    partition: row.roomPartition,
+                    membership: Membership(row.membership) ?? .leave,
+                    previous: Membership(row.previous),
+                    index: row.index,
+                    entered: row.entered,
+                    position: row.position.raw,
+                    isForgotten: row.isForgotten
+                )
+            }
+        )
+    }
+
+    func preferences(of user: UserID) throws -> AccountCache.NotificationPreferences {
+        let own = try pushRules(of: user)
+        let ignored = try ignored(by: user)
+        return AccountCache.NotificationPreferences(
+            version: max(own?.version ?? .zero, ignored.index),
+            rules: own.map { PushRuleSet($0.rules) } ?? .defaults,
+            areDefaults: own == nil,
+            ignored: ignored.value
+        )
+    }
+
+    /// Returns the users whom a user ignores. Only their state events are shown.
+    func ignored(by user: UserID) throws -> Stored<Set<UserID>> {
+        let stored = try storedAccountData(user, nil, "m.ignored_user_list")
+        let content = stored.value.flatMap { try? JSONDocument(parsing: $0).root }
+        let keys = content?["ignored_users"].map { $0.members.map(\.key) } ?? []
+        // A longer string is not a user ID, and is costly to hash.
+        let users = keys.lazy.filter { $0.utf8.count <= identifierBytesMax }.map(
+            UserID.init(trusted:)
+        )
+        return Stored(value: Set(users).subtracting([user]), index: stored.index)
+    }
+}
+
+/// An error for a room that cannot be served at present. Its partition is deferred to a later sync.
+struct PartitionDeferred: Error {
+    let partition: PartitionID
+    let cause: ReadFailure
+}
+
+/// A cache of parsed filters. Stored filters never change, so entries do not become stale.
+final class FilterCache: Sendable {
+    struct Key: Hashable {
+        /// The filter's JSON text or its ID.
+        let text: ByteString
+        /// The user who owns the filter ID. It is empty for an inline filter, and `*` for the text
+        /// of a stored filter.
+        let owner: ByteString
+        let stateForm: StateForm
+    }
+
+    private let cache = Mutex(CostBoundedCache<Key, SharedFilter>(max: 16 << 20))
+
+    func find(_ key: Key) -> SharedFilter? { cache.withLock { $0.find(key) } }
+    func keep(_ filter: SharedFilter, _ key: Key) {
+        cache.withLock { $0.keep(filter, key, cost: parsedCost(filter.bytes)) }
+    }
+    func removeAll() { cache.withLock { $0.removeAll() } }
+}
+
+extension MatrixError {
+    static let noSuchFilter = MatrixError.invalidParam("Filter not found")
+}

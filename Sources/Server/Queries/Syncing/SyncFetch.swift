@@ -1,0 +1,503 @@
+import ChangeFeeds
+import Encryption
+import Homeserver
+import Keyspace
+import MatrixModel
+import MatrixRules
+import Primitives
+import Projections
+import Sync
+
+/// A builder that plans, fetches and serialises one sync response from one view. It processes rooms
+/// one at a time, so an initial sync holds only one room's events in addition to the output.
+struct SyncFetch {
+    let sync: PreparedSync
+    let since: StreamToken?
+    /// The position of a sliding sync.
+    private let position: SlidingPosition?
+    let listening: FeedListenResult
+    let view: ReadView
+    let account: AccountCache.Account
+    /// The value of `applied` for each partition that contains rooms of the user, in partition
+    /// order.
+    private let appliedIndexes: [LogIndex]
+
+    private var service: ReadService { view.service }
+    var user: UserID { sync.requester.userID }
+    var filter: SyncFilter { sync.filter.filter }
+
+    init(
+        _ sync: PreparedSync,
+        _ listening: FeedListenResult,
+        _ view: ReadView,
+        _ account: AccountCache.Account
+    ) {
+        self.sync = sync
+        self.listening = listening
+        self.view = view
+        self.account = account
+        appliedIndexes = account.rooms.value.partitions.map {
+            min(view.applied($0.partition), listening.bound($0.partition))
+        }
+        let origin =
+            sync.sincePosition
+            ?? sync.since.flatMap { text in
+                guard sync.sliding != nil else {
+                    return StreamToken(text).map { SincePosition($0) }
+                }
+                let device = sync.requester
+                let read = SlidingPosition.read(text, by: device.userID, device.deviceID)
+                return if case .position(let known) = read { SincePosition(known) } else { nil }
+            }
+        position = origin?.sliding
+        since = origin?.stream
+    }
+
+    /// Returns the index up to which this response covers a partition: what the view is guaranteed
+    /// to contain and the change feed has published.
+    func applied(_ partition: PartitionID) -> LogIndex {
+        account.rooms.value.partitionIndex(in: partition).map { appliedIndexes[$0] }
+            ?? min(view.applied(partition), listening.bound(partition))
+    }
+
+    /// The positions that this node has not applied yet, but that the token or the account's new
+    /// memberships refer to. Without them, updates such as a newly joined room would be delayed
+    /// until the next sync.
+    var missing: [StreamToken.Position] {
+        guard let since else { return [] }
+        var missing: [StreamToken.Position] = []
+        // Both arrays are sorted by partition.
+        let homes = account.rooms.value.partitions
+        var next = 0
+        for origin in since.positions {
+            while next < homes.count, homes[next].partition < origin.partition { next += 1 }
+            let isHome = next < homes.count && homes[next].partition == origin.partition
+            if origin.index > (isHome ? appliedIndexes[next] : applied(origin.partition)) {
+                missing.append(origin)
+            }
+        }
+        if since.account > applied(sync.account) {
+            missing.append(StreamToken.Position(sync.account, since.account))
+        }
+        guard account.rooms.value.newest > since.account else { return missing }
+        for entry in account.memberships where entry.index > since.account {
+            let event = StreamPosition(entry.position).index
+            guard event > applied(entry.partition) else { continue }
+            missing.append(StreamToken.Position(entry.partition, event))
+        }
+        return missing
+    }
+
+    func isAhead(in partition: PartitionID) -> Bool {
+        since?[partition].map { $0 > applied(partition) } ?? false
+    }
+
+    struct SyncResponse {
+        /// Whether the response contains nothing that a client waits for.
+        let isEmpty: Bool
+        let body: [UInt8]
+        /// The token in the response.
+        let next: String
+        /// Nil if there may be more to send even without new changes.
+        let idle: CaughtUpPosition.Idle?
+    }
+
+    func compose(deferring deferred: Set<PartitionID>) throws -> SyncResponse {
+        if let sliding = sync.sliding {
+            return try SlidingFetch(self, sliding.parameters, position).compose(deferring: deferred)
+        }
+        if let since, since.account > applied(sync.account) {
+            // The client has newer memberships than this node, so the response is empty and the
+            // token is unchanged.
+            let body = SyncBody(now: service.now(), reserving: 256)
+            let (device, _) = try deviceSection(nil, [], deferring: deferred)
+            return SyncResponse(
+                isEmpty: true,
+                body: body.finish(nextBatch: since.text, device),
+                next: since.text,
+                idle: nil
+            )
+        }
+        let typing = service.feed.typingUpdates(
+            listening.subscription,
+            known: since?.typing.typists ?? [],
+            roomsMax: TypingCursor.roomsMax,
+            now: service.now()
+        )
+        let known = known()
+        let plan = plan(deferring: deferred, typing, known)
+        var items = try accountData(plan)
+        let isFirst = plan.accountSince == nil
+        // Reserving capacity avoids repeated copying of a body with many rooms.
+        let firstBytes = min(max(65_536, plan.rooms.count * 3_072), 4 << 20)
+        var body = SyncBody(now: service.now(), reserving: isFirst ? firstBytes : 1_536)
+        body.add(items.global.filter { filter.accountData.permits(type: $0.type) })
+        let presence = try addPresence(plan, to: &body)
+        var typists: [RoomID: [UserID]] = [:]
+        if !filter.ephemeral.matchesNothing, filter.ephemeral.permits(type: "m.typing") {
+            for room in typing.rooms { typists[room.roomID] = room.userIDs }
+        }
+        let messageOnlyRooms = try addJoined(
+            plan,
+            known,
+            &items,
+            &typists,
+            deferring: deferred,
+            to: &body
+        )
+        try addLeft(plan, items, deferring: deferred, to: &body)
+        for room in plan.rooms where room.section == .invite {
+            if let invited = try stripped(
+                account.memberships[room.roomMembership],
+                deferring: deferred
+            ) {
+                body.addInvited(invited)
+            }
+        }
+        for room in plan.rooms where room.section == .knock {
+            if let knocked = try stripped(
+                account.memberships[room.roomMembership],
+                deferring: deferred
+            ) {
+                body.addKnocked(knocked)
+            }
+        }
+        let (device, last) = try deviceSection(plan, messageOnlyRooms, deferring: deferred)
+        var next = plan.next
+        next.toDevice = last
+        next.presence = presence.mark
+        let text = next.text
+        return SyncResponse(
+            isEmpty: body.isEmpty && device.isEmpty,
+            body: body.finish(nextBatch: text, device),
+            next: text,
+            // The next pass deletes the delivered to-device messages, and more may be pending.
+            idle: device.messages.isEmpty && !presence.hasMore ? .sync(device.counts) : nil
+        )
+    }
+
+    func plan(
+        deferring deferred: Set<PartitionID>,
+        _ typing: TypingUpdates,
+        _ known: [FeedActivity]
+    ) -> SyncPlan {
+        let accountSince = since?.account
+        let isQuiet = listening.account.accountData.flatMap { floor in
+            accountSince.map { floor <= $0 }
+        }
+        let planner = SyncPlanner(
+            since: since,
+            incarnation: service.settings.incarnation,
+            account: sync.account,
+            fullState: sync.fullState,
+            includeLeave: filter.includeLeave,
+            accountIsQuiet: isQuiet ?? false,
+            typing: TypingCursor(typing.known)
+        )
+        return planner.plan(account.rooms.value, applied: applied, holding: deferred) { number, _ in
+            switch known[number] {
+            case .quiet: .quiet
+            case .eventsOnly, .changed: .changed
+            case .unknown: .unknown
+            }
+        }
+    }
+
+    /// Returns the activity of the user's rooms since the token, by membership index, from one
+    /// query of the change feed.
+    func known() -> [FeedActivity] {
+        var activities = [FeedActivity](repeating: .unknown, count: account.memberships.count)
+        guard let since else { return activities }
+        var numbers: [Int] = []
+        var rooms: [(roomID: RoomID, partition: PartitionID, since: LogIndex)] = []
+        for (home, applied) in zip(account.rooms.value.partitions, appliedIndexes) {
+            guard let known = since[home.partition], known < applied else { continue }
+            for number in home.rooms {
+                numbers.append(number)
+                rooms.append((account.memberships[number].roomID, home.partition, known))
+            }
+        }
+        for (number, known) in zip(numbers, service.feed.activity(of: rooms)) {
+            activities[number] = known
+        }
+        return activities
+    }
+
+    // MARK: Rooms
+
+    /// Adds the joined rooms.
+    ///
+    /// - Returns: The membership indexes of the rooms that had only messages.
+    private func addJoined(
+        _ plan: SyncPlan,
+        _ known: [FeedActivity],
+        _ items: inout AccountItems,
+        _ typists: inout [RoomID: [UserID]],
+        deferring deferred: Set<PartitionID>,
+        to body: inout SyncBody
+    ) throws -> Set<Int> {
+        var messageOnlyRooms: Set<Int> = []
+        for room in plan.rooms {
+            guard case .join(let since, let until) = room.section else { continue }
+            let entry = account.memberships[room.roomMembership]
+            guard filter.permits(room: entry.roomID) else { continue }
+            let window = SectionWindow(
+                since: since,
+                until: until,
+                timelineBytes: try timelineBytes(after: body.byteCount),
+                hasNoReceipts: known[room.roomMembership] == .eventsOnly
+            )
+            let hasOnlyMessages = try addJoined(
+                entry,
+                window,
+                items.byRoom.removeValue(forKey: entry.roomID) ?? [],
+                typists.removeValue(forKey: entry.roomID),
+                to: &body
+            )
+            if hasOnlyMessages { messageOnlyRooms.insert(room.roomMembership) }
+        }
+        guard !items.byRoom.isEmpty || !typists.isEmpty else { return messageOnlyRooms }
+        // These rooms have only new account data or typing. A room that has not been sent yet will
+        // include both when it is sent.
+        for entry in account.memberships
+        where entry.membership == .join && entry.entered <= plan.accountUntil {
+            let data = items.byRoom[entry.roomID]
+            let typing = typists[entry.roomID]
+            guard data != nil || typing != nil, filter.permits(room: entry.roomID) else {
+                continue
+            }
+            guard !deferred.contains(entry.partition), !isAhead(in: entry.partition) else {
+                // Room account data comes from the account's partition and is sent only once, as is
+                // typing. Unread counts are omitted because they would be stale.
+                if let since, since.knows(entry), let known = since[entry.partition] {
+                    let origin = PageToken.before(
+                        entry.partition,
+                        position: StreamPosition.after(known).raw
+                    )
+                    var section = RoomSection(
+                        roomID: entry.roomID,
+                        previousBatch: origin.text,
+                        form: sync.filter.stateForm
+                    )
+                    section.accountData = data ?? []
+                    section.ephemeral = typing.map { [typingEvent($0)] } ?? []
+                    body.addJoined(section)
+                }
+                continue
+            }
+            let until = applied(entry.partition)
+            let window = SectionWindow(since: until, until: until, timelineBytes: 1)
+            try addJoined(entry, window, data ?? [], typing, to: &body)
+        }
+        return messageOnlyRooms
+    }
+
+    /// Adds one joined room, and returns whether it had only messages since the last sync.
+    @discardableResult
+    private func addJoined(
+        _ entry: RoomMembership,
+        _ window: SectionWindow,
+        _ changed: [AccountDataItem],
+        _ typing: [UserID]?,
+        to body: inout SyncBody
+    ) throws -> Bool {
+        let section = try deferringOnFailure(entry) {
+            // An initial sync has already read all account data. A room that is joined later may
+            // have older items.
+            let isNew = window.since == nil && since != nil
+            let data = try isNew ? roomData(of: entry.roomID) : changed
+            var request = request(entry, .joined(position: entry.position), window)
+            request.typing = typing
+            request.isExpected = !data.isEmpty
+            var section = try view.section(request)
+            section?.accountData = data
+            return section
+        }
+        if let section { body.addJoined(section) }
+        return section?.hasOnlyMessages ?? false
+    }
+
+    private func addLeft(
+        _ plan: SyncPlan,
+        _ items: AccountItems,
+        deferring deferred: Set<PartitionID>,
+        to body: inout SyncBody
+    ) throws {
+        for room in plan.rooms {
+            guard case .leave(let since, let last) = room.section else { continue }
+            let entry = account.memberships[room.roomMembership]
+            guard filter.permits(room: entry.roomID) else { continue }
+            let window = SectionWindow(
+                since: since,
+                until: StreamPosition(last).index,
+                timelineBytes: try timelineBytes(after: body.byteCount)
+            )
+            guard !deferred.contains(entry.partition) else {
+                // The leave is known from the account's partition and is reported only once, so it
+                // cannot be deferred.
+                let origin = PageToken.before(entry.partition, position: last)
+                body.addLeft(
+                    RoomSection(
+                        roomID: entry.roomID,
+                        previousBatch: origin.text,
+                        form: sync.filter.stateForm
+                    )
+                )
+                continue
+            }
+            let wasIn = entry.entered > .zero
+            let request = request(entry, .left(last: last, wasIn: wasIn), window)
+            guard var section = try deferringOnFailure(entry, { try view.section(request) })
+            else { continue }
+            section.accountData = items.byRoom[entry.roomID] ?? []
+            body.addLeft(section)
+        }
+    }
+
+    /// Returns the size limit for the next room's timeline in a response that already has `written`
+    /// bytes.
+    func timelineBytes(after written: Int) throws(MatrixError) -> Int {
+        guard written < service.settings.syncBytesHardMax else {
+            throw .tooLarge(
+                "The sync response is too large. Request fewer rooms or less state, or enable lazy loading of members."
+            )
+        }
+        return max(1, service.settings.syncBytesMax - written)
+    }
+
+    func request(
+        _ entry: RoomMembership,
+        _ origin: SectionRequest.ReaderMembership,
+        _ window: SectionWindow
+    ) -> SectionRequest {
+        SectionRequest(
+            roomID: entry.roomID,
+            requester: sync.requester,
+            membership: origin,
+            window: window,
+            filter: sync.filter,
+            fullState: sync.fullState,
+            preferences: account.preferences
+        )
+    }
+
+    /// Runs `body`. If the room cannot be read at present, its whole partition is deferred to a
+    /// later sync.
+    func deferringOnFailure<Section>(
+        _ entry: RoomMembership,
+        _ body: () throws -> Section
+    ) throws -> Section {
+        do {
+            return try body()
+        } catch let failure as ReadFailure {
+            throw PartitionDeferred(partition: entry.partition, cause: failure)
+        }
+    }
+
+    // MARK: Account data
+
+    struct AccountItems {
+        var global: [AccountDataItem] = []
+        var byRoom: [RoomID: [AccountDataItem]] = [:]
+    }
+
+    /// Returns the account data that changed since the token. An initial sync receives all items,
+    /// always including `m.push_rules`.
+    func accountData(_ plan: SyncPlan) throws -> AccountItems {
+        var items = AccountItems()
+        guard !plan.accountIsQuiet else { return items }
+        let reader = view.reader(sync.account)
+        var hasRules = false
+        let set =
+            try plan.accountSince.map { try reader.accountData(user, since: $0) }
+            ?? reader.accountData(user)
+        for (roomID, type, row) in set where row.index <= plan.accountUntil {
+            if roomID == nil, type == "m.push_rules" {
+                hasRules = true
+                continue
+            }
+            let binding = ItemBinding.accountData(user, roomID, type)
+            guard let content = try view.decryptor.decrypt(row.ciphertext, for: binding) else {
+                continue
+            }
+            let item = AccountDataItem(type: type, content: content)
+            guard let roomID else {
+                items.global.append(item)
+                continue
+            }
+            if filter.roomAccountData.permits(type: type),
+                filter.roomAccountData.permits(room: roomID)
+            {
+                items.byRoom[roomID, default: []].append(item)
+            }
+        }
+        if hasRules || plan.accountSince == nil {
+            let rules =
+                try view.pushRules(of: user)?.rules
+                ?? PushRules(defaultsFor: user)
+            items.global.append(
+                AccountDataItem(type: "m.push_rules", content: rules.content.serialized())
+            )
+        }
+        return items
+    }
+
+    /// Returns all account data of one room.
+    func roomData(of roomID: RoomID) throws -> [AccountDataItem] {
+        let wanted = filter.roomAccountData
+        guard !wanted.matchesNothing, wanted.permits(room: roomID) else { return [] }
+        return try view.reader(sync.account).accountData(user, roomID).compactMap { type, row in
+            guard wanted.permits(type: type) else { return nil }
+            return try view.decryptor.decrypt(row.ciphertext, for: .accountData(user, roomID, type))
+                .map { AccountDataItem(type: type, content: $0) }
+        }
+    }
+
+    // MARK: Invitations
+
+    /// Returns the stripped state that was stored with the invitation or knock.
+    func stripped(
+        _ entry: RoomMembership,
+        deferring deferred: Set<PartitionID>
+    ) throws -> StrippedRoom? {
+        guard filter.permits(room: entry.roomID),
+            let row = try view.reader(sync.account).membership(user, entry.roomID),
+            entry.membership != .invite || !account.preferences.ignored.contains(row.sender)
+        else { return nil }
+        let room = deferred.contains(entry.partition) ? nil : try view.rows(of: entry.roomID)
+        var events: [RenderedEvent] = []
+        for event in row.strippedState {
+            // The event may have been redacted since the stripped state was stored.
+            if let now = try room?.event(event.eventID), now.redactedBy != nil {
+                events.append(now)
+                continue
+            }
+            events.append(
+                try service.renderer.render(
+                    EventRow(event),
+                    at: row.position,
+                    roomID: entry.roomID,
+                    version: room?.version
+                )
+            )
+        }
+        if !events.contains(where: { $0.stateKey == ByteString(user) && $0.type == "m.room.member" }
+        ),
+            let own = try room?.event(at: row.position)
+        {
+            events.append(own)
+        }
+        // The inviter's name and avatar are included, because clients use them for a room without a
+        // name.
+        if row.sender != user,
+            let inviter = try room?.state(
+                "m.room.member",
+                ByteString(row.sender),
+                before: row.position
+            )
+        {
+            events.insert(inviter, at: max(0, events.count - 1))
+        }
+        return StrippedRoom(roomID: entry.roomID, events: events)
+    }
+}

@@ -1,0 +1,522 @@
+import ChangeFeeds
+import Keyspace
+package import MatrixModel
+import Primitives
+import Sync
+import Synchronization
+import Platform
+
+/// The long-poll manager for syncs. A sync without updates waits until the change feed wakes it or
+/// its own timeout expires; no other timer affects it.
+///
+/// A waiting request is one small object with callbacks, not a task or a thread. Passes run on the
+/// read pool. The first is started through `execute`, and later ones run on the thread on which the
+/// feed delivers the wake-up, which must also belong to the pool.
+package final class SyncWaiter: Sendable {
+    /// Runs a job after a delay in milliseconds. The returned closure cancels it.
+    package typealias Schedule =
+        @Sendable (_ milliseconds: UInt64, _ job: @escaping @Sendable () -> Void) ->
+        @Sendable () -> Void
+    package typealias SyncCompletion = @Sendable (Result<[UInt8], MatrixError>) -> Void
+
+    /// The limits on concurrent long polls and their timing.
+    package struct Limits: Sendable {
+        /// The maximum number of polls per device and connection. Above it, the oldest poll
+        /// immediately receives an empty response.
+        package var perDevice = 2
+        package var perUser = 20
+        /// The time for which a client whose token is ahead of this node waits for the node to
+        /// catch up.
+        package var behindMilliseconds: UInt64 = 2_000
+        /// The minimum interval between responses to a device, or 0 for none. In a busy room a
+        /// client would otherwise receive one response per message. Updates that arrive during the
+        /// pause are sent together.
+        package var pauseMilliseconds: UInt64
+        package init(perDevice: Int = 2, perUser: Int = 20, pauseMilliseconds: UInt64 = 0) {
+            self.perDevice = perDevice
+            self.perUser = perUser
+            self.pauseMilliseconds = pauseMilliseconds
+        }
+    }
+
+    private let service: ReadService
+    private let fairQueue: FairQueue
+    private let schedule: Schedule
+    private let limits: Limits
+    private struct Table: Sendable {
+        /// The polls of each user, oldest first.
+        var polls: [UserID: [Poll]] = [:]
+        /// The last few connections of each device, newest last. The number is limited because a
+        /// device can use a new connection ID for every request.
+        var devices = GenerationalCache<Requester, [Connection]>(max: 16_384)
+
+        mutating func lastResponse(at key: SyncConnectionID) -> LastResponse? {
+            devices.find(key.device)?.last { $0.name == key.connection }?.lastResponse
+        }
+
+        mutating func keep(_ lastResponse: LastResponse, at key: SyncConnectionID) {
+            var known = (devices.find(key.device) ?? []).filter { $0.name != key.connection }
+            if known.count >= Connection.perDeviceMax { known.removeFirst() }
+            known.append(Connection(name: key.connection, lastResponse: lastResponse))
+            devices.keep(known, key.device)
+        }
+    }
+
+    private struct Connection: Sendable {
+        static let perDeviceMax = 4
+
+        let name: ByteString?
+        let lastResponse: LastResponse
+    }
+
+    /// The time of a device's last response, and the resulting position.
+    private struct LastResponse: Sendable {
+        let time: WallTime
+        let caughtUp: CaughtUpPosition?
+    }
+
+    private let table = Mutex(Table())
+    /// The polls that arrived during their pause, grouped by the millisecond at which they resume.
+    private let paused = Mutex<[WallTime: [(Poll, LastResponse)]]>([:])
+
+    /// - Parameter executeAll: A batch form of `execute`.
+    /// - Parameter cpuTime: Returns the CPU time of the calling thread in nanoseconds.
+    /// - Parameter onWorkDone: Receives the time that each pass took for a user.
+    package init(
+        service: ReadService,
+        limits: Limits = Limits(),
+        execute: @escaping ReadService.Execute,
+        executeAll: ReadService.ExecuteAll? = nil,
+        schedule: @escaping Schedule,
+        cpuTime: (@Sendable () -> UInt64)? = nil,
+        onWorkDone: @escaping @Sendable (_ user: UserID, _ nanoseconds: UInt64) -> Void = { _, _ in
+        }
+    ) {
+        self.service = service
+        self.limits = limits
+        fairQueue = FairQueue(
+            on: execute,
+            all: executeAll ?? { for job in $0 { execute(job) } },
+            meter: cpuTime.map { cpuTime in
+                .init(threadTime: cpuTime) { onWorkDone(UserID(trusted: $0.raw), $1) }
+            }
+        )
+        self.schedule = schedule
+    }
+
+    /// Starts a long poll. The completion is called exactly once unless the ticket is cancelled
+    /// first. It runs on the calling thread, the read pool or the timer's thread.
+    @discardableResult
+    package func start(_ request: SyncRequest, _ respond: @escaping SyncCompletion) -> SyncTicket {
+        let poll = Poll(request, respond)
+        let (released, lastResponse) = table.withLock { table in
+            table.polls[poll.userID, default: []].append(poll)
+            return (
+                overdue(in: table.polls[poll.userID]!, for: request.connectionID),
+                request.mayWait ? table.lastResponse(at: request.connectionID) : nil
+            )
+        }
+        for old in released { release(old) }
+        guard let lastResponse else {
+            execute(for: poll) { self.begin(poll) }
+            return SyncTicket(poll: poll)
+        }
+        let (now, due) = (
+            service.now(), lastResponse.time.adding(milliseconds: limits.pauseMilliseconds)
+        )
+        // The pause does not apply if the clock was set back.
+        if now < due, lastResponse.time <= now {
+            pause(poll, lastResponse, due.milliseconds(since: now), until: due)
+            return SyncTicket(poll: poll)
+        }
+        switch resume(poll, lastResponse) {
+        case .wait: break
+        case .begin: execute(for: poll) { self.begin(poll) }
+        case .syncPass(let sync):
+            if !peek(poll, sync) { execute(for: poll) { self.syncPass(poll, sync) } }
+        }
+        return SyncTicket(poll: poll)
+    }
+
+    private func pause(
+        _ poll: Poll,
+        _ lastResponse: LastResponse,
+        _ milliseconds: UInt64,
+        until due: WallTime
+    ) {
+        let isFirst = paused.withLock { paused in
+            paused[due, default: []].append((poll, lastResponse))
+            return paused[due]!.count == 1
+        }
+        guard isFirst else { return }
+        _ = schedule(milliseconds) { [self] in
+            let polls = paused.withLock { $0.removeValue(forKey: due) } ?? []
+            let jobs = polls.map { poll, lastResponse -> (person: ByteString, job: FairQueue.Job) in
+                (ByteString(poll.userID), { self.resumePaused(poll, lastResponse) })
+            }
+            fairQueue.submit(all: jobs)
+        }
+    }
+
+    private func resumePaused(_ poll: Poll, _ lastResponse: LastResponse) {
+        switch resume(poll, lastResponse) {
+        case .wait: break
+        case .begin: begin(poll)
+        case .syncPass(let sync): syncPass(poll, sync)
+        }
+    }
+
+    private enum Next {
+        /// The poll is waiting for the change feed or has ended.
+        case wait
+        case begin
+        case syncPass(PreparedSync)
+    }
+
+    /// Resumes a poll. A client that continues from a caught-up position and has missed nothing
+    /// waits without a pass.
+    private func resume(_ poll: Poll, _ lastResponse: LastResponse) -> Next {
+        guard let caughtUp = lastResponse.caughtUp,
+            let sync = service.prepare(poll.request, after: caughtUp)
+        else {
+            return .begin
+        }
+        switch poll.update({ $0.passFinished(caughtUp.body, hasUpdates: false) }) {
+        case .nothing: return .wait
+        case .respond(let body):
+            respond(poll, body)
+            return .wait
+        case .register: break
+        }
+        switch register(poll, sync, caughtUp.subscription, after: caughtUp.serial) {
+        case .nothing: break
+        case .startTimer: startTimer(poll, sync.timeout)
+        case .respond(let body): respond(poll, body)
+        case .readAgain: return .syncPass(sync)
+        }
+        return .wait
+    }
+
+    /// Responds immediately if the updates are in memory, which avoids waking another thread.
+    /// Returns false if a full pass is needed.
+    private func peek(_ poll: Poll, _ sync: PreparedSync) -> Bool {
+        guard let syncPass = service.peek(sync), !syncPass.isEmpty, syncPass.possiblyStale.isEmpty
+        else {
+            return false
+        }
+        if case .respond(let body) = poll.update({
+            $0.passFinished(syncPass.body, hasUpdates: true)
+        }) {
+            respond(poll, body, LastResponse(time: service.now(), caughtUp: syncPass.caughtUp))
+        }
+        return true
+    }
+
+    /// Cancels a poll without a response, because the client has disconnected.
+    package func cancel(_ ticket: SyncTicket) {
+        end(ticket.poll)
+    }
+
+    /// Fails the polls of the given devices, or of all the user's devices, because their tokens
+    /// were revoked. The results of running passes are discarded.
+    package func revoke(_ user: UserID, devices: [DeviceID]? = nil) {
+        let revoked = table.withLock { table in
+            (table.polls[user] ?? []).filter { devices?.contains($0.deviceID) ?? true }
+        }
+        for poll in revoked { end(poll)?(.failure(.unknownToken())) }
+    }
+
+    /// Fails one poll whose token was revoked before the poll was registered.
+    package func revoke(_ ticket: SyncTicket) {
+        end(ticket.poll)?(.failure(.unknownToken()))
+    }
+
+    /// The number of polls that are waiting or running.
+    package var count: Int { table.withLock { $0.polls.values.reduce(0) { $0 + $1.count } } }
+
+    /// Completes all polls immediately, for shutdown.
+    package func releaseAll() {
+        let all = table.withLock { $0.polls.values.flatMap { $0 } }
+        for poll in all { release(poll) }
+    }
+
+    /// Completes a user's polls with their current results.
+    package func release(_ user: UserID) {
+        for poll in table.withLock({ $0.polls[user] ?? [] }) { release(poll) }
+    }
+
+    package func release(_ ticket: SyncTicket) { release(ticket.poll) }
+
+    private func overdue(in polls: [Poll], for key: SyncConnectionID) -> [Poll] {
+        guard polls.count > min(limits.perDevice, limits.perUser) else { return [] }
+        let own = polls.filter { $0.request.connectionID == key }
+        var released = Array(own.prefix(max(0, own.count - limits.perDevice)))
+        let left = polls.count - released.count
+        if left > limits.perUser {
+            released += polls.filter { poll in !released.contains { $0 === poll } }
+                .prefix(left - limits.perUser)
+        }
+        return released
+    }
+
+    // MARK: Steps
+
+    // `PollState` decides the next step, and these functions perform it. No step runs under a
+    // poll's lock.
+
+    private func execute(for poll: Poll, _ job: @escaping @Sendable () -> Void) {
+        fairQueue.submit(for: ByteString(poll.userID), job)
+    }
+
+    /// Runs a pass on the change feed's thread, but through the user's fair queue and charged to
+    /// the user, because users can trigger their own wake-ups.
+    private func wake(_ poll: Poll, _ sync: PreparedSync) {
+        fairQueue.run(for: ByteString(poll.userID)) { self.syncPass(poll, sync) }
+    }
+
+    private func begin(_ poll: Poll, hasCaughtUp: Bool = false) {
+        // The client may have disconnected while the job was queued.
+        guard !poll.isDone else { return }
+        do throws(MatrixError) {
+            let sync = try service.mappingErrors { try service.prepare(poll.request) }
+            guard sync.since == nil else { return syncPass(poll, sync) }
+            service.prepareFirstSync(of: sync.requester.userID, on: { self.execute(for: poll, $0) })
+            { [self] failure in
+                do throws(MatrixError) {
+                    try service.mappingErrors { if let failure { throw failure } }
+                    syncPass(poll, sync)
+                } catch {
+                    end(poll)?(.failure(error))
+                }
+            }
+        } catch {
+            guard !hasCaughtUp, error == MatrixError.noSuchFilter else {
+                end(poll)?(.failure(error))
+                return
+            }
+            // Clients upload a filter immediately before using it, so this node may not have
+            // applied it yet.
+            service.catchUp([service.map.partition(of: poll.userID)]) { [self] failure in
+                guard failure == nil else {
+                    end(poll)?(.failure(.behind))
+                    return
+                }
+                execute(for: poll) { self.begin(poll, hasCaughtUp: true) }
+            }
+        }
+    }
+
+    /// The number of consecutive passes before the poll yields the thread.
+    private static var roundsMax: Int { 3 }
+
+    private func syncPass(_ poll: Poll, _ sync: PreparedSync) {
+        for _ in 0..<Self.roundsMax {
+            guard !poll.isDone else { return }
+            let result: SyncPassResult
+            let isLast = poll.update { $0.isLastPass }
+            do {
+                result = try service.mappingErrors { try service.syncPass(sync, isLast: isLast) }
+            } catch {
+                end(poll)?(.failure(error))
+                return
+            }
+            let syncPass: SyncPass
+            switch result {
+            case .completed(let completed): syncPass = completed
+            case .behind(let positions):
+                if catchUp(poll, sync, positions) { return }
+                continue
+            }
+            let hasUpdates = !syncPass.isEmpty || !sync.mayWait
+            guard !hasUpdates || isLast || syncPass.possiblyStale.isEmpty else {
+                return confirm(poll, sync, syncPass.possiblyStale)
+            }
+            switch poll.update({ $0.passFinished(syncPass.body, hasUpdates: hasUpdates) }) {
+            case .nothing: return
+            case .respond(let body):
+                return respond(
+                    poll,
+                    body,
+                    LastResponse(time: service.now(), caughtUp: syncPass.caughtUp)
+                )
+            case .register: break
+            }
+            switch register(poll, sync, syncPass.subscription, after: syncPass.serial) {
+            case .nothing: return
+            case .startTimer: return startTimer(poll, sync.timeout)
+            case .respond(let body): return respond(poll, body)
+            case .readAgain: continue
+            }
+        }
+        // A busy room that the filter excludes causes a new change after every pass, so the poll
+        // yields.
+        execute(for: poll) { self.syncPass(poll, sync) }
+    }
+
+    /// Schedules another pass for when this node has applied the positions in the client's token.
+    /// After a timeout the client receives what is available, and its next request may reach a more
+    /// current node.
+    ///
+    /// - Returns: False if the node has already caught up.
+    private func catchUp(
+        _ poll: Poll,
+        _ sync: PreparedSync,
+        _ positions: [StreamToken.Position]
+    ) -> Bool {
+        let milestone = service.feed.whenPublished(
+            positions.map { (partition: $0.partition, index: $0.index) }
+        ) { [self] in wake(poll, sync) }
+        guard let milestone else { return false }
+        _ = schedule(limits.behindMilliseconds) { [self] in
+            guard service.feed.cancel(milestone) else { return }
+            // Rooms would be missing from the full state and would never be sent.
+            guard !sync.fullState else {
+                end(poll)?(.failure(.behind))
+                return
+            }
+            _ = poll.update { $0.expire() }
+            execute(for: poll) { self.syncPass(poll, sync) }
+        }
+        return true
+    }
+
+    /// Runs a read barrier and then another pass, so that the response includes the client's own
+    /// writes through other nodes. This happens only if there is something to send. After a timeout
+    /// the client receives what is available.
+    private func confirm(_ poll: Poll, _ sync: PreparedSync, _ partitions: Set<PartitionID>) {
+        let race = OnceFlag()
+        let stop = schedule(limits.behindMilliseconds) { [self] in
+            guard race.isFirst() else { return }
+            _ = poll.update { $0.expire() }
+            execute(for: poll) { self.syncPass(poll, sync) }
+        }
+        service.catchUp(partitions.sorted()) { [self] failure in
+            guard race.isFirst() else { return }
+            stop()
+            if failure != nil { _ = poll.update { $0.expire() } }
+            execute(for: poll) { self.syncPass(poll, sync) }
+        }
+    }
+
+    private func register(
+        _ poll: Poll,
+        _ sync: PreparedSync,
+        _ subscription: FeedSubscription,
+        after serial: UInt64
+    ) -> PollState<FeedWaiter>.AfterRegistering {
+        let waiter = service.feed.wait(
+            subscription,
+            after: serial,
+            now: service.now()
+        ) { [self, sync = sync.compacted] in
+            if poll.update({ $0.woken() }) { self.wake(poll, sync) }
+        }
+        let (step, unwanted) = poll.update { $0.registered(waiter) }
+        if let unwanted { service.feed.cancel(unwanted) }
+        return step
+    }
+
+    private func startTimer(_ poll: Poll, _ timeout: UInt64) {
+        let stop = schedule(timeout) { [self] in release(poll) }
+        // The poll may have completed in the meantime.
+        if !poll.keep(timer: stop) { stop() }
+    }
+
+    /// Completes a poll that has timed out or was superseded by a newer poll of the device.
+    private func release(_ poll: Poll) {
+        guard let (body, unwanted) = poll.update({ $0.expire() }) else { return }
+        service.feed.cancel(unwanted)
+        respond(poll, body)
+    }
+
+    private func respond(_ poll: Poll, _ body: [UInt8], _ lastResponse: LastResponse? = nil) {
+        close(poll, lastResponse)?(.success(body))
+    }
+
+    /// Ends a poll. Returns its completion, unless the poll has already completed.
+    @discardableResult
+    private func end(_ poll: Poll) -> SyncCompletion? {
+        let (wasOpen, unwanted) = poll.update { $0.end() }
+        if let unwanted { service.feed.cancel(unwanted) }
+        return wasOpen ? close(poll) : nil
+    }
+
+    /// Stops a finished poll's timer and removes the poll from the table.
+    private func close(_ poll: Poll, _ lastResponse: LastResponse? = nil) -> SyncCompletion? {
+        let (respond, stop) = poll.close()
+        stop?()
+        let user = poll.userID
+        table.withLock { table in
+            if let lastResponse { table.keep(lastResponse, at: poll.request.connectionID) }
+            guard let key = table.polls[user]?.firstIndex(where: { $0 === poll }) else { return }
+            table.polls[user]!.remove(at: key)
+            if table.polls[user]!.isEmpty { table.polls[user] = nil }
+        }
+        return respond
+    }
+}
+
+/// An atomic flag that decides the race between a callback and its timeout.
+private final class OnceFlag: Sendable {
+    private let isTaken = Atomic(false)
+    func isFirst() -> Bool { !isTaken.exchange(true, ordering: .relaxed) }
+}
+
+extension MatrixError {
+    fileprivate static let behind = MatrixError(
+        .unknown,
+        "This server node is still catching up with the cluster. Try again.",
+        status: 503
+    )
+}
+
+/// A handle for a running long poll, used to cancel it when the client disconnects.
+package struct SyncTicket: Sendable {
+    let poll: Poll
+}
+
+/// One long poll: its request, state and completion.
+final class Poll: Sendable {
+    typealias SyncCompletion = @Sendable (Result<[UInt8], MatrixError>) -> Void
+
+    private struct Open: Sendable {
+        var state = PollState<FeedWaiter>()
+        /// The completion is taken once and then cleared, because the client's connection also
+        /// references the poll.
+        var respond: SyncCompletion?
+        var stopTimer: (@Sendable () -> Void)?
+    }
+
+    let request: SyncRequest
+    private let open: Mutex<Open>
+
+    init(_ request: SyncRequest, _ respond: @escaping SyncCompletion) {
+        self.request = request
+        open = Mutex(Open(respond: respond))
+    }
+
+    var isDone: Bool { open.withLock { $0.state.isDone } }
+    var userID: UserID { request.requester.userID }
+    var deviceID: DeviceID { request.requester.deviceID }
+
+    func update<Step: Sendable>(_ body: (inout PollState<FeedWaiter>) -> Step) -> Step {
+        open.withLock { body(&$0.state) }
+    }
+
+    /// Stores the timer's cancellation closure. Returns false if the poll is done, in which case
+    /// the caller must cancel the timer.
+    func keep(timer stop: @escaping @Sendable () -> Void) -> Bool {
+        open.withLock { open in
+            guard !open.state.isDone else { return false }
+            open.stopTimer = stop
+            return true
+        }
+    }
+
+    func close() -> (answer: SyncCompletion?, stopTimer: (@Sendable () -> Void)?) {
+        open.withLock { open in
+            defer { (open.respond, open.stopTimer) = (nil, nil) }
+            return (open.respond, open.stopTimer)
+        }
+    }
+}

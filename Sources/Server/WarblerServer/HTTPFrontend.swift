@@ -1,0 +1,242 @@
+import AdminProtocol
+import ClientAPI
+import Configuration
+import Dispatch
+import GatewayCore
+import HTTPService
+import Homeserver
+import Logging
+import NodeRuntime
+import Observability
+import Primitives
+import Synchronization
+import Platform
+import WebUI
+
+/// The node's HTTP server. It listens from before the log is replayed until the last response is
+/// sent, and returns 503 while the API is starting or stopping.
+final class HTTPFrontend: Sendable {
+    /// The paths that are served at all times, including startup and shutdown.
+    private static let probePaths = ["/livez", "/readyz", "/health", "/metrics"]
+
+    let server: HTTPServer
+    private let metrics: Metrics
+    private let logger: Logger
+    private let probes: Probes
+
+    /// Listens on every configured address.
+    init(
+        _ configuration: Configuration,
+        _ health: Health,
+        _ metrics: Metrics,
+        _ logger: Logger
+    ) throws {
+        self.metrics = metrics
+        self.logger = logger
+        probes = Probes(health: health, metrics: metrics, audience: configuration.metrics.serve)
+        var router = Router<HTTPRoute>()
+        probes.addRoutes(to: &router)
+        let text = "The server is starting and is replaying its log"
+        let (starting, quiet) = (Self.unavailable(text), HTTPResponse.retryLater(text))
+        for method in HTTPMethod.allCases where method != .options {
+            let route = HTTPRoute(
+                admit: { Self.renewsTokens(at: $0.path) ? quiet : starting }
+            ) { _, responder in
+                responder.respond(starting)
+            }
+            router.add(method, "/{path...}", for: .discover, route)
+        }
+        let listeners = configuration.listen.map {
+            HTTPListener(host: $0.address, port: $0.port, isTLS: $0.usesTLS)
+        }
+        let meter = RequestMeter(metrics)
+        do {
+            server = try HTTPServer(
+                listeners: listeners,
+                settings: HTTPSettings(configuration),
+                tls: Self.tls(configuration),
+                router: router,
+                errorBody: { $0.matrixErrorBody },
+                usesPlainRetryResponse: { Self.renewsTokens(at: $0) },
+                accessLog: { meter.observe($0) },
+                logger: logger
+            )
+        } catch {
+            throw StartFailure("E-TLS", "\(error)", exitStatus: 78)
+        }
+        try listen()
+        metrics.gauge(.httpConnections) { [server] in
+            Double(server.statistics.connectionsOpen)
+        }
+        metrics.gauge(.certificateExpiry) { [server] in Double(server.certificateDates?.end ?? 0) }
+        warnOfCertificate()
+        metrics.counter(.httpRefusedConnections) { [server] in
+            Double(server.statistics.connectionsRefused)
+        }
+    }
+
+    private static let certificateWarningSeconds = 21 * 86_400
+
+    /// Logs a warning if the certificate is outside its validity period or expires soon. Clients
+    /// would reject it, and nothing else reports that.
+    func warnOfCertificate() {
+        guard let dates = server.certificateDates else { return }
+        let now = Int(WallTime.now.milliseconds / 1_000)
+        let isGood = dates.begin <= now && now < dates.end
+        guard !isGood || dates.end < now + Self.certificateWarningSeconds else { return }
+        logger.log(
+            isGood ? .warning : .error,
+            "TLS certificate is invalid or expires soon; replace it and send SIGHUP",
+            [
+                .code: "E-TLS",
+                .notBefore: LogValue(
+                    utc(WallTime(milliseconds: UInt64(clamping: dates.begin) * 1_000))
+                ),
+                .notAfter: LogValue(
+                    utc(WallTime(milliseconds: UInt64(clamping: dates.end) * 1_000))
+                ),
+            ]
+        )
+    }
+
+    private static func renewsTokens(at path: String) -> Bool {
+        ClientServices.endpoints.refreshesTokens(at: path)
+            || WebRoutes.endpoints.refreshesTokens(at: path)
+    }
+
+    private static func tls(_ configuration: Configuration) -> TLSSettings? {
+        guard let listener = configuration.listen.first(where: \.usesTLS),
+            let chain = listener.tlsCertificateFile, let key = listener.tlsKeyFile
+        else { return nil }
+        return TLSSettings(certificateChainPath: chain, privateKeyPath: key)
+    }
+
+    private func listen() throws {
+        let started = DispatchSemaphore(value: 0)
+        let outcome = Mutex<Result<[HTTPServer.Address], any Error>?>(nil)
+        Task { [server] in
+            do {
+                let addresses = try await server.start()
+                outcome.withLock { $0 = .success(addresses) }
+            } catch {
+                outcome.withLock { $0 = .failure(error) }
+            }
+            started.signal()
+        }
+        started.wait()
+        switch outcome.withLock({ $0 }) {
+        case .success(let addresses):
+            for address in addresses {
+                logger.log(
+                    .info,
+                    "listening",
+                    [.address: LogValue(address.host), .port: LogValue(address.port)]
+                )
+            }
+        case .failure(let error):
+            throw StartFailure("E-LISTEN", "\(error)", exitStatus: 75)
+        case nil: preconditionFailure("the start has ended")
+        }
+    }
+
+    /// Starts serving the API. `add` registers its routes.
+    func open(_ gateway: Gateway, _ add: (inout Router<HTTPRoute>) -> Void) {
+        var router = Router<HTTPRoute>()
+        probes.addRoutes(to: &router, behind: gateway)
+        add(&router)
+        server.serve(router)
+    }
+
+    /// Rejects new requests, waits up to the time limit for requests in flight, then closes the
+    /// server.
+    ///
+    /// - Parameter releaseWaiters: Called once new requests are rejected, to end long polls.
+    func drain(withinMilliseconds: Int, releaseWaiters: () -> Void) {
+        server.refuse(
+            allBut: Set(Self.probePaths),
+            with: Self.unavailable("The server is stopping")
+        )
+        releaseWaiters()
+        let done = DispatchSemaphore(value: 0)
+        Task { [server] in
+            let began = ContinuousClock.now
+            let limit = Duration.milliseconds(withinMilliseconds)
+            while server.statistics.requestsInFlight > 0, ContinuousClock.now - began < limit {
+                try? await Task.sleep(for: .milliseconds(10))
+            }
+            let left = limit - (ContinuousClock.now - began)
+            await server.stop(
+                withinMilliseconds: max(0, Int(left.components.seconds * 1_000))
+            )
+            done.signal()
+        }
+        done.wait()
+    }
+
+    private static func unavailable(_ text: String) -> HTTPResponse {
+        var response = HTTPResponse(
+            status: 503,
+            json: Array(#"{"errcode":"M_UNKNOWN","error":"\#(text)"}"#.utf8)
+        )
+        response.headers.append(HTTPHeader("Retry-After", "2"))
+        return response
+    }
+}
+
+/// The routes `/livez`, `/readyz` (also `/health`) and `/metrics`.
+private struct Probes: Sendable {
+    let health: Health
+    let metrics: Metrics
+    let audience: Configuration.MetricsAudience
+
+    /// Adds the routes.
+    ///
+    /// - Parameter gateway: Nil while the log is replayed and the IP rules are not yet known.
+    func addRoutes(to router: inout Router<HTTPRoute>, behind gateway: Gateway? = nil) {
+        let (health, metrics, audience) = (self.health, self.metrics, self.audience)
+        router.add(
+            .get,
+            "/livez",
+            for: .discover,
+            HTTPRoute { _, responder in
+                responder.respond(HTTPResponse(json: Array(#"{"live":true}"#.utf8)))
+            }
+        )
+        for path in ["/readyz", "/health"] {
+            router.add(
+                .get,
+                path,
+                for: .discover,
+                HTTPRoute { _, responder in responder.respond(health.httpResponse) }
+            )
+        }
+        router.add(
+            .get,
+            "/metrics",
+            for: .discover,
+            HTTPRoute { request, responder in
+                let isOpen =
+                    switch audience {
+                    case .off: false
+                    case .loopback: request.remoteAddress.isLoopback
+                    case .everyone: true
+                    }
+                guard isOpen else {
+                    responder.respond(
+                        HTTPResponse(status: 404, json: HTTPFault.unknownPath.matrixErrorBody)
+                    )
+                    return
+                }
+                if let gateway, !gateway.admits(request.remoteAddress, as: nil, at: .metrics) {
+                    return gateway.rejectBlockedAddress(responder)
+                }
+                var response = HTTPResponse(
+                    status: 200,
+                    body: Array(metrics.prometheusText().utf8)
+                )
+                response.headers.append(HTTPHeader("Content-Type", Metrics.contentType))
+                responder.respond(response)
+            }
+        )
+    }
+}

@@ -1,0 +1,166 @@
+import Accounts
+import Encryption
+import GatewayCore
+import HTTPService
+import Homeserver
+import Identity
+import MatrixModel
+import Primitives
+import Queries
+
+/// The pages on which a user redeems an invitation link or an account recovery link.
+extension Endpoint {
+    static let accountLink = Endpoint(
+        .get,
+        "/warbler/link",
+        prefixes: ["/_matrix/client/unstable"],
+        by: .anyone,
+        work: .page { call in
+            let text = try OAuthFields(call.request.queryItems).requiredValue("token")
+            let link = try await call.link(text)
+            var page = call.page(of: link, text)
+            page.headers.append(call.browserSecret().header)
+            return page
+        }
+    )
+
+    static let accountLinkForm = Endpoint(
+        .post,
+        "/warbler/link",
+        prefixes: ["/_matrix/client/unstable"],
+        by: .anyone,
+        rate: .loginPerAddress,
+        body: .filter,
+        work: .page { call in
+            let fields = try OAuthFields(call.request.formItems)
+            guard call.isFromOwnPage, let secret = call.browser.secret else {
+                throw PageError.stale
+            }
+            let text = fields["token"] ?? ""
+            let link = try await call.link(text)
+            let authenticatedUser: AuthenticatedUser
+            do {
+                authenticatedUser = try await call.redeem(
+                    link,
+                    text,
+                    password: fields["password"] ?? ""
+                )
+            } catch {
+                let problem = call.gateway.matrixError(of: error, call.request.template)
+                return call.page(of: link, text, problem: problem)
+            }
+            // Continue to My account, which asks for a second factor or sets one up.
+            let login = PageLogin(
+                in: BrowserSession.digest(secret),
+                language: PageLanguage(call).rawValue,
+                for: .account(.everything)
+            )
+            var begun = login
+            begun.user = authenticatedUser
+            return try await call.nextPage(of: begun)
+        }
+    )
+}
+
+extension AccountCall {
+    /// Decrypts a link and checks that it is still valid.
+    fileprivate func link(_ text: String) async throws -> AccountLink {
+        let links = accounts.oauth.links
+        guard let link = AccountLink.open(text, by: links, now: time) else {
+            throw PageError.linkExpired
+        }
+        try admit(gateway.role(of: link.userID))
+        let account = try await gateway.account(link.userID)
+        switch link.kind {
+        case .invitation: guard account == nil else { throw PageError.linkExpired }
+        case .recovery:
+            guard let account, !account.isDeactivated,
+                account.passwordVersion == link.passwordVersion
+            else { throw PageError.linkExpired }
+        }
+        if let creator = link.creator {
+            let decision = try await Access.decide(
+                .remoteCLI(gateway.holder(creator).afterReauthentication),
+                link.kind == .invitation ? .manageUsers : .supportUsers,
+                on: gateway.holder(link.userID),
+                giving: link.isAdministrator ? .owner : nil
+            )
+            guard decision.outcome == .yes,
+                try await gateway.account(creator)?.factors().revocationCount
+                    == link.creatorRevocations
+            else { throw PageError.linkExpired }
+        }
+        return link
+    }
+
+    fileprivate func redeem(
+        _ link: AccountLink,
+        _ text: String,
+        password: String
+    ) async throws -> AuthenticatedUser {
+        try settings.checkNewPassword(password)
+        let hash = try await accounts.passwords.hash(password, from: site)
+        let action: Command.Action
+        switch link.kind {
+        case .invitation:
+            action = .createAccount(
+                CreateAccount(
+                    userID: link.userID,
+                    passwordHash: hash,
+                    isAdministrator: link.isAdministrator,
+                    device: nil
+                )
+            )
+        case .recovery:
+            action = .confirmed(
+                Confirmed(
+                    userID: link.userID,
+                    passwordVersion: link.passwordVersion,
+                    action: .passwordChange(of: link.userID, to: hash, revoking: true)
+                )
+            )
+        }
+        // The command ID is derived from the link, so a retry after a lost response has the same
+        // result.
+        let command = Command(
+            id: CommandID(of: Array("link \(text)".utf8)),
+            resultLifetime: Command.generatedIDLifetime,
+            action: action
+        )
+        _ = try await gateway.perform(command, in: partition(of: link.userID))
+        if link.kind == .recovery { notify(link.userID, .passwordChanged) }
+        return AuthenticatedUser(
+            userID: link.userID,
+            passwordVersion: link.kind == .recovery ? link.passwordVersion + 1 : 0,
+            authenticatedAt: time
+        )
+    }
+
+    fileprivate func page(
+        of link: AccountLink,
+        _ text: String,
+        problem: MatrixError? = nil
+    ) -> HTTPResponse {
+        let language = PageLanguage(self)
+        let strings = LinkStrings.of(language)
+        let title = link.kind == .invitation ? strings.welcome : strings.recover
+        let note = problem.map(LoginStrings.of(language).alert) ?? ""
+        return Page(
+            title: title,
+            status: problem?.status ?? 200,
+            language: language,
+            content: """
+                <h1>\(title)</h1>
+                <p>\(strings.yourName.filled(with: link.userID.raw))</p>
+                <form method="post" action="link">
+                \(note)
+                <input name="user" value="\(link.userID.raw)" autocomplete="username" hidden>
+                <label for="password">\(LoginStrings.of(language).newPassword)</label>
+                <input id="password" name="password" type="password" autocomplete="new-password" required autofocus>
+                <input type="hidden" name="token" value="\(text)">
+                <button>\(strings.continueButton)</button>
+                </form>
+                """
+        ).response.withRetryAfter(from: problem)
+    }
+}

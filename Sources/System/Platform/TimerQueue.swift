@@ -1,0 +1,151 @@
+import Primitives
+import Synchronization
+
+/// A timer queue that runs callbacks on one thread, using a min-heap of deadlines.
+///
+/// Cancelled timers are removed when they expire, or in bulk when they make up most of the heap.
+package final class TimerQueue: Sendable {
+    private let state = Mutex(TimerHeap())
+    private let wakeSignal = WakeSignal()
+
+    package init() {
+        let thread = DedicatedThread { [self] in run() }
+        thread.start()
+        thread.detach()
+    }
+
+    /// Calls `body` once after the delay. It runs on the timer thread and must return quickly.
+    ///
+    /// - Returns: A closure that cancels the timer.
+    @discardableResult
+    package func schedule(
+        afterMilliseconds: UInt64,
+        _ body: @escaping @Sendable () -> Void
+    ) -> @Sendable () -> Void {
+        let deadline = MonotonicTime.now.adding(milliseconds: min(afterMilliseconds, 1 << 40))
+        let (number, isFirst) = state.withLock { state in
+            let number = state.nextNumber
+            state.nextNumber += 1
+            state.bodies[number] = body
+            let isFirst = state.heap.first.map { deadline < $0.deadline } ?? true
+            state.push(TimerHeap.Entry(deadline: deadline, number: number))
+            return (number, isFirst)
+        }
+        if isFirst { wakeSignal.fire() }
+        return { [self] in cancel(number) }
+    }
+
+    /// Stops the thread and discards all pending timers.
+    package func stop() {
+        state.withLock { state in
+            state.isStopped = true
+            state.bodies = [:]
+            state.heap = []
+        }
+        wakeSignal.fire()
+    }
+
+    private func cancel(_ number: UInt64) {
+        state.withLock { state in
+            guard state.bodies.removeValue(forKey: number) != nil else { return }
+            if state.heap.count > 1_024, state.heap.count > 4 * state.bodies.count {
+                state.dropCancelled()
+            }
+        }
+    }
+
+    private func run() {
+        while true {
+            let now = MonotonicTime.now
+            let step = state.withLock { $0.step(now: now) }
+            switch step {
+            case .stop: return
+            case .fire(let due): for body in due { body() }
+            case .wait(let deadline): wakeSignal.wait(until: deadline)
+            }
+        }
+    }
+}
+
+/// A min-heap of deadlines, with the callbacks of the timers that are not cancelled.
+struct TimerHeap: Sendable {
+    struct Entry: Sendable {
+        var deadline: MonotonicTime
+        var number: UInt64
+    }
+
+    enum Step {
+        case stop, fire([@Sendable () -> Void]), wait(until: MonotonicTime?)
+    }
+
+    var heap: [Entry] = []
+    var bodies: [UInt64: @Sendable () -> Void] = [:]
+    var nextNumber: UInt64 = 0
+    var isStopped = false
+
+    mutating func step(now: MonotonicTime) -> Step {
+        if isStopped { return .stop }
+        var due: [@Sendable () -> Void] = []
+        while let first = heap.first, first.deadline <= now {
+            pop()
+            if let body = bodies.removeValue(forKey: first.number) { due.append(body) }
+        }
+        return due.isEmpty ? .wait(until: heap.first?.deadline) : .fire(due)
+    }
+
+    mutating func dropCancelled() {
+        heap.removeAll { bodies[$0.number] == nil }
+        // A sorted array is a heap.
+        heap.sort { $0.deadline < $1.deadline }
+    }
+
+    mutating func push(_ entry: Entry) {
+        heap.append(entry)
+        var child = heap.count - 1
+        while child > 0 {
+            let parent = (child - 1) / 2
+            guard heap[child].deadline < heap[parent].deadline else { return }
+            heap.swapAt(child, parent)
+            child = parent
+        }
+    }
+
+    mutating func pop() {
+        heap.swapAt(0, heap.count - 1)
+        heap.removeLast()
+        var parent = 0
+        while true {
+            var least = parent
+            for child in [2 * parent + 1, 2 * parent + 2]
+            where child < heap.count && heap[child].deadline < heap[least].deadline {
+                least = child
+            }
+            guard least != parent else { return }
+            heap.swapAt(parent, least)
+            parent = least
+        }
+    }
+}
+
+/// An auto-reset event: a signal without a waiter is stored for the next wait.
+///
+/// The type is `@unchecked Sendable` because the condition's lock protects `isSignalled`.
+private final class WakeSignal: @unchecked Sendable {
+    private let condition = Condition()
+    private var isSignalled = false
+
+    func fire() {
+        condition.lock()
+        isSignalled = true
+        condition.signal()
+        condition.unlock()
+    }
+
+    /// Blocks until the signal fires or `deadline` passes. A nil deadline waits indefinitely.
+    func wait(until deadline: MonotonicTime?) {
+        condition.lock()
+        while !isSignalled, condition.wait(until: deadline) {}
+        isSignalled = false
+        condition.unlock()
+    }
+}

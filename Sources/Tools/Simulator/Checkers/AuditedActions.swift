@@ -1,0 +1,63 @@
+import AuditLog
+import Homeserver
+import MatrixModel
+import MessageLog
+import Partitions
+import Primitives
+
+/// A workload that reserves some room aliases as privileged actions, each with an audit entry that
+/// names the alias.
+enum AuditedActions {
+    static let prefix = "#a"
+
+    static func action(_ alias: ReserveAlias) -> Command.Action {
+        guard alias.alias.raw.hasPrefix(prefix) else { return .reserveAlias(alias) }
+        // The audit entry has no encrypted fields, so it needs no real keys.
+        let month = MonthKeys(month: 0, names: 0, details: 0)
+        return .audited(
+            Audited(
+                .reserveAlias(alias),
+                AuditEntryDraft(AuditEvent(alias.alias.raw), month: month)
+            )
+        )
+    }
+}
+
+extension Simulation {
+    /// Checks that every privileged action and its audit entry share one log entry, so that
+    /// truncation cannot separate them. The audit log must contain exactly one entry for each
+    /// action.
+    func checkAuditEntries() throws {
+        let node = nodes[present[0]]
+        var balance: [ByteString: Int] = [:]
+        for partition in slots.partitions {
+            let log = try MessageLog.recover(partition, from: node.disk.log, watermark: nil).log
+            for record in try log.entries(log.firstIndex..<log.lastIndex.next, maxBytes: .max) {
+                let facts = try ApplyInput(record).facts
+                for case .auditEntryAdded(let line) in facts {
+                    balance[ByteString(AuditEntry(line.leaf)?.action ?? ""), default: 0] -= 1
+                }
+                for case .aliasConfirmed(let act) in facts
+                where act.alias.raw.hasPrefix(AuditedActions.prefix) {
+                    balance[ByteString(act.alias), default: 0] += 1
+                    let hasAuditEntry = facts.contains {
+                        guard case .outboxQueued(let one) = $0 else { return false }
+                        return one.target == PartitionID.audit.raw
+                    }
+                    guard hasAuditEntry else {
+                        throw Violation(
+                            "act and line, or neither",
+                            "record \(record.index) of \(partition) has \(act.alias) without a line"
+                        )
+                    }
+                }
+            }
+        }
+        if let (act, count) = balance.filter({ $0.value != 0 }).min(by: { $0.key < $1.key }) {
+            throw Violation(
+                "act and line, or neither",
+                "the record \(count > 0 ? "lacks the line" : "has a line too many") of \(act)"
+            )
+        }
+    }
+}

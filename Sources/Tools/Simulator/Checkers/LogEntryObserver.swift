@@ -1,0 +1,78 @@
+import Homeserver
+import KeyValue
+import MessageLog
+import Primitives
+
+/// An observer of every log entry that reaches any disk, whether or not it is later committed.
+///
+/// It detects the reuse of a key and nonce for different plaintexts, which would expose both, and
+/// it tracks the messages between partitions.
+final class LogEntryObserver {
+    /// The position of an entry body in a log.
+    struct EntryLocation {
+        var partition: PartitionID
+        var index: LogIndex
+        /// Nil for a body that is stored separately from its header.
+        var seal: EntryFingerprint?
+    }
+
+    var outboxes = OutboxHistory()
+    /// The hashes of the entries already read. Most entries are stored on several disks.
+    private var seen: Set<UInt64> = []
+    /// The hash of each ciphertext, keyed by a hash of the bytes that determine its key and nonce.
+    private var sealed: [UInt64: UInt64] = [:]
+
+    /// Inspects the facts in an entry body.
+    func read(_ body: ArraySlice<UInt8>, of record: EntryLocation) throws {
+        guard !body.isEmpty else { return }
+        var hash = Self.hash(body)
+        RowDigests.mix(UInt64(record.partition.raw) << 48 | record.index.raw, into: &hash)
+        if let seal = record.seal { RowDigests.mix(seal.term.raw, into: &hash) }
+        guard seen.insert(hash).inserted else { return }
+        for fact in try EntryBody.decode(body) {
+            switch fact {
+            case .eventAppended(let appended):
+                let event = appended.event
+                for part in [event.senderSealed, event.subjectSealed] where !part.isEmpty {
+                    // The header identifies both keys, and the event ID supplies the remaining
+                    // uniqueness.
+                    try note(part, under: part.prefix(23) + event.eventID.utf8)
+                }
+            case .accountCreated(let fact): try note(item: fact.encryptedCredentials)
+            case .credentialsChanged(let fact): try note(item: fact.encryptedCredentials)
+            case .profileSet(let fact): try note(item: fact.ciphertext)
+            case .accountDataSet(let fact): try note(item: fact.sealed)
+            case .filterStored(let fact): try note(item: fact.sealed)
+            case .deviceAdded(let fact): try note(item: fact.sealedName)
+            case .keysCreated(let fact):
+                // These bytes are the wrap key epoch and the nonce.
+                for key in fact.wrapped { try note(key, under: key[14..<38]) }
+            case .outboxReceived(let fact): outboxes.note(fact, in: record)
+            case .outboxAcknowledged(let fact): outboxes.note(fact, in: record)
+            default: break
+            }
+        }
+    }
+
+    /// Records an encrypted item, which is identified by its first 25 bytes: version, key and salt.
+    private func note(item: [UInt8]) throws(Violation) {
+        if !item.isEmpty { try note(item, under: item.prefix(25)) }
+    }
+
+    private func note(_ text: [UInt8], under identity: ArraySlice<UInt8>) throws(Violation) {
+        let hash = Self.hash(text[...])
+        let earlier = sealed.updateValue(hash, forKey: Self.hash(identity))
+        guard earlier ?? hash == hash else {
+            throw Violation(
+                "nothing is sealed twice under one key and nonce",
+                "two texts begin with \(identity)"
+            )
+        }
+    }
+
+    private static func hash(_ bytes: ArraySlice<UInt8>) -> UInt64 {
+        var hash = UInt64(bytes.count)
+        bytes.withUnsafeBytes { RowDigests.mix($0, into: &hash) }
+        return hash
+    }
+}

@@ -1,0 +1,101 @@
+import MatrixModel
+import Primitives
+
+/// The `/sync` client of one device, which accumulates the room events from successive responses.
+struct SimulatedSyncClient {
+    /// The events of one room in the order of receipt.
+    struct ReceivedTimeline {
+        private(set) var events: [EventID] = []
+        private var known: Set<EventID> = []
+        /// The positions in `events` at which the server reported a limited timeline.
+        private(set) var gaps: Set<Int> = []
+
+        func knows(_ event: EventID) -> Bool { known.contains(event) }
+
+        fileprivate mutating func add(_ timeline: JSONView) throws(Violation) {
+            if timeline["limited"]?.bool == true { gaps.insert(events.count) }
+            let ids = timeline["events"]?.elements.compactMap { $0["event_id"]?.string } ?? []
+            for event in ids.map(EventID.init(trusted:)) {
+                guard known.insert(event).inserted else {
+                    throw Violation("a sync repeats nothing", "event \(event) came again")
+                }
+                events.append(event)
+            }
+        }
+    }
+
+    /// The node that the client polls.
+    var node: Int
+    /// The number of the current poll. Responses to abandoned polls are ignored.
+    private(set) var poll: UInt64 = 0
+    private(set) var since: String?
+    private(set) var rooms: [RoomID: ReceivedTimeline] = [:]
+    private(set) var ownWrites = OwnWrites()
+    private(set) var e2eeInbox = E2EEInbox()
+    /// The users who are typing, by room. A user remains listed until a response removes the user.
+    private(set) var typists: [RoomID: [UserID]] = [:]
+
+    init(node: Int) { self.node = node }
+
+    mutating func beginPoll(at time: UInt64) -> UInt64 {
+        poll += 1
+        ownWrites.beginPoll(at: time)
+        return poll
+    }
+
+    /// Records a write that was acknowledged to the device's user.
+    mutating func add(_ write: OwnWrites.Write, began: UInt64) {
+        ownWrites.add(write, began: began, rooms)
+    }
+
+    /// Processes a `/sync` response body.
+    mutating func receive(_ body: [UInt8], at time: UInt64) throws {
+        let response = try JSONDocument(parsing: body).root
+        if let joined = response["rooms"]?["join"] {
+            for member in joined.members {
+                let room = RoomID(trusted: member.key)
+                receiveTyping(member.value["ephemeral"]?["events"], in: room)
+                guard let timeline = member.value["timeline"] else { continue }
+                try rooms[room, default: ReceivedTimeline()].add(timeline)
+            }
+        }
+        ownWrites.receive(response, at: time)
+        try e2eeInbox.receive(response, isFirst: since == nil, at: time)
+        since = response["next_batch"]?.string
+    }
+
+    private mutating func receiveTyping(_ events: JSONView?, in room: RoomID) {
+        let typing = events?.elements.first { $0["type"]?.string == "m.typing" }
+        guard let typing else { return }
+        let users = typing["content"]?["user_ids"]?.elements.compactMap { $0.string } ?? []
+        typists[room] = users.isEmpty ? nil : users.map(UserID.init(trusted:))
+    }
+
+    /// Compares the events received for a room with its complete timeline.
+    func check(_ room: RoomID, against timeline: [EventID]) throws(Violation) {
+        guard let received = rooms[room] else {
+            throw Violation("a sync leaves nothing out", "nothing of \(room) was ever told")
+        }
+        var positions: [EventID: Int] = [:]
+        for (position, event) in timeline.enumerated() { positions[event] = position }
+        var next: Int?
+        for (number, event) in received.events.enumerated() {
+            guard let position = positions[event] else {
+                throw Violation("a sync tells what is there", "\(event) is not in \(room)")
+            }
+            if let next, position != next, !(position > next && received.gaps.contains(number)) {
+                throw Violation(
+                    "a sync leaves nothing out",
+                    "of \(room), event \(position) came where \(next) was next"
+                )
+            }
+            next = position + 1
+        }
+        guard next == timeline.count else {
+            throw Violation(
+                "a sync leaves nothing out",
+                "of \(room), \(next ?? 0) of \(timeline.count) events were told in the end"
+            )
+        }
+    }
+}

@@ -1,0 +1,70 @@
+import ChangeFeeds
+import Homeserver
+import Identity
+import Keyspace
+import MultiRaft
+import Partitions
+import Primitives
+import Queries
+
+/// The read path of a simulated node, including its long polls. Work for the thread pool becomes
+/// jobs that the simulation schedules.
+final class SimulatedReadPath: Sendable {
+    typealias Job = @Sendable () -> Void
+
+    private let service: ReadService
+    let gateway: NodeGateway
+    private let syncs: SyncWaiter
+    private let output: Shared<NodeOutput>
+
+    init(
+        _ node: Node<SimulatedStore>,
+        _ feed: ChangeFeed,
+        _ contact: TokenFreshnessLimits,
+        _ output: Shared<NodeOutput>
+    ) {
+        self.output = output
+        for partition in node.map.groups {
+            feed.publish([], partition: partition, applied: node.applied(partition))
+        }
+        let service = ReadService(
+            node,
+            settings: ReadSettings(
+                serverName: node.serverName,
+                incarnation: node.incarnation.number
+            ),
+            feed: feed,
+            failed: { error in output.change { $0.failure = error } }
+        )
+        self.service = service
+        let schedule: SyncWaiter.Schedule = { milliseconds, job in
+            let isWanted = Shared(true)
+            let timer = NodeOutput.Timer(milliseconds: milliseconds) {
+                if isWanted.change({ $0 }) { job() }
+            }
+            output.change { $0.timers.append(timer) }
+            return { isWanted.change { $0 = false } }
+        }
+        syncs = SyncWaiter(
+            service: service,
+            execute: { job in output.change { $0.jobs.append(job) } },
+            schedule: schedule
+        )
+        gateway = NodeGateway(node, service, contact, output, schedule: schedule)
+    }
+
+    /// Releases the waiting polls and the state that they retain.
+    func end() { syncs.releaseAll() }
+
+    /// Returns the `/sync` response that is available now, without waiting.
+    func syncNow(_ request: SyncRequest) throws -> [UInt8] { try service.sync(request) }
+
+    /// Starts a long poll. It responds once, or not at all if the node stops first.
+    func sync(_ request: SyncRequest, for client: Int, poll: UInt64) {
+        syncs.start(request) { [output] result in
+            output.change {
+                $0.syncs.append(NodeOutput.Sync(client: client, poll: poll, result: result))
+            }
+        }
+    }
+}

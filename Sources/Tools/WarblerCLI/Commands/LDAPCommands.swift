@@ -1,0 +1,50 @@
+import AdminDefinitions
+import AdminProtocol
+import ArgumentParser
+
+/// The `warbler ldap` command group.
+struct LDAPCommands: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "ldap",
+        abstract: "Check and confirm the synchronisation of accounts with LDAP.",
+        discussion: """
+            The server periodically looks up each LDAP-linked account. It locks accounts that no \
+            longer match `ldap.filter` and unlocks them when they match again. If unusually many \
+            users are missing at once, the server suspects a configuration error and locks none \
+            of them until you run `warbler ldap confirm`.
+            """,
+        subcommands: [LDAPCheckCommand.self, LDAPConfirmCommand.self]
+    )
+}
+
+struct LDAPCheckCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "check",
+        abstract: "Query LDAP now and list the users who are missing from it, without locking them."
+    )
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.ldapCheck)) }
+}
+
+struct LDAPConfirmCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "confirm",
+        abstract: "Lock all accounts that are missing from LDAP, regardless of their number."
+    )
+
+    @Flag(help: "Do not ask for confirmation.") var yes = false
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        if !yes {
+            let missing = try node.call(\.ldapCheck).missing.count
+            Terminal.note("Lock \(missing) accounts that are missing from LDAP? [yes/no] ")
+            guard readLine() == "yes" else {
+                throw Outcome.fail("Cancelled. No changes were made.", Outcome.refused)
+            }
+        }
+        node.show(try node.call(\.ldapConfirm))
+    }
+}

@@ -1,0 +1,194 @@
+"""Login with passwords that are stored in a real OpenLDAP directory."""
+
+import json
+import subprocess
+import time
+
+import pytest
+
+from harness.browser import Browser
+from harness.cluster import Cluster
+from harness.ldap_server import USERS, LDAPServer
+from harness.eventually import eventually
+from harness.matrix import Client, Refused
+from harness.node import binary
+
+from .test_oauth import App
+
+ADA = {"uid": "ada", "password": "analytical engine", "name": "Ada Lovelace"}
+#: A user whose DN contains the characters that have a special meaning in LDAP.
+BOB = {"uid": "bob", "password": "b", "name": "Bob", "rdn": r'cn=\"Bob\, *(o)\+ \#1\"'}
+
+
+def _check(node, **settings):
+    """Returns the last line that `config check` prints for these LDAP settings."""
+    node.settings["ldap"] = settings
+    node.write_config()
+    arguments = [binary("warbler"), "config", "check", str(node.config)]
+    done = subprocess.run(arguments, capture_output=True, text=True, timeout=60)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout.splitlines()[-1]
+
+
+@pytest.mark.timeout(60)
+def test_config_check_diagnoses_ldap_problems(context):
+    node = context.node()
+    with LDAPServer(context.scratch / "directory", [ADA]) as directory:
+        good = "The LDAP connection test passed"
+        plain = f"ldap://127.0.0.1:{directory.port}"
+        assert good in _check(node, **directory.settings())
+        assert good in _check(node, **directory.settings(uris=[plain])), "the connection with StartTLS failed"
+        assert good in _check(node, **directory.settings(uris=["ldap://127.0.0.1:1", plain]))
+        both = {"uris": [plain], "allow_plaintext": True, "ca_file": None}
+        assert good in _check(node, **directory.settings(**both))
+        for changes, advice in [
+            # A man in the middle also has a certificate, so the issuer and the host must be checked.
+            ({"ca_file": "/etc/ssl/certs/ca-certificates.crt"}, "`ldap.ca_file`"),
+            ({"uris": [f"ldaps://localhost:{directory.tls_port}"]}, "must match the host"),
+            ({"ca_file": "/nowhere"}, "`ldap.ca_file` cannot be read"),
+            ({"bind_password": "wrong"}, "`ldap.bind_dn` and its password"),
+            ({"base": f"ou=nobody,{USERS}"}, "`ldap.base`"),
+            ({"filter": "(uid=nobody)"}, "`ldap.filter`"),
+            ({"filter": "(uid=*))"}, "`ldap.filter`"),
+            ({"id_attribute": "objectGUID"}, "`ldap.id_attribute`"),
+        ]:
+            output = _check(node, **directory.settings(**changes))
+            assert advice in output and good not in output, (changes, output)
+        settings = directory.settings()
+    assert "LDAP server is unreachable" in _check(node, **settings)
+    result = subprocess.run(
+        [binary("warbler"), "config", "check", str(node.config), "--json"], capture_output=True, text=True
+    )
+    assert json.loads(result.stdout)["ldap"] is False, result.stdout
+
+
+def _refusal(port, name, password):
+    """Returns the status of a refused login and its duration in seconds."""
+    begun = time.monotonic()
+    try:
+        Client.login(port, name, password).close()
+    except Refused as refused:
+        return refused.status, time.monotonic() - begun
+    raise AssertionError(f"{name} logged in with {password!r}")
+
+
+def _status(node):
+    return json.loads(node.cli("status", "--json").stdout)["ldap"]
+
+
+def _cluster_status(node):
+    return json.loads(node.cli("cluster", "status", "--json").stdout)["ldap"]
+
+
+def _is_locked(client):
+    try:
+        client.get("/_matrix/client/v3/account/whoami")
+    except Refused as refused:
+        assert refused.errcode == "M_USER_LOCKED", refused
+        return True
+    return False
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(180)
+def test_ldap_login_accepts_only_the_directory_password(context):
+    users = [ADA, BOB, {"uid": "carl", "password": "c"}, {"uid": "dora", "password": "d"}]
+    with LDAPServer(context.scratch / "directory", users) as directory:
+        settings = {"ldap": directory.settings(sync_interval_seconds=1), "partitions": {"count": 4}}
+        node = context.node(settings=settings)
+        settings["server"] = {"public_base_url": node.url, "mfa_required_for": "none"}
+        node.write_config()
+        node.start()
+        carl = node.create_account("carl", "a password of his own")
+
+        ada = Client.login(node.port, "ada", ADA["password"])
+        assert ada.user == "@ada:warbler.test", ada.user
+        profile = ada.get(f"/_matrix/client/v3/profile/{ada.user}")
+        assert profile["displayname"] == "Ada Lovelace", profile
+        assert Client.login(node.port, "Ada", ADA["password"]).user == ada.user, (
+            "a capitalized name led to a different account"
+        )
+        assert Client.login(node.port, ada.user, ADA["password"]).user == ada.user, (
+            "the full user ID led to a different account"
+        )
+        assert Client.login(node.port, "@bob:warbler.test", "b").user == "@bob:warbler.test"
+
+        # slapd is configured to accept a bind with a name and an empty password.
+        result = directory.bind(f"uid=ada,{USERS}", "")
+        assert result == 0, f"slapd must accept an empty password for this test: {result}"
+        for name, password in [
+            ("ada", ""), ("ada", "wrong"), ("*", ADA["password"]), ("a*", ADA["password"]),
+            ("ada)(uid=*", ADA["password"]), (")(uid=ada", ADA["password"]), ("nobody", "nothing"),
+        ]:  # fmt: skip
+            status, seconds = _refusal(node.port, name, password)
+            # The response time must not reveal which users exist in the directory.
+            assert status == 403 and seconds >= 1, (name, password, status, seconds)
+        # An LDAP user with the same name does not get access to Carl's local account.
+        assert _refusal(node.port, "carl", "c")[0] == 403
+        assert Client.login(node.port, "carl", "a password of his own").user == carl
+
+        # LDAP login also works on the login page, where Carl links his LDAP identity to his account.
+        app = App([node.port], "PHONE")
+        browser = Browser([node.port])
+        code = browser.log_in(app.address(), "dora", "d")
+        assert "code=" in code, code
+        browser = Browser([node.port])
+        browser.open(app.places["account_management_uri"])
+        assert browser.fill(user="carl", password="a password of his own").status == 303
+        assert browser.follow("").status == 200
+        assert browser.send(do="linkDirectory", user="carl", password="wrong").status == 400
+        assert browser.send(do="linkDirectory", user="carl", password="c").status == 200
+        assert Client.login(node.port, "carl", "c").user == carl
+
+        # User-interactive authentication also checks the LDAP password.
+        device = f"/_matrix/client/v3/devices/{ada.device}"
+        auth = {"type": "m.login.password", "identifier": {"type": "m.id.user", "user": "ada"}}
+        for password, status in [("wrong", 401), (ADA["password"], 200)]:
+            body = {"auth": {**auth, "password": password}}
+            assert ada.connection.request("DELETE", device, body).status == status
+
+        directory.stop()
+        assert _refusal(node.port, "ada", ADA["password"])[0] == 503
+        assert Client.login(node.port, "carl", "a password of his own").user == carl
+        assert not _is_locked(Client.login(node.port, "carl", "a password of his own"))
+        eventually(lambda: "LDAP server is unreachable" in _status(node), "the status reports the outage", 90)
+        directory.start()
+        eventually(lambda: _status(node) == "ok", "the status is healthy", 90)
+
+
+@pytest.mark.timeout(240)
+def test_user_removed_from_ldap_is_locked_and_keeps_the_session_when_added_back(context):
+    users = [
+        {"uid": f"p{number}", "password": "secret", "folder": "heads" if number < 4 else "staff"}
+        for number in range(12)
+    ]
+    with LDAPServer(context.scratch / "directory", users) as directory:
+        settings = {"ldap": directory.settings(sync_interval_seconds=1), "partitions": {"count": 4}}
+        cluster = Cluster(context, 3, settings)
+        nodes = list(cluster.nodes.values())
+        clients = [
+            Client.login(nodes[number % 3].port, one["uid"], "secret") for number, one in enumerate(users)
+        ]
+        heads, staff = clients[:4], clients[4:]
+        directory.set_active("p0", False)
+        eventually(lambda: _is_locked(heads[0]), "the user is locked", 90)
+        assert _refusal(nodes[0].port, "p0", "secret")[0] == 403
+        assert not any(map(_is_locked, clients[1:]))
+        directory.set_active("p0", True)
+        eventually(lambda: not _is_locked(heads[0]), "the user is unlocked", 90)
+
+        # Simulate an LDAP administrator who moves a subtree or changes a permission.
+        directory.move("staff", False)
+        eventually(lambda: "8 of 12 users are missing" in _status(nodes[1]), "the status counts the missing users", 90)
+        directory.move("heads", False)
+        eventually(lambda: "no LDAP entry matches `ldap.filter`" in _status(nodes[1]), "the status names the filter", 90)
+        directory.move("heads", True)
+        eventually(lambda: "8 of 12 users are missing" in _status(nodes[1]), "the status counts the missing users", 90)
+        assert not any(map(_is_locked, clients))
+        eventually(lambda: "warbler ldap confirm" in _cluster_status(nodes[2]), "the status asks for confirmation", 90)
+
+        nodes[1].cli("ldap", "confirm", "--yes")
+        eventually(lambda: all(map(_is_locked, staff)), "all staff are locked", 90)
+        assert not any(map(_is_locked, heads))
+        directory.move("staff", True)
+        eventually(lambda: not any(map(_is_locked, staff)), "all staff are unlocked", 90)

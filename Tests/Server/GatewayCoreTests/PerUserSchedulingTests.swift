@@ -1,0 +1,30 @@
+import GatewayCore
+import MatrixModel
+import Platform
+import Synchronization
+import Testing
+
+/// Tests of fair scheduling between the requests of different users.
+@Suite("Per-user scheduling")
+struct PerUserSchedulingTests {
+    private final class JobLog: Sendable {
+        let waiting = Mutex<[FairQueue.Job]>([])
+        let done = Mutex<[String]>([])
+    }
+
+    @Test("Only one request per user runs at a time, so a busy user cannot starve another")
+    func requests() {
+        let log = JobLog()
+        let turns = FairQueue(on: { job in log.waiting.withLock { $0.append(job) } })
+        for user in Array(repeating: "greedy", count: 20) + ["other"] {
+            Task(executorPreference: PerUserExecutor(for: UserID(trusted: user), turns)) {
+                log.done.withLock { $0.append(user) }
+            }
+        }
+        #expect(log.waiting.withLock { $0.count } == 2)
+        while let job = log.waiting.withLock({ $0.isEmpty ? nil : $0.removeFirst() }) { job() }
+        let order = log.done.withLock { $0 }
+        #expect(order.count == 21)
+        #expect(order[1] == "other")
+    }
+}
