@@ -1,6 +1,7 @@
 import Foundation
 import Testing
 
+/// Tests that no route is added without an action.
 @Suite("Actions")
 struct ActionTests {
     @Test("No route is added without its action")

@@ -51,7 +51,7 @@ struct PlantedBugTests {
         let all = try sources().map(\.text).joined()
         for bug in cases {
             let occurrences = all.components(separatedBy: "PlantedBug.\(bug).isActive").count - 1
-            #expect(occurrences == 1, "\(bug) stands in \(occurrences) places")
+            #expect(occurrences == 1, "\(bug) is used in \(occurrences) places")
         }
     }
 
@@ -81,7 +81,7 @@ struct PlantedBugTests {
             } else if words.hasPrefix("#endif") {
                 _ = open.popLast()
             } else if words.hasPrefix("#else"), open.last == true {
-                found.append("line \(number + 1): what is right must stand in every build")
+                found.append("line \(number + 1): the correct code must be in every build")
             } else if line.contains("PlantedBug"), !open.contains(true) {
                 found.append("line \(number + 1): names one")
             }

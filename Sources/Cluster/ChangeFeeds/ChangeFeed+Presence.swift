@@ -1,6 +1,7 @@
 package import MatrixModel
 import Synchronization
 
+/// Wakes waiting syncs when a user's presence changes.
 extension ChangeFeed {
     /// Wakes the waiting syncs of these users after a presence change, which does not appear in any
     /// log.

@@ -1,5 +1,6 @@
 import Primitives
 
+/// Leadership transfer, and forgetting a leader that is known to be down.
 extension RaftCore {
     /// Transfers leadership to a voter (Raft thesis, section 3.10). Proposals are rejected until
     /// the transfer completes or an election timeout passes. A follower forwards the request to the

@@ -1,5 +1,6 @@
 import Primitives
 
+/// Validates and applies membership changes, including joint configurations.
 extension RaftCore {
     /// Returns the reason why a membership change cannot be appended now, or nil if it can.
     func refusal(of entry: Entry) -> ChangeRefusal? {

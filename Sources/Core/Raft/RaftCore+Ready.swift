@@ -1,5 +1,7 @@
 import Primitives
 
+/// Passes pending output to the caller as a `Ready`, and records which entries the caller has
+/// stored and applied.
 extension RaftCore {
     /// Whether `takeReady()` would return anything.
     var hasReady: Bool { mutating get { hasPendingOutput } }

@@ -1,5 +1,6 @@
 import Primitives
 
+/// Log replication: proposals, appends, heartbeats and the advance of the commit index.
 extension RaftCore {
     // MARK: =
 

@@ -1,5 +1,6 @@
 import Primitives
 
+/// Sends and installs snapshots, and handles the caller's reports about peers.
 extension RaftCore {
     /// Sends a snapshot to a member. Returns false if the member was not recently active or no
     /// available snapshot includes it. A member would reject a snapshot taken before it joined.
@@ -7,7 +8,7 @@ extension RaftCore {
         guard tracker.members[position].isRecentlyActive, let snapshot = log.source.snapshot(),
             snapshot.configuration.contains(tracker.members[position].id)
         else { return false }
-        precondition(snapshot.index > .zero, "an empty snapshot helps nobody")
+        precondition(snapshot.index > .zero, "cannot send an empty snapshot")
         tracker.members[position].becomeSnapshot(at: snapshot.index)
         var message = Message(.snapshot, to: tracker.members[position].id)
         message.snapshot = snapshot

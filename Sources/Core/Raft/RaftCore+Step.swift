@@ -1,5 +1,6 @@
 import Primitives
 
+/// The entry point for Raft messages, which checks each message's term and dispatches the message.
 extension RaftCore {
     /// Processes a message from another replica.
     mutating func step(_ message: Message) throws(StepError) {

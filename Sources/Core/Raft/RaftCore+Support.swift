@@ -1,5 +1,6 @@
 import Primitives
 
+/// Uses store liveness (support between nodes) to suspend elections and to maintain leader leases.
 extension RaftCore {
     /// Updates the replica's view of store liveness. Requires `usesStoreLiveness`.
     ///

@@ -1,5 +1,6 @@
 package import Primitives
 
+/// The binary encoding of Raft messages, entries, snapshot metadata and voter configurations.
 extension Message {
     private static let version: UInt8 = 2
     /// The maximum number of entries to decode. It exceeds what any sender produces, and limits the

@@ -4,11 +4,11 @@ package import Primitives
 /// A sync token (`next_batch`): the position up to which a client has read a user's stream.
 ///
 /// It is a vector of log indexes, one for the account and one for each partition that stores a room
-/// of the user, together with their cluster timeline (`incarnation`). The account has a separate
+/// of the user, together with their cluster timeline (`timelineNumber`). The account has a separate
 /// index even if its partition also stores rooms, because either may have to wait for the other.
 /// Any node can serve a token without per-client state.
 ///
-/// The text form is `s` and the URL-safe base64 of version u8 ‖ incarnation ‖ account ‖ count ‖
+/// The text form is `s` and the URL-safe base64 of version u8 ‖ timelineNumber ‖ account ‖ count ‖
 /// count × (partition u16 ‖ index) ‖ count ‖ count × typists u64 ‖ count ‖ count × (partition u16 ‖
 /// account) ‖ to-device ‖ checksum u32. Numbers are varints unless a width is given. Version 6 adds
 /// the presence cursor before the checksum.
@@ -46,7 +46,7 @@ package struct StreamToken: Hashable, Sendable {
         }
     }
 
-    package let incarnation: UInt64
+    package let timelineNumber: UInt64
     /// The client's position in the account's partition, for changes to the account.
     package let account: LogIndex
     /// One position for each partition, in ascending order of partition.
@@ -61,12 +61,12 @@ package struct StreamToken: Hashable, Sendable {
     /// - Parameter positions: The positions, in any order. If a partition occurs twice, the higher
     ///   index is kept.
     package init(
-        incarnation: UInt64,
+        timelineNumber: UInt64,
         account: LogIndex,
         positions: [Position],
         typing: TypingCursor = .none
     ) {
-        self.incarnation = incarnation
+        self.timelineNumber = timelineNumber
         self.account = account
         self.typing = typing
         // Encoded tokens are already sorted.
@@ -117,7 +117,7 @@ package struct TypingCursor: Hashable, Sendable {
     package static let roomsMax = 64
 
     package init(_ typists: [UInt64]) {
-        precondition(typists.count <= Self.roomsMax, "nobody was told of more")
+        precondition(typists.count <= Self.roomsMax, "too many rooms with typing users")
         self.typists = typists
     }
     package static let none = TypingCursor([])
@@ -135,7 +135,7 @@ extension StreamToken {
     package var text: String {
         var writer = ByteWriter(reserving: 24 + positions.count * 8)
         writer.u8(presence == nil ? Self.version : Self.versionWithPresence)
-        writer.varint(incarnation)
+        writer.varint(timelineNumber)
         writer.varint(account.raw)
         writer.varint(positions.count)
         for each in positions {
@@ -186,7 +186,7 @@ extension StreamToken {
     private init?(_ bytes: ArraySlice<UInt8>, version: UInt8) {
         var reader = ByteReader(bytes)
         do throws(DecodeError) {
-            let incarnation = try reader.varint()
+            let timelineNumber = try reader.varint()
             let account = LogIndex(try reader.varint())
             let count = try reader.count(limit: Self.partitionsMax)
             var positions: [Position] = []
@@ -220,7 +220,7 @@ extension StreamToken {
             try reader.expectEnd()
             guard account.raw < Self.indexEnd else { return nil }
             self.init(
-                incarnation: incarnation,
+                timelineNumber: timelineNumber,
                 account: account,
                 positions: positions,
                 typing: TypingCursor(typists)

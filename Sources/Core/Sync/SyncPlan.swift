@@ -41,7 +41,7 @@ package struct SyncPlan: Sendable {
 /// memberships.
 package struct SyncPlanner: Sendable {
     package var since: StreamToken?
-    package var incarnation: UInt64
+    package var timelineNumber: UInt64
     package var account: PartitionID
     package var fullState: Bool
     package var includeLeave: Bool
@@ -51,7 +51,7 @@ package struct SyncPlanner: Sendable {
 
     package init(
         since: StreamToken?,
-        incarnation: UInt64,
+        timelineNumber: UInt64,
         account: PartitionID,
         fullState: Bool,
         includeLeave: Bool,
@@ -60,8 +60,8 @@ package struct SyncPlanner: Sendable {
     ) {
         // A token from another cluster timeline refers to a different history, so perform an
         // initial sync.
-        self.since = since.flatMap { $0.incarnation == incarnation ? $0 : nil }
-        self.incarnation = incarnation
+        self.since = since.flatMap { $0.timelineNumber == timelineNumber ? $0 : nil }
+        self.timelineNumber = timelineNumber
         self.account = account
         self.fullState = fullState
         self.includeLeave = includeLeave
@@ -166,7 +166,7 @@ package struct SyncPlanner: Sendable {
             accountUntil: until,
             accountIsQuiet: accountIsQuiet && accountSince != nil,
             next: StreamToken(
-                incarnation: incarnation,
+                timelineNumber: timelineNumber,
                 account: max(until, accountSince ?? .zero),
                 positions: positions,
                 typing: typing

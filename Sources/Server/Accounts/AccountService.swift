@@ -23,8 +23,11 @@ package final class AccountService: Sendable {
         self.gateway = gateway
         let (settings, node, reading) = (gateway.settings, gateway.node, gateway.reading)
         interactive = InteractiveSessions(key: node.tokenKey)
-        deviceGrant = DeviceGrant(key: node.tokenKey, incarnation: reading.settings.incarnation)
-        oauth = OAuthService(key: node.tokenKey, incarnation: reading.settings.incarnation)
+        deviceGrant = DeviceGrant(
+            key: node.tokenKey,
+            timelineNumber: reading.settings.timelineNumber
+        )
+        oauth = OAuthService(key: node.tokenKey, timelineNumber: reading.settings.timelineNumber)
         providers = OpenIDClients(settings.openIDProviders, time: node.now)
         ldap = settings.ldap.map { LDAPDirectory($0) }
         networks = NetworkHasher(key: node.tokenKey)

@@ -5,6 +5,7 @@ package import MatrixModel
 import Primitives
 package import Queries
 
+/// Erases a deactivated account by destroying its content keys.
 extension Gateway {
     /// Destroys the key of a deactivated account and the keys of its server notice rooms.
     /// Everything encrypted with them becomes unreadable on every replica and in every log and

@@ -3,6 +3,7 @@ package import GatewayCore
 import Homeserver
 package import MatrixModel
 
+/// Validates the user ID and profile of a new account, and compares secrets in constant time.
 extension Call {
     /// Compares two secrets in constant time.
     package static func isEqual(_ given: String, _ expected: String) -> Bool {

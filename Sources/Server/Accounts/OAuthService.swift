@@ -18,14 +18,14 @@ package struct OAuthService: Sendable {
     package let passkeys: Passkeys
     package let identities: IDTokenIssuer
 
-    init(key: SecretKey, incarnation: UInt64) {
+    init(key: SecretKey, timelineNumber: UInt64) {
         clients = OAuthClients(key: key)
         codes = EncryptedTokenCodec(key: key, for: .authorizationCode)
         logins = EncryptedTokenCodec(key: key, for: .loginForm)
         browserSessions = EncryptedTokenCodec(key: key, for: .browserSession)
         // A restore invalidates all links, because the restored data may lack the account that
         // consumed an invitation.
-        links = EncryptedTokenCodec(key: key, for: .oneTimeLink, number: incarnation)
+        links = EncryptedTokenCodec(key: key, for: .oneTimeLink, number: timelineNumber)
         oidcStates = EncryptedTokenCodec(key: key, for: .oidcState)
         externalNames = ExternalIdentityHasher(key: key)
         generatedSecrets = GeneratedSecrets(key: key)

@@ -4,6 +4,7 @@ import MultiRaft
 import NodeRuntime
 import KeyFiles
 
+/// Converts backup and recovery errors to admin command failures.
 extension AdminFailure {
     /// Converts an error of a snapshot, a drill or a quorum loss recovery to a command failure.
     package static func backup(_ error: any Error) -> AdminFailure {

@@ -25,11 +25,11 @@ package struct PendingAuditEntries {
 
     /// Processes the next log entry of a partition.
     package mutating func take(_ entry: LogEntry, of partition: PartitionID) throws {
-        if entry.index > LogIndex(1), [.incarnationBegun, .lossAccepted].contains(entry.kind) {
+        if entry.index > LogIndex(1), [.timelineStarted, .lossAccepted].contains(entry.kind) {
             let last = max(sources[partition]?.last ?? 0, numbersFloor(at: entry.index))
             sources[partition, default: Source()].last = last
             // An earlier restore has already settled these messages.
-            if entry.kind == .incarnationBegun { sources[partition]?.waiting = [] }
+            if entry.kind == .timelineStarted { sources[partition]?.waiting = [] }
         }
         guard partition == .audit || Self.mayReferenceAuditPartition(entry.body) else { return }
         for fact in try entry.facts {

@@ -9,7 +9,7 @@ package struct SnapshotManifest: Hashable, Sendable {
     /// The mode of the data directory: normally encrypted, or a benchmark mode.
     package var mode: String
     package var cluster: ClusterID
-    package var incarnation: UInt64
+    package var timelineNumber: UInt64
     /// The ID of the history. Logs of another history may have different entries at the same
     /// indexes.
     package var history: UInt64
@@ -29,7 +29,7 @@ package struct SnapshotManifest: Hashable, Sendable {
         partitions: UInt16,
         mode: String,
         cluster: ClusterID,
-        incarnation: UInt64,
+        timelineNumber: UInt64,
         history: UInt64,
         clock: HybridTimestamp,
         lastNode: NodeID,
@@ -41,7 +41,7 @@ package struct SnapshotManifest: Hashable, Sendable {
         self.partitions = partitions
         self.mode = mode
         self.cluster = cluster
-        self.incarnation = incarnation
+        self.timelineNumber = timelineNumber
         self.history = history
         self.clock = clock
         self.lastNode = lastNode
@@ -56,7 +56,7 @@ package struct SnapshotManifest: Hashable, Sendable {
         writer.string(mode)
         writer.u64(cluster.high)
         writer.u64(cluster.low)
-        writer.varint(incarnation)
+        writer.varint(timelineNumber)
         writer.u64(history)
         writer.u64(clock.raw)
         writer.u32(lastNode.raw)
@@ -71,7 +71,7 @@ package struct SnapshotManifest: Hashable, Sendable {
             partitions: try reader.u16(),
             mode: try reader.string(),
             cluster: ClusterID(high: try reader.u64(), low: try reader.u64()),
-            incarnation: try reader.varint(),
+            timelineNumber: try reader.varint(),
             history: try reader.u64(),
             clock: HybridTimestamp(try reader.u64()),
             lastNode: NodeID(try reader.u32()),

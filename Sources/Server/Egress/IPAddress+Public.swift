@@ -1,5 +1,6 @@
 package import Primitives
 
+/// Distinguishes public IP addresses from private and reserved addresses, for SSRF protection.
 extension IPAddress {
     /// Whether the address is globally reachable: not loopback, private or otherwise reserved.
     ///

@@ -2,6 +2,7 @@ import NIOCore
 import NIOSSL
 import Primitives
 
+/// Strict TLS host name verification for outgoing connections.
 extension NIOSSLClientHandler {
     /// Returns a handler that requires a certificate for exactly this host name or IP address.
     ///

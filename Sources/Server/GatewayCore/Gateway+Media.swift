@@ -4,6 +4,7 @@ package import MatrixModel
 package import Primitives
 package import Queries
 
+/// Removes uploaded files, either for one user or after erasure or expiry.
 extension Gateway {
     /// Removes the files of a user that match `shouldRemove`, and returns how many were removed.
     @discardableResult

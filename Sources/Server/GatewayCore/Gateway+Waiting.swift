@@ -1,5 +1,6 @@
 import Platform
 
+/// Runs asynchronous gateway code from a thread that may block.
 extension Gateway {
     /// Runs `body` on the request threads and blocks until it finishes. Call this only from a
     /// dedicated thread, such as one that runs CLI commands, and never from a request thread.

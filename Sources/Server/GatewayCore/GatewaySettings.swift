@@ -34,7 +34,9 @@ package struct GatewaySettings: Sendable {
 
     /// The groups of users for which a second factor can be required.
     package enum SecondFactorFor: String, Sendable, CaseIterable {
-        case nobody, administrators, everybody
+        case noUsers = "nobody"
+        case administrators
+        case allUsers = "everybody"
     }
 
     /// Whether users receive server notices about security events on their accounts.

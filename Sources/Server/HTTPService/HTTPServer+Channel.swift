@@ -1,6 +1,7 @@
 import Logging
 package import NIOCore
 
+/// Runs the HTTP/1 connection handler on an existing channel, for fuzzing.
 extension HTTPServer {
     /// Serves HTTP/1 on an existing channel, without a listener and without timeouts.
     ///

@@ -42,8 +42,8 @@ final class ServiceCore: Sendable {
         logger: Logger
     ) {
         let headBytesMax = settings.requestLineBytesMax + settings.headerBytesMax
-        precondition(headBytesMax < 1 << 24, "a head stays far below what its offsets can tell")
-        precondition(settings.tickMilliseconds > 0, "the wheel turns")
+        precondition(headBytesMax < 1 << 24, "the request head limit must be below 16 MiB")
+        precondition(settings.tickMilliseconds > 0, "the timer tick must be positive")
         self.settings = settings
         firstRouter = router
         self.errorBody = errorBody

@@ -3,6 +3,7 @@ package import MatrixModel
 import Primitives
 import Projections
 
+/// Looks up the keys that encrypt audit entries.
 extension ReadService {
     /// Returns the keys that encrypt a month's audit entries, or nil if the month has none yet.
     package func monthKeys(_ month: UInt64) async throws -> MonthKeys? {

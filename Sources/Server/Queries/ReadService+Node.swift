@@ -5,6 +5,7 @@ import Keyspace
 package import MultiRaft
 import Primitives
 
+/// Connects a read service to a running node.
 extension ReadService {
     /// Creates the read service of a node. This is the only place that connects the two.
     ///

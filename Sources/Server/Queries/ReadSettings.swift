@@ -2,7 +2,7 @@
 package struct ReadSettings: Sendable {
     package var serverName: String
     /// The cluster's timeline. A token from another timeline results in an initial sync.
-    package var incarnation: UInt64
+    package var timelineNumber: UInt64
     /// The size of the cache of decrypted events.
     package var cacheBytes = 32 << 20
     /// The default number of timeline events per room in an initial sync.
@@ -38,8 +38,8 @@ package struct ReadSettings: Sendable {
     /// The number of user and room pairs whose unread counts are cached.
     package var unreadMax = 65_536
 
-    package init(serverName: String, incarnation: UInt64) {
+    package init(serverName: String, timelineNumber: UInt64) {
         self.serverName = serverName
-        self.incarnation = incarnation
+        self.timelineNumber = timelineNumber
     }
 }

@@ -459,7 +459,7 @@ final class Service: Sendable {
         let interval = UInt64(configuration.testing.presenceIntervalMilliseconds)
         let reading = ReadService(
             node,
-            settings: ReadSettings(configuration, incarnation: node.incarnation.number),
+            settings: ReadSettings(configuration, timelineNumber: node.timeline.number),
             feed: feed,
             presence: configuration.server.presence
                 ? PresenceTracker(node, intervalMilliseconds: interval) : nil,

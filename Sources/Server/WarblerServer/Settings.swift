@@ -15,6 +15,8 @@ import Queries
 
 // Conversions from the configuration to the settings of each module.
 
+/// Converts the server's configuration to the settings of each component, such as the gateway, the
+/// node and the HTTP server.
 extension GatewaySettings {
     init(_ configuration: Configuration, isBench: Bool) {
         self.init(
@@ -49,9 +51,9 @@ extension GatewaySettings {
         allowsPrivatePushGateways = !configuration.push.allowedPrivateNetworks.isEmpty
         secondFactorFor =
             switch configuration.effectiveSecondFactorPolicy {
-            case .noUsers: .nobody
+            case .noUsers: .noUsers
             case .administrators: .administrators
-            case .allUsers, .auto: .everybody
+            case .allUsers, .auto: .allUsers
             }
         accessTokenLifetimeMilliseconds = UInt64(configuration.server.accessTokenSeconds) * 1_000
         passwordCharactersMin = configuration.passwords.charactersMin
@@ -148,8 +150,8 @@ extension EgressClient.Settings {
 }
 
 extension ReadSettings {
-    init(_ configuration: Configuration, incarnation: UInt64) {
-        self.init(serverName: configuration.server.name, incarnation: incarnation)
+    init(_ configuration: Configuration, timelineNumber: UInt64) {
+        self.init(serverName: configuration.server.name, timelineNumber: timelineNumber)
         pageEventsMax = configuration.limits.pageItems
         publicRoomsMax = min(publicRoomsMax, configuration.limits.pageItems)
     }
@@ -174,10 +176,10 @@ extension GatewaySettings.Rates {
             case .roomsPerDay: .init(perDay: configuration.limits.roomsPerUserPerDay)
             case .invitesPerDay: .init(perDay: configuration.limits.invitesPerUserPerDay)
             case .bytesPerDay: .init(perDay: configuration.limits.megabytesPerUserPerDay << 20)
-            case .strangerLoginsPerDay:
+            case .unknownNetworkLoginsPerDay:
                 .init(perDay: configuration.limits.unknownNetworkLoginsPerUserPerDay)
             // The raw value is sent between nodes, so it differs from the name of the setting.
-            case .strangerLogin: .init(configuration.rateLimits["unknown_network_login"])
+            case .unknownNetworkLogin: .init(configuration.rateLimits["unknown_network_login"])
             case .refused: .init(perSecond: 5, burst: 20)
             default: .init(configuration.rateLimits[kind.rawValue])
             }

@@ -12,7 +12,7 @@ package enum KeyKind: UInt8, Sendable, CaseIterable {
 }
 
 /// One key in a node's key ring.
-package struct RingKey: Sendable {
+package struct KeyRingEntry: Sendable {
     package let kind: KeyKind
     /// The number of this key among the keys of its kind, from 1.
     package let epoch: UInt32
@@ -29,14 +29,14 @@ package struct RingKey: Sendable {
 }
 
 /// The decrypted key ring that holds one node's own keys.
-package struct KeyRing: SealedRing {
-    package static var kind: RingKind { .node }
-    package var envelope: RingEnvelope
+package struct KeyRing: SealedKeyRing {
+    package static var kind: KeyRingKind { .node }
+    package var envelope: KeyRingEnvelope
     /// The 16 random bytes that identify the store. They are an input to every file's key
     /// derivation.
     package let storeID: [UInt8]
     /// In order of kind and epoch.
-    package private(set) var keys: [RingKey]
+    package private(set) var keys: [KeyRingEntry]
     private static let keysMax = 100_000
 
     /// Creates a key ring with the first epoch of every kind and one slot for `root`.
@@ -46,10 +46,10 @@ package struct KeyRing: SealedRing {
         random: (Int) -> [UInt8]
     ) -> KeyRing {
         KeyRing(
-            envelope: RingEnvelope(ringID: random(16), root: root, random: random),
+            envelope: KeyRingEnvelope(ringID: random(16), root: root, random: random),
             storeID: random(16),
             keys: KeyKind.allCases.map {
-                RingKey(
+                KeyRingEntry(
                     kind: $0,
                     epoch: 1,
                     createdMilliseconds: milliseconds,
@@ -59,7 +59,7 @@ package struct KeyRing: SealedRing {
         )
     }
 
-    private init(envelope: RingEnvelope, storeID: [UInt8], keys: [RingKey]) {
+    private init(envelope: KeyRingEnvelope, storeID: [UInt8], keys: [KeyRingEntry]) {
         self.envelope = envelope
         self.storeID = storeID
         self.keys = keys
@@ -80,18 +80,18 @@ package struct KeyRing: SealedRing {
         return writer.bytes
     }
 
-    package init(envelope: RingEnvelope, body: [UInt8]) throws(DecodeError) {
+    package init(envelope: KeyRingEnvelope, body: [UInt8]) throws(DecodeError) {
         var reader = ByteReader(body)
         let storeID = Array(try reader.raw(16))
         let count = try reader.count(limit: Self.keysMax)
-        var keys: [RingKey] = []
+        var keys: [KeyRingEntry] = []
         for _ in 0..<count {
             let rawKind = try reader.u8()
             guard let kind = KeyKind(rawValue: rawKind) else {
                 throw .unknownKind(UInt64(rawKind))
             }
             keys.append(
-                RingKey(
+                KeyRingEntry(
                     kind: kind,
                     epoch: try reader.u32(),
                     createdMilliseconds: try reader.u64(),
@@ -109,7 +109,7 @@ package struct KeyRing: SealedRing {
     // MARK: =
 
     /// Returns the key with the highest epoch, which encrypts new data.
-    package func current(_ kind: KeyKind) -> RingKey {
+    package func current(_ kind: KeyKind) -> KeyRingEntry {
         guard let key = keys.last(where: { $0.kind == kind }) else {
             preconditionFailure("a ring holds a key of every kind")
         }
@@ -143,7 +143,7 @@ package struct KeyRing: SealedRing {
     ) -> KeyRing {
         var next = self
         next.envelope.generation += 1
-        let added = RingKey(
+        let added = KeyRingEntry(
             kind: kind,
             epoch: current(kind).epoch + 1,
             createdMilliseconds: milliseconds,

@@ -8,7 +8,7 @@ package import Primitives
 ///
 /// It contains the keys. Send it only to members over an encrypted, authenticated connection, and
 /// never include it in a log, error or description.
-package struct RingHandover: Sendable, Hashable {
+package struct KeyRingHandover: Sendable, Hashable {
     private static var version: UInt8 { 1 }
     package let clusterID: [UInt8]
     package let floor: UInt32
@@ -27,7 +27,7 @@ package struct RingHandover: Sendable, Hashable {
         try reader.expectEnd()
     }
 
-    fileprivate init(of ring: ClusterRing) {
+    fileprivate init(of ring: ClusterKeyRing) {
         clusterID = ring.clusterID
         floor = ring.floor
         epochs = ring.epochs
@@ -54,7 +54,7 @@ package struct RingHandover: Sendable, Hashable {
 /// A list of the epochs that a node has stored durably in both key ring files. It contains no keys.
 ///
 /// The list acknowledges received epochs, and the floor acknowledges deleted ones.
-package struct RingReport: Hashable, Sendable {
+package struct KeyRingReport: Hashable, Sendable {
     /// The version of a node's report. Neither number ever decreases.
     package struct Edition: Hashable, Comparable, Sendable {
         /// The generation of the node's key ring.
@@ -142,21 +142,21 @@ package struct KeyRingSyncMessage: Versioned {
     /// The sender. `from` and `to` are replicas of the key partition.
     package let from: ReplicaID
     package let to: ReplicaID
-    package let report: RingReport
+    package let report: KeyRingReport
     /// The version of the receiver's latest report that the sender has received.
-    package let acknowledged: RingReport.Edition
+    package let acknowledged: KeyRingReport.Edition
     /// Whether the sender lacks an acknowledgement of this report, or lacks the receiver's report.
     package let needsReply: Bool
     /// The keys, if the receiver lacks an epoch.
-    package let handover: RingHandover?
+    package let handover: KeyRingHandover?
 
     package init(
         from: ReplicaID,
         to: ReplicaID,
-        report: RingReport,
-        acknowledged: RingReport.Edition,
+        report: KeyRingReport,
+        acknowledged: KeyRingReport.Edition,
         needsReply: Bool,
-        handover: RingHandover? = nil
+        handover: KeyRingHandover? = nil
     ) {
         self.from = from
         self.to = to
@@ -183,13 +183,13 @@ package struct KeyRingSyncMessage: Versioned {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         from = ReplicaID(try reader.varint())
         to = ReplicaID(try reader.varint())
-        acknowledged = RingReport.Edition(
+        acknowledged = KeyRingReport.Edition(
             generation: try reader.u64(),
             rewrapEpoch: try reader.u32()
         )
         needsReply = try reader.bool()
-        report = try RingReport(from: &reader)
-        handover = try reader.bool() ? RingHandover(from: &reader) : nil
+        report = try KeyRingReport(from: &reader)
+        handover = try reader.bool() ? KeyRingHandover(from: &reader) : nil
     }
 }
 
@@ -225,16 +225,16 @@ package struct KeyDestructionRequest: Versioned {
     }
 }
 
-extension ClusterRing {
-    package var handover: RingHandover { RingHandover(of: self) }
+extension ClusterKeyRing {
+    package var handover: KeyRingHandover { KeyRingHandover(of: self) }
 
     /// Returns this node's report.
     ///
     /// - Parameter rewrapEpoch: The epoch of the latest rewrap in this node's state store.
-    package func report(rewrapEpoch: UInt32 = 0) -> RingReport {
-        RingReport(
+    package func report(rewrapEpoch: UInt32 = 0) -> KeyRingReport {
+        KeyRingReport(
             clusterID: clusterID,
-            edition: RingReport.Edition(generation: generation, rewrapEpoch: rewrapEpoch),
+            edition: KeyRingReport.Edition(generation: generation, rewrapEpoch: rewrapEpoch),
             floor: floor,
             epochs: epochs.map(\.epoch)
         )
@@ -242,7 +242,7 @@ extension ClusterRing {
 
     /// Returns whether the reporting node lacks an epoch that this key ring has. Epochs that it
     /// deleted do not count.
-    package func holdsMore(than report: RingReport) -> Bool {
+    package func holdsMore(than report: KeyRingReport) -> Bool {
         epochs.contains {
             $0.epoch.number >= report.floor && !report.epochs.contains($0.epoch)
         }

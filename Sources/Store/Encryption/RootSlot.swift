@@ -74,7 +74,7 @@ package struct RootSlot: Sendable, Equatable {
     }
 }
 
-extension SealedRing {
+extension SealedKeyRing {
     package func slot(_ kind: RootSlot.Kind) -> RootSlot? { slots.first { $0.kind == kind } }
 
     /// Returns the next generation, which `root` also decrypts. This is the first step of a root

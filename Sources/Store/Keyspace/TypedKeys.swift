@@ -2,6 +2,7 @@ package import Primitives
 
 // These overloads produce and accept the same bytes as the `String` versions.
 
+/// Lets key builders, key parsers and the partition map work with typed identifiers.
 extension KeyBuilder {
     @inlinable package consuming func text(_ value: some ByteStringRepresentable) -> KeyBuilder {
         text(value.raw)

@@ -1,6 +1,7 @@
 package import KeyValue
 package import Primitives
 
+/// Creates the log of a new replica.
 extension MessageLog {
     /// Creates the empty log of a new replica and deletes whatever is stored for the partition. The
     /// new replica has acknowledged nothing, so the old data is irrelevant to it.

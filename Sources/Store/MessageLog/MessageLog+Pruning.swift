@@ -1,6 +1,7 @@
 package import KeyValue
 package import Primitives
 
+/// Removes the bodies of individual entries and truncates the start of the log.
 extension MessageLog {
     /// Removes the bodies of individual entries after a redaction or an erasure, or when a
     /// compactable entry is obsolete. The headers remain, so the hash chain still verifies.

@@ -2,6 +2,7 @@ package import Encryption
 internal import KeyValue
 package import Primitives
 
+/// Reads and verifies log entries, their terms and their hash chain values.
 extension MessageLog {
     /// Returns the term at an index. Terms are available for `firstIndex - 1 ... lastIndex`.
     package func term(at index: LogIndex) -> LogTerm {

@@ -6,7 +6,7 @@ package import Primitives
 /// those were lost.
 package struct LogIdentity: Sendable {
     package var replica: ReplicaID
-    /// The body of the first entry (`incarnationBegun`), from which a replay obtains the initial
+    /// The body of the first entry (`timelineStarted`), from which a replay obtains the initial
     /// membership.
     package var beginning: [UInt8]
 
@@ -154,7 +154,7 @@ extension MessageLog {
         return LogEntry(
             term: before.term,
             index: index,
-            kind: beginning == nil ? .lost : .incarnationBegun,
+            kind: beginning == nil ? .lost : .timelineStarted,
             clock: before.clock,
             body: beginning ?? []
         )

@@ -12,7 +12,7 @@ package enum RecordKind: UInt8, Sendable, CaseIterable {
     case changes = 2
     /// Lists all members and the numbers from which to continue. It starts a log, and continues one
     /// after a restore or a recovery.
-    case incarnationBegun = 3
+    case timelineStarted = 3
     /// A placeholder for an entry whose loss was accepted. Applying it has no effect.
     case lost = 16
     /// Records which entries were lost and that the operator accepted the loss (`LossNotice`).

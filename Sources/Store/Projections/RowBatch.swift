@@ -46,7 +46,7 @@ package struct RowBatch: Sendable {
 
     /// Records that all batches taken so far are in the store.
     package mutating func written() {
-        precondition(writes.isEmpty, "rows were folded before the last ones were written")
+        precondition(writes.isEmpty, "new rows were applied before the previous batch was written")
         pending.removeAll(keepingCapacity: true)
     }
 }

@@ -1,5 +1,6 @@
 package import KeyValue
 
+/// The column family of the state store.
 extension ColumnFamily {
     /// The family that holds all tables of the `state` database. Tables are distinguished by a byte
     /// in the key, so that one flush covers them all.

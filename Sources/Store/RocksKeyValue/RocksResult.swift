@@ -1,6 +1,7 @@
 import CRocksDB
 import KeyValue
 
+/// Converts the results of the RocksDB C API to `StoreError`.
 extension StoreError.Code {
     /// Converts a status code of the C API. An unknown code becomes an I/O error.
     init(status: Int32) {

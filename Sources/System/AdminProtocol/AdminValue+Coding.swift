@@ -1,3 +1,4 @@
+/// Converts between `AdminValue` and the `Codable` structs of admin commands.
 extension AdminValue: Codable {
     /// Encodes a flat struct as an object with snake-case names, in declaration order.
     ///

@@ -1,3 +1,5 @@
+/// The audit log's settings and their schema, and the form in which the audit log records the
+/// configuration.
 extension Configuration {
     /// The settings of the audit log, which cannot be disabled.
     package struct Audit: Sendable, Equatable {

@@ -1,3 +1,4 @@
+/// The LDAP settings, with their schema and validation.
 extension Configuration {
     /// The settings for LDAP authentication.
     package struct LDAP: Sendable, Equatable {

@@ -1,3 +1,4 @@
+/// Determines whether the configuration permits OAuth login.
 extension Configuration {
     /// The reason why OAuth is disabled and only password login is offered, or nil if OAuth is
     /// available.

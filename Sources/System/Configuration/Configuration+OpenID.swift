@@ -1,3 +1,4 @@
+/// The settings of OpenID Connect identity providers, with their schema and validation.
 extension Configuration {
     /// The settings of one OpenID Connect identity provider.
     package struct OpenIDProvider: Sendable, Equatable {

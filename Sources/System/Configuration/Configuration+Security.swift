@@ -1,3 +1,5 @@
+/// Derives and validates security settings, such as the MFA policy, and identifies the changes that
+/// require a restart.
 extension Configuration {
     /// The MFA policy that the server enforces. The result is never `auto`.
     package var effectiveSecondFactorPolicy: MFAPolicy {

@@ -1,3 +1,4 @@
+/// The settings that should be equal on all nodes of a cluster.
 extension Configuration {
     /// The settings that should be equal on all nodes, because clients would otherwise see
     /// different behaviour on each node. Secrets are masked.

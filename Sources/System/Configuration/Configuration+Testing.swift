@@ -1,3 +1,4 @@
+/// The test-only settings and their hidden schema section.
 extension Configuration {
     /// Test-only settings that shorten long intervals, so that integration tests do not wait for them.
     ///

@@ -1,5 +1,7 @@
 import Glibc
 
+/// An error from reading a configuration file or a file that it names. The functions below read
+/// such files and check their permissions.
 struct FileProblem: Error {
     let message: String
 }

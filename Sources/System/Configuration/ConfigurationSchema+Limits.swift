@@ -1,3 +1,4 @@
+/// The schema of the limit and rate limit settings.
 extension ConfigurationSchema {
     static let limits = Section(
         name: "limits",

@@ -1,3 +1,4 @@
+/// The schema of the data, key, partition, media and storage settings.
 extension ConfigurationSchema {
     static let data = Section(
         name: "data",

@@ -1,3 +1,4 @@
+/// Renders a configuration as the text of a YAML file.
 extension Configuration {
     /// The commented file that `warblerd --print-default-config` prints. Reading it back
     /// gives the defaults.

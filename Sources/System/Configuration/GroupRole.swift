@@ -1,3 +1,4 @@
+/// The setting that maps an identity provider's groups to roles.
 extension Configuration {
     /// A mapping of the form `ROLE=GROUP`, by which an identity provider assigns a role to a
     /// group's members.

@@ -16,8 +16,6 @@ package struct ListSection: Sendable {
     package let keyDocumentation: [String]
     /// The default of each key as YAML, in the order of `keys`.
     package let defaultValues: [String]
-    /// The default value of each key, as YAML.
-    private let keyDefaults: [String]
 
     init<Entry: Sendable>(
         _ name: String,
@@ -35,7 +33,6 @@ package struct ListSection: Sendable {
         keys = settings.map(\.path)
         keyDocumentation = settings.map(\.documentation)
         defaultValues = settings.map { $0.show(empty) }
-        keyDefaults = settings.map { $0.show(empty) }
         count = { $0[keyPath: field].count }
         clear = { $0[keyPath: field] = [] }
         append = { $0[keyPath: field].append(empty) }
@@ -57,7 +54,7 @@ package struct ListSection: Sendable {
                 )
                 for key in keys.indices {
                     lines += Self.comment(keyDocumentation[key], indent: "#    ")
-                    lines.append("#  \(key == 0 ? "-" : " ") \(keys[key]): \(keyDefaults[key])")
+                    lines.append("#  \(key == 0 ? "-" : " ") \(keys[key]): \(defaultValues[key])")
                 }
             }
             return lines + ["\(name): []"]

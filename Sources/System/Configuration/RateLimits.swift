@@ -1,3 +1,4 @@
+/// The types of the rate limit settings.
 extension Configuration {
     /// A token bucket: `burst` requests at once, refilled at `perSecond`.
     package struct Rate: Sendable, Equatable {

@@ -1,3 +1,4 @@
+/// The catalogue entries for access control and auditing.
 extension ErrorCatalogue {
     /// Errors about permissions, LDAP and the audit log.
     static let access: [Entry] = [

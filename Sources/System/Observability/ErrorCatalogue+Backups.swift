@@ -1,3 +1,4 @@
+/// The catalogue entries for backup and recovery.
 extension ErrorCatalogue {
     /// Errors about backups, snapshots and restores.
     static let backups: [Entry] = [

@@ -1,3 +1,4 @@
+/// The catalogue entries for cluster operations.
 extension ErrorCatalogue {
     /// Errors about quorum, cluster membership and joining a cluster.
     static let cluster: [Entry] = [

@@ -1,3 +1,4 @@
+/// The catalogue entries for encryption at rest.
 extension ErrorCatalogue {
     /// Errors about the root key, the key rings and file encryption.
     static let keys: [Entry] = [

@@ -1,3 +1,4 @@
+/// The catalogue entries for starting and running a node.
 extension ErrorCatalogue {
     /// Errors about the start of a node, its data directory and its clock.
     static let node: [Entry] = [

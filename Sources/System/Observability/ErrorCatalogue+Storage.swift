@@ -1,3 +1,4 @@
+/// The catalogue entries for storage failures.
 extension ErrorCatalogue {
     /// Errors about the Raft log and the disk.
     static let storage: [Entry] = [

@@ -1,5 +1,6 @@
 import Glibc
 
+/// The standard process metrics, such as memory, CPU time and open files.
 extension Metrics {
     /// Registers the build information and the standard process metrics.
     package func registerProcess(version: String) {

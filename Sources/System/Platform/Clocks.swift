@@ -1,6 +1,7 @@
 import Glibc
 package import Primitives
 
+/// Reads the system's wall clock, monotonic clock and thread CPU clock.
 extension WallTime {
     /// The current time of the system clock.
     package static var now: WallTime { WallTime(milliseconds: read(CLOCK_REALTIME) / 1_000_000) }

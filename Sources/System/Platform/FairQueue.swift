@@ -12,11 +12,11 @@ package final class FairQueue: Sendable {
     package struct Meter: Sendable {
         /// Returns the CPU time of the calling thread, in nanoseconds.
         var threadTime: @Sendable () -> UInt64
-        var charge: @Sendable (_ person: ByteString, _ nanoseconds: UInt64) -> Void
+        var charge: @Sendable (_ user: ByteString, _ nanoseconds: UInt64) -> Void
 
         package init(
             threadTime: @escaping @Sendable () -> UInt64,
-            charge: @escaping @Sendable (_ person: ByteString, _ nanoseconds: UInt64) -> Void
+            charge: @escaping @Sendable (_ user: ByteString, _ nanoseconds: UInt64) -> Void
         ) {
             self.threadTime = threadTime
             self.charge = charge
@@ -40,57 +40,57 @@ package final class FairQueue: Sendable {
         self.meter = meter
     }
 
-    package func submit(for person: ByteString, _ job: @escaping Job) {
-        let isFirst = waiting.withLock { Self.enter(job, for: person, &$0) }
-        if isFirst { begin(job, for: person) }
+    package func submit(for user: ByteString, _ job: @escaping Job) {
+        let isFirst = waiting.withLock { Self.enter(job, for: user, &$0) }
+        if isFirst { begin(job, for: user) }
     }
 
     /// Runs the job on the calling pool thread, or queues it if the user already has an active job.
-    package func run(for person: ByteString, _ job: @escaping Job) {
-        let isFirst = waiting.withLock { Self.enter(job, for: person, &$0) }
-        if isFirst { wrap(job, for: person)() }
+    package func run(for user: ByteString, _ job: @escaping Job) {
+        let isFirst = waiting.withLock { Self.enter(job, for: user, &$0) }
+        if isFirst { wrap(job, for: user)() }
     }
 
     /// Submits the jobs of many users as one batch.
-    package func submit(all jobs: [(person: ByteString, job: Job)]) {
+    package func submit(all jobs: [(user: ByteString, job: Job)]) {
         let first = waiting.withLock { waiting in
-            jobs.filter { Self.enter($0.job, for: $0.person, &waiting) }
+            jobs.filter { Self.enter($0.job, for: $0.user, &waiting) }
         }
-        if !first.isEmpty { executeAll(first.map { wrap($0.job, for: $0.person) }) }
+        if !first.isEmpty { executeAll(first.map { wrap($0.job, for: $0.user) }) }
     }
 
     /// Marks the user as active and returns true, or queues the job and returns false if the user
     /// already is.
     private static func enter(
         _ job: @escaping Job,
-        for person: ByteString,
+        for user: ByteString,
         _ waiting: inout [ByteString: [Job]]
     ) -> Bool {
-        guard waiting[person] == nil else {
-            waiting[person]!.append(job)
+        guard waiting[user] == nil else {
+            waiting[user]!.append(job)
             return false
         }
-        waiting[person] = []
+        waiting[user] = []
         return true
     }
 
-    private func begin(_ job: @escaping Job, for person: ByteString) {
-        execute(wrap(job, for: person))
+    private func begin(_ job: @escaping Job, for user: ByteString) {
+        execute(wrap(job, for: user))
     }
 
-    private func wrap(_ job: @escaping Job, for person: ByteString) -> Job {
+    private func wrap(_ job: @escaping Job, for user: ByteString) -> Job {
         { [self] in
             let start = meter?.threadTime() ?? 0
             job()
-            if let meter { meter.charge(person, meter.threadTime() - start) }
+            if let meter { meter.charge(user, meter.threadTime() - start) }
             let next = waiting.withLock { waiting -> Job? in
-                guard let jobs = waiting[person], !jobs.isEmpty else {
-                    waiting[person] = nil
+                guard let jobs = waiting[user], !jobs.isEmpty else {
+                    waiting[user] = nil
                     return nil
                 }
-                return waiting[person]!.removeFirst()
+                return waiting[user]!.removeFirst()
             }
-            if let next { begin(next, for: person) }
+            if let next { begin(next, for: user) }
         }
     }
 }

@@ -68,7 +68,7 @@ extension Simulation {
             let refused = NodeOutput.Outcome(
                 client: number,
                 attempt: attempt,
-                outcome: .unavailable("nobody listens")
+                outcome: .unavailable("connection refused")
             )
             events.add(.response(refused), at: now + Span.milliseconds(1))
             return
@@ -91,9 +91,9 @@ extension Simulation {
         case .answered(let answer, let index):
             guard index <= histories[slots[operation.partition]].lastCommitted else {
                 throw Violation(
-                    "what is answered is committed",
-                    "\(operation.goal) was answered at \(index) of \(operation.partition), which nobody "
-                        + "has applied"
+                    "acknowledged writes are committed",
+                    "\(operation.goal) was acknowledged at index \(index) of "
+                        + "\(operation.partition), but no node has applied that entry"
                 )
             }
             population.acknowledge(number, answer, at: now)
@@ -108,12 +108,12 @@ extension Simulation {
         case .rejected(let error):
             // Clients make only permitted requests that do not conflict with each other.
             throw Violation(
-                "nothing is refused that was allowed",
-                "\(client.user): \(operation.goal) was refused: \(error.message)"
+                "permitted requests are not rejected",
+                "\(client.user): \(operation.goal) was rejected: \(error.message)"
             )
         case .unavailable, .outcomeUnknown:
             if case .outcomeUnknown = outcome.outcome {
-                note("\(client.user) does not know what became of \(operation.goal)")
+                note("\(client.user) does not know the outcome of \(operation.goal)")
             }
             switchNode(number)
             try send(number, after: population.retryDelay())

@@ -62,15 +62,15 @@ extension Simulation {
         case .unavailable: return send(number, after: population.retryDelay())
         case .unknownToken where request.work != .logout:
             throw Violation(
-                "who logged in stays logged in",
-                "\(request.user) was logged out on \(request.name) by nobody"
+                "sessions remain valid until logout",
+                "the valid token of \(request.user) on \(request.name) was rejected"
             )
         case .refused(let error) where isForSpace(error):
             return send(number, after: population.retryDelay())
         case .refused(let error):
             throw Violation(
-                "nothing is refused that was allowed",
-                "\(request.user) on \(request.name): \(request.work) was refused: \(error.message)"
+                "permitted requests are not rejected",
+                "\(request.user) on \(request.name): \(request.work) was rejected: \(error.message)"
             )
         // A retried logout finds the token already revoked.
         case .done, .unknownToken: break
@@ -83,7 +83,7 @@ extension Simulation {
             devices.all[number].loginState = .loggedOut
             var revoked = request
             revoked.revokedSince = now
-            revoked.work = .look
+            revoked.work = .checkToken
             devices.revoked.append(revoked)
         case .tag(let tag, let room):
             devices.tags[request.user, default: [:]][room, default: []].insert(tag)
@@ -92,7 +92,7 @@ extension Simulation {
         case .typing(_, let milliseconds):
             // A wrong wall clock can extend the typing timeout.
             devices.typingEnds = now + Span.milliseconds(milliseconds) + Span.seconds(5)
-        case .look: break
+        case .checkToken: break
         }
         events.add(.device(number), at: now + devices.pause())
     }
@@ -115,9 +115,9 @@ extension Simulation {
             ? contact.freshMilliseconds : max(contact.freshMilliseconds, contact.lostMilliseconds)
         guard now - since > Span.milliseconds(most + 100) else { return }
         throw Violation(
-            "who is logged out stays out",
-            "node \(node.id)\(isInTouch ? ", which was in touch," : "") took a token of "
-                + "\(response.request.user) \(Span.text(now - since)) after it had become void"
+            "revoked tokens are rejected",
+            "node \(node.id)\(isInTouch ? " (in contact)" : "") accepted a token of "
+                + "\(response.request.user) \(Span.text(now - since)) after its revocation"
         )
     }
 
@@ -128,8 +128,9 @@ extension Simulation {
         for (number, node) in nodes.enumerated() {
             var ends = now + fault.lasts + Span.seconds(3)
             switch fault.kind {
-            case .crash, .isolation, .deafness, .pause, .slowDisk, .hungDisk, .lateMail,
-                .damagedRecords, .lostDisks, .rolledBackDisks, .fullDisk, .deadDisk:
+            case .crash, .isolation, .outboundIsolation, .pause, .slowDisk, .hungDisk,
+                .delayedMessages,
+                .corruptEntries, .lostDisks, .rolledBackDisks, .fullDisk, .fatalDiskHang:
                 // The other nodes continue without the target once they have elected another
                 // leader.
                 if number != target { ends = leads ? min(ends, now + Span.seconds(6)) : 0 }
@@ -158,8 +159,8 @@ extension Simulation {
                 )
                 guard let lost = tags.subtracting(found).min() else { continue }
                 throw Violation(
-                    "no edit is lost to another",
-                    "\(user) tagged \(room) as \(lost), which is gone"
+                    "concurrent edits are preserved",
+                    "the tag \(lost) that \(user) added to \(room) is missing"
                 )
             }
             for (room, events) in (devices.receipts[user] ?? [:]).sorted(by: { $0.key < $1.key }) {
@@ -187,9 +188,9 @@ extension Simulation {
             return
         }
         throw Violation(
-            "what was read stays read",
-            "\(user) has read \(roomID) up to \(lost), and is said to have up to "
-                + (last?.raw ?? "nothing")
+            "read receipts never move backwards",
+            "\(user) has read \(roomID) up to \(lost), but the stored receipt is "
+                + (last?.raw ?? "missing")
         )
     }
 }

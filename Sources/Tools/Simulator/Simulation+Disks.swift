@@ -20,26 +20,26 @@ extension Simulation {
         }
         var effect = FaultEffect.down(node: number)
         switch fault.kind {
-        case .damagedRecords:
-            note("\(fault) at node \(node.id)")
+        case .corruptEntries:
+            note("\(fault) on node \(node.id)")
             try node.disk.corrupt(fault.choice)
             effect = .corrupt(node: number)
             lastNodeWithLoss = number
             // The corruption is found either at a restart or by a read.
             if fault.choice >> 40 & 1 == 0 { try crash(number) }
         case .lostDisks:
-            note("\(fault) of node \(node.id)")
+            note("\(fault) on node \(node.id)")
             try crash(number)
             node.disk.lose()
             lastNodeWithLoss = number
         case .rolledBackDisks:
             guard let copy = rollbackImage(at: number, fault.choice) else { return }
-            note("\(fault) of node \(node.id)")
+            note("\(fault) on node \(node.id)")
             try crash(number)
             node.disk.rollBack(to: copy)
             lastNodeWithLoss = number
         case .fullDisk:
-            note("\(fault) at node \(node.id)")
+            note("\(fault) on node \(node.id)")
             // In half of the cases the node notices the shortage before writes fail.
             if fault.choice >> 40 & 1 == 0 {
                 node.disk.fill()
@@ -48,13 +48,13 @@ extension Simulation {
             }
             effect = .fullDisk(node: number)
             spaceReturns = now + fault.lasts
-        case .deadDisk:
+        case .fatalDiskHang:
             guard nodes.count > 1, !options.members.isOn else { return }
-            note("\(fault) at node \(node.id)")
+            note("\(fault) on node \(node.id)")
             hang(number, for: fault.lasts)
             report.faults += 1
             return
-        default: preconditionFailure("\(fault.kind) is no fault of a disk")
+        default: preconditionFailure("\(fault.kind) is not a disk fault")
         }
         report.faults += 1
         activeFaults[fault.number] = effect
@@ -167,15 +167,15 @@ extension Simulation {
         else { return }
         if let led = process.stepped.partitionStatuses().first(where: \.isLeader) {
             throw Violation(
-                "whose disk hangs leads nothing",
-                "node \(node.id) leads \(led.partition); its disk has done nothing for "
+                "a node with a hung disk gives up leadership",
+                "node \(node.id) leads \(led.partition), but its disk has hung for "
                     + Span.text(now - since)
             )
         }
         if now - since >= Self.exitDeadline {
             throw Violation(
-                "whose disk hangs for 20 s ends",
-                "node \(node.id) is up; its disk has done nothing for \(Span.text(now - since))"
+                "a node exits after its disk hangs for 20 s",
+                "node \(node.id) is running, but its disk has hung for \(Span.text(now - since))"
             )
         }
     }
@@ -212,15 +212,16 @@ extension Simulation {
         }
         if let supporter {
             throw Violation(
-                "whose host hangs is taken for alive by nobody",
-                "node \(supporter.id) supports node \(node.id), whose host has done nothing for "
+                "a node with a hung scheduler loses all liveness support",
+                "node \(supporter.id) supports node \(node.id), whose scheduler has hung for "
                     + Span.text(now - since)
             )
         }
         if now - since >= Self.exitDeadline {
             throw Violation(
-                "whose host hangs for 20 s ends",
-                "node \(node.id) is up; its host has done nothing for \(Span.text(now - since))"
+                "a node exits after its scheduler hangs for 20 s",
+                "node \(node.id) is running, but its scheduler has hung for "
+                    + Span.text(now - since)
             )
         }
     }
@@ -251,9 +252,9 @@ extension Simulation {
             node.disk.disown(past, seconds: UInt32(node.clock.time.wall().milliseconds / 1_000))
         case let error as StoreError where error.code == .noSpace && node.disk.isFull: break
         default:
-            throw Violation("a process ends for good reasons only", "node \(node.id): \(error)")
+            throw Violation("a node exits only for an expected reason", "node \(node.id): \(error)")
         }
-        note("the process of node \(node.id) ends: \(error)")
+        note("node \(node.id) exited: \(error)")
         try halt(number, keeping: diskRandom.below(node.disk.unsyncedCount + 1))
         // A supervisor restarts the process after a short delay, and the restart needs a writable
         // disk.
@@ -269,14 +270,14 @@ extension Simulation {
 extension Fault.Kind {
     var isDiskFault: Bool {
         switch self {
-        case .damagedRecords, .lostDisks, .rolledBackDisks, .fullDisk, .deadDisk: true
+        case .corruptEntries, .lostDisks, .rolledBackDisks, .fullDisk, .fatalDiskHang: true
         default: false
         }
     }
 
     var losesData: Bool {
         switch self {
-        case .damagedRecords, .lostDisks, .rolledBackDisks: true
+        case .corruptEntries, .lostDisks, .rolledBackDisks: true
         default: false
         }
     }

@@ -12,8 +12,8 @@ extension Simulation {
         let keys = try JSONDocument(parsing: Array(text.utf8)).root[device.raw]?.members.map(\.key)
         for key in keys ?? [] where !population.keysHandedOut.insert(ByteString(key)).inserted {
             throw Violation(
-                "a one-time key is handed out once",
-                "\(key) of \(population.clients[other].user) was handed out again"
+                "a one-time key is claimed at most once",
+                "\(key) of \(population.clients[other].user) was claimed twice"
             )
         }
     }
@@ -27,8 +27,8 @@ extension Simulation {
             let received = Set(inbox.messages[sender] ?? [])
             guard let lost = sent.first(where: { !received.contains($0) }) else { continue }
             throw Violation(
-                "no message to a device is lost",
-                "letter \(lost) of \(sender) never came to \(client.user)"
+                "no to-device message is lost",
+                "to-device message \(lost) from \(sender) never reached \(client.user)"
             )
         }
         for other in population.clients {
@@ -38,9 +38,9 @@ extension Simulation {
             let queried = inbox.lastKeyQuery(at: other.user)
             guard queried < since else { continue }
             throw Violation(
-                "whoever encrypts for somebody hears of other keys",
-                "\(client.user) last looked at the keys of \(other.user) at \(Span.text(queried)), "
-                    + "and they are others since \(Span.text(since)) or later"
+                "users who share a room are notified of device key changes",
+                "\(client.user) last queried the keys of \(other.user) at \(Span.text(queried)), "
+                    + "but the keys changed at \(Span.text(since)) or later"
             )
         }
     }

@@ -15,10 +15,10 @@ enum FaultEffect {
     case down(node: Int)
     case cuts([DirectedLink])
     case slowDisk(node: Int)
-    case wrongDate(node: Int)
-    case datesAhead
+    case clockSkew(node: Int)
+    case clocksAhead
     case slowLinks(node: Int)
-    case shortReigns(count: UInt64, cut: [DirectedLink])
+    case leaderChurn(count: UInt64, cut: [DirectedLink])
     case draining(node: Int)
     case corrupt(node: Int)
     case fullDisk(node: Int)
@@ -34,16 +34,16 @@ extension Simulation {
             try beginDiskFault(fault, at: target)
             // The other disk faults end the process, and a new process does not trust its local
             // state without confirmation.
-            let keepsRunning = [.damagedRecords, .deadDisk].contains(fault.kind)
+            let keepsRunning = [.corruptEntries, .fatalDiskHang].contains(fault.kind)
             if keepsRunning, report.faults > before { markImpaired(fault, of: target) }
             return
         }
         let node = nodes[target]
         var effect: FaultEffect?
         switch fault.kind {
-        case .crash, .absence:
+        case .crash, .longOutage:
             guard node.isUp else { return }
-            note("\(fault) of node \(node.id)")
+            note("\(fault) on node \(node.id)")
             try crash(target)
             effect = .down(node: target)
         case .isolation:
@@ -52,8 +52,8 @@ extension Simulation {
                     [DirectedLink(target, $0), DirectedLink($0, target)]
                 }
             )
-        case .deafness: effect = cut(others(than: target).map { DirectedLink(target, $0) })
-        case .split:
+        case .outboundIsolation: effect = cut(others(than: target).map { DirectedLink(target, $0) })
+        case .networkPartition:
             let side = nodes.indices.filter { fault.choice >> UInt64($0) & 1 == 1 }
             let rest = nodes.indices.filter { !side.contains($0) }
             effect = cut(
@@ -63,35 +63,35 @@ extension Simulation {
             )
         case .pause: node.pausedUntil = now + fault.lasts
         case .hungDisk: hang(target, for: fault.lasts)
-        case .hungHost: hangScheduler(of: target, for: fault.lasts)
+        case .hungScheduler: hangScheduler(of: target, for: fault.lasts)
         case .slowDisk:
             node.diskIsSlow = true
             effect = .slowDisk(node: target)
-        case .wrongDate:
+        case .clockSkew:
             // The offset is up to two seconds in either direction.
             node.clock.setDate(offMilliseconds: Int64(fault.choice % 4_000) - 2_000)
-            effect = .wrongDate(node: target)
-        case .datesAhead:
+            effect = .clockSkew(node: target)
+        case .clocksAhead:
             // The offset is longer than the time allowed for recovery, and shorter than the
             // retention of command results.
             let minutes = Int64(4 + fault.choice % 5)
             for node in nodes { node.clock.setDate(offMilliseconds: minutes * 60_000) }
-            effect = .datesAhead
+            effect = .clocksAhead
         case .slowLinks:
             for other in others(than: target) {
                 network.slow(from: target, to: other, by: Span.milliseconds(fault.choice % 300))
             }
             effect = .slowLinks(node: target)
-        case .lateMail: node.messagesHeldUntil = now + fault.lasts
-        case .shortReigns: effect = .shortReigns(count: 0, cut: [])
+        case .delayedMessages: node.messagesHeldUntil = now + fault.lasts
+        case .leaderChurn: effect = .leaderChurn(count: 0, cut: [])
         case .joining: join(fault)
         case .drain: effect = drain(target, fault)
         case .removal: remove(target)
-        case .damagedRecords, .lostDisks, .rolledBackDisks, .fullDisk, .deadDisk:
-            preconditionFailure("faults of disks have a road of their own")
+        case .corruptEntries, .lostDisks, .rolledBackDisks, .fullDisk, .fatalDiskHang:
+            preconditionFailure("disk faults are handled separately")
         }
-        if ![.crash, .absence, .joining].contains(fault.kind) {
-            note("\(fault) at node \(node.id)")
+        if ![.crash, .longOutage, .joining].contains(fault.kind) {
+            note("\(fault) on node \(node.id)")
         }
         markImpaired(fault, of: target)
         report.faults += 1
@@ -106,13 +106,13 @@ extension Simulation {
         case .down(let node): try start(node)
         case .cuts(let links):
             for link in links { network.heal(from: link.from, to: link.to) }
-            note("links are mended")
-        case .shortReigns(_, let links):
+            note("network links were restored")
+        case .leaderChurn(_, let links):
             for link in links { network.heal(from: link.from, to: link.to) }
         case .draining(let node): endDraining(node, faults[number - 1])
         case .slowDisk(let node): nodes[node].diskIsSlow = false
-        case .wrongDate(let node): nodes[node].clock.setDate(offMilliseconds: 0)
-        case .datesAhead: for node in nodes { node.clock.setDate(offMilliseconds: 0) }
+        case .clockSkew(let node): nodes[node].clock.setDate(offMilliseconds: 0)
+        case .clocksAhead: for node in nodes { node.clock.setDate(offMilliseconds: 0) }
         case .slowLinks(let node):
             for other in others(than: node) { network.slow(from: node, to: other, by: 0) }
         case .corrupt(let node): try endCorruption(at: node)
@@ -120,11 +120,11 @@ extension Simulation {
         }
     }
 
-    /// Applies the active `shortReigns` faults to a node that is about to announce its leadership.
+    /// Applies the active `leaderChurn` faults to a node that is about to announce its leadership.
     func interruptLeadership(of leader: Int) {
         for number in activeFaults.keys.sorted() {
-            guard case .shortReigns(let count, let last)? = activeFaults[number] else { continue }
-            activeFaults[number] = .shortReigns(count: count + 1, cut: last)
+            guard case .leaderChurn(let count, let last)? = activeFaults[number] else { continue }
+            activeFaults[number] = .leaderChurn(count: count + 1, cut: last)
             switch faults[number - 1].choice >> (2 * count % 64) & 3 {
             case 0: continue
             case 1: cutOff(leader, by: number)
@@ -138,14 +138,14 @@ extension Simulation {
 
     /// Isolates the latest leader and reconnects the previous one.
     func cutOff(_ leader: Int, by number: Int) {
-        guard case .shortReigns(let count, let last)? = activeFaults[number] else { return }
+        guard case .leaderChurn(let count, let last)? = activeFaults[number] else { return }
         for link in last { network.heal(from: link.from, to: link.to) }
         let links = others(than: leader).flatMap {
             [DirectedLink(leader, $0), DirectedLink($0, leader)]
         }
         for link in links { network.cut(from: link.from, to: link.to) }
-        activeFaults[number] = .shortReigns(count: count, cut: links)
-        note("node \(nodes[leader].id) is cut off as it begins to lead")
+        activeFaults[number] = .leaderChurn(count: count, cut: links)
+        note("node \(nodes[leader].id) was isolated just after its election")
     }
 
     private func cut(_ links: [DirectedLink]) -> FaultEffect {

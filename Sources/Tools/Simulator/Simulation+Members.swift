@@ -67,7 +67,7 @@ extension Simulation {
     func join(_ fault: Fault) {
         guard let number = fault.machine else { return }
         let node = nodes[number]
-        note("\(fault): node \(node.id)")
+        note("\(fault) on node \(node.id)")
         node.state = .member
         enqueue(.join(NodeDescription(name: "n\(node.id)", address: "")), of: number)
         // Some machines start before the cluster knows about them.
@@ -132,7 +132,7 @@ extension Simulation {
         switch outcome.outcome {
         case .answered:
             let request = clusterOperator.finish()
-            note("node \(nodes[request.node].id): \(request.change) is recorded")
+            note("node \(nodes[request.node].id): \(request.change) was committed")
             if request.change == .remove {
                 events.add(.decommission(node: request.node), at: now + Span.milliseconds(200))
             }
@@ -145,8 +145,8 @@ extension Simulation {
             )
         case .rejected(let error):
             throw Violation(
-                "nothing is refused that was allowed",
-                "\(clusterOperator.requests[0]) was refused: \(error.message)"
+                "permitted requests are not rejected",
+                "\(clusterOperator.requests[0]) was rejected: \(error.message)"
             )
         case .unavailable, .outcomeUnknown:
             events.add(
@@ -171,9 +171,9 @@ extension Simulation {
             events.add(.decommission(node: number), at: now + Span.milliseconds(200))
             return
         }
-        node.state = .gone
+        node.state = .decommissioned
         if node.isUp { try crash(number) }
-        note("node \(node.id) is gone for good")
+        note("node \(node.id) was decommissioned")
     }
 
     // MARK: In the end

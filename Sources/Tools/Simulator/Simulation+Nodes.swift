@@ -17,8 +17,8 @@ extension Simulation {
             return events.add(.start(node: number), at: node.diskHangsUntil)
         }
         let corruption =
-            node.disk.corruptRows.isEmpty ? "" : " with damage: \(node.disk.corruptRows)"
-        note("node \(node.id) starts\(corruption)")
+            node.disk.corruptRows.isEmpty ? "" : " with corrupt rows: \(node.disk.corruptRows)"
+        note("node \(node.id) is starting\(corruption)")
         try checkMembers(on: node.disk)
         node.disk.markCorruptLogEnds()
         report.restarts += 1
@@ -30,10 +30,10 @@ extension Simulation {
                 awaySeconds: options.awaySeconds
             )
         } catch {
-            throw Violation("a node starts from what its disks hold", "node \(node.id): \(error)")
+            throw Violation("a node starts from any disk state", "node \(node.id): \(error)")
         }
         for finding in node.process?.stepped.findings ?? [] {
-            note("node \(node.id) found \(finding.partition) to be \(finding.result)")
+            note("node \(node.id) checked \(finding.partition) at startup: \(finding.result)")
         }
         wake(number)
         scheduleLivenessCheck(number)
@@ -43,7 +43,7 @@ extension Simulation {
     func crash(_ number: Int) throws {
         let node = nodes[number]
         try halt(number, keeping: diskRandom.below(node.disk.unsyncedCount + 1))
-        note("node \(node.id) lost its power")
+        note("node \(node.id) lost power")
     }
 
     /// Ends a process and preserves only the first `kept` of its unsynced writes.
@@ -146,7 +146,7 @@ extension Simulation {
         switch output.serving {
         case .failure(let error)?: throw error
         case .success?:
-            note("node \(node.id) serves")
+            note("node \(node.id) is ready")
             node.process?.startReadPath(options.contact)
         case nil: break
         }

@@ -32,7 +32,7 @@ extension Simulation {
             }
             write = .room(population.rooms[room].id)
         // The value written is the number of operations before this one.
-        case (.accountData, _): write = .item(population.clients[number].operationCount - 1)
+        case (.accountData, _): write = .accountData(population.clients[number].operationCount - 1)
         default: return
         }
         population.clients[number].syncClient?.add(write, began: operation.began)
@@ -64,15 +64,15 @@ extension Simulation {
             let home =
                 switch write {
                 case .event(_, let room), .room(let room): map.partition(of: room)
-                case .item: map.partition(of: user)
+                case .accountData: map.partition(of: user)
                 }
             return !withheld.contains(home)
         }
         guard let first = missing.first else { return }
         throw Violation(
-            "one's own writes are seen",
-            "\(user) was told by node \(nodes[syncClient.node].id) what is new since "
-                + "\(Span.text(writes.pollStart)), without \(first), which had been answered"
+            "clients read their own writes",
+            "the sync of \(user) on node \(nodes[syncClient.node].id), started at "
+                + "\(Span.text(writes.pollStart)), omitted the acknowledged write \(first)"
         )
     }
 }

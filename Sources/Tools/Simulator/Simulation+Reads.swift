@@ -22,9 +22,9 @@ extension Simulation {
         // If the read is not confirmed, the client is asked to retry.
         guard read.isConfirmed, nodes[number].applied[slot] < read.known else { return }
         throw Violation(
-            "a read sees all that was committed before it",
+            "a linearizable read sees all earlier commits",
             "node \(nodes[number].id) served a read of \(read.partition) at "
-                + "\(nodes[number].applied[slot]); \(read.known) was committed when it came"
+                + "\(nodes[number].applied[slot]), but \(read.known) was already committed"
         )
     }
 }

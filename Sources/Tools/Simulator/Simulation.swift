@@ -62,7 +62,7 @@ package final class Simulation {
     let trueTime = TrueTime()
     let slots: PartitionSlots
     let map: PartitionMap
-    let cluster: ClusterRing
+    let cluster: ClusterKeyRing
     var events = EventHeap<Event>()
     var network: Network
     var nodes: [SimulatedNode] = []
@@ -129,7 +129,7 @@ package final class Simulation {
                 (0..<count).map { _ in UInt8(truncatingIfNeeded: secret.next()) }
             }
         }
-        cluster = ClusterRing.create(
+        cluster = ClusterKeyRing.create(
             root: SecretKey(random(32)),
             milliseconds: MachineClock.firstDate.milliseconds,
             random: random
@@ -194,7 +194,7 @@ package final class Simulation {
     package func run() throws {
         while !report.isSettled {
             guard let (time, event) = events.next() else {
-                preconditionFailure("clocks never stand still")
+                preconditionFailure("the event queue must not be empty")
             }
             trueTime.advance(to: time)
             report.events += 1
@@ -254,7 +254,7 @@ package final class Simulation {
 
     /// Ends all faults. From this point the cluster must converge in bounded time.
     private func healFaults() throws {
-        note("everything is mended")
+        note("all faults ended; recovery started")
         isHealed = true
         for node in nodes {
             node.diskHangsUntil = min(node.diskHangsUntil, now)
@@ -292,25 +292,25 @@ package final class Simulation {
             let waiting = population.clients.filter { $0.operation != nil }
                 .map { "\($0.user): \($0.operation!.goal) of \($0.operation!.partition)" }
             throw Violation(
-                "all requests are answered once all is mended",
-                "after 30 s without a fault these wait: \(waiting.joined(separator: ", "))"
+                "all requests complete after recovery",
+                "still pending after 30 s without a fault: \(waiting.joined(separator: ", "))"
             )
         }
         guard passed < Span.seconds(120) else {
             guard areMembersSettled else {
                 throw Violation(
-                    "all partitions have the same voters, and all other nodes as learners",
+                    "all partitions have the same voters, and all other nodes are learners",
                     "after 120 s without a fault: \(memberships)"
                 )
             }
             guard isAllClosed || !isEqual else {
                 throw Violation(
-                    "all that was recorded is closed once all is mended",
-                    "after 120 s without a fault, backups would lack the end of it"
+                    "the closed timestamp covers all entries after recovery",
+                    "after 120 s without a fault, a backup would omit the latest entries"
                 )
             }
             throw Violation(
-                "all replicas are equal once all is mended",
+                "all replicas converge after recovery",
                 "after 120 s without a fault: \(positions)"
             )
         }
@@ -361,7 +361,7 @@ package final class Simulation {
         present.map { nodes[$0] }.map { node in
             "node \(node.id) applied \(node.applied)"
                 + (node.disk.isHealthy
-                    ? "" : ", and its disk is not sound: \(node.disk.corruptRows)")
+                    ? "" : " and has corrupt rows: \(node.disk.corruptRows)")
         }.joined(separator: "; ")
     }
 }

@@ -75,11 +75,11 @@ extension SimulationOptions: CustomStringConvertible {
         let kinds = faults.kinds.map { "\($0)" }.joined(separator: " ")
         return """
             seed \(seed): \(seconds) s, \(nodes) nodes, \(partitions) partitions, \
-            \(clients.clients) clients\(members.isOn ? ", \(members.nodes) nodes in the end" : "")\
-            \(clients.roams ? ", they roam" : ""); out of touch after \(contact.lostMilliseconds) ms; \
-            network \(network.delay), loses \(network.lost), doubles \
-            \(network.duplicated)\(appendBytes == nil ? "" : ", entries one by one"); disk \(disk); \
-            drift \(driftPerMillion) ppm; faults: \(kinds)
+            \(clients.clients) clients\(members.isOn ? ", \(members.nodes) target nodes" : "")\
+            \(clients.roams ? ", roaming" : ""); staleness limit \(contact.lostMilliseconds) ms; \
+            network delay \(network.delay), loss \(network.lost), duplication \
+            \(network.duplicated)\(appendBytes == nil ? "" : ", one entry per append"); \
+            disk \(disk); drift \(driftPerMillion) ppm; faults: \(kinds)
             """
     }
 }

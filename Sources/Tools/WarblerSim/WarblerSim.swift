@@ -8,55 +8,57 @@ import Simulator
 struct WarblerSim: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "warbler-sim",
-        abstract: "Simulates a whole Warbler cluster, with its users and its bad luck.",
+        abstract: "Simulate a Warbler cluster under faults and check its invariants.",
         discussion: """
-            Each seed draws a world of its own: machines, network, disks, clocks, people, faults. \
-            In it the production code runs in one thread, and everything that was promised is held \
-            against what happened. The same seed gives the same run.
+            Each seed determines the nodes, network, disks, clocks, clients and faults of a run. \
+            The simulator runs production code in one thread with a virtual clock. The same seed \
+            always produces the same run.
 
-            Exit status: 0 all promises were kept; 1 one was broken; 2 too little happened in the \
-            time simulated; 64 wrong usage. When a promise is broken inside a node, the process \
-            ends there: the last seed it named is the one.
+            Exit status: 0 if all invariants hold; 1 if an invariant is violated; 2 if the runs \
+            had too little activity; 64 for invalid arguments. If a precondition inside a node \
+            terminates the process, rerun the last printed seed to reproduce the failure.
             """
     )
 
     @Option(help: "The first seed.")
     var seed: UInt64 = 1
 
-    @Option(help: "How many seeds to run, one after the other.")
+    @Option(help: "The number of consecutive seeds to run.")
     var seeds: UInt64 = 1
 
-    @Option(help: "Simulated minutes of faults in each run, before everything is mended.")
+    @Option(
+        help: "The duration of the fault phase of each run, in simulated minutes."
+    )
     var minutes: Double = 1
 
-    @Option(help: "Machines in the cluster; drawn by the seed unless given.")
+    @Option(help: "The initial number of nodes: 1, 3 or 5. By default, the seed determines it.")
     var nodes: Int?
 
     @Flag(
         inversion: .prefixedNo,
-        help: "Whether nodes come and go; drawn by the seed unless given."
+        help: "Enable or disable membership changes. By default, the seed determines this."
     )
     var members: Bool?
 
     @Option(
         parsing: .upToNextOption,
-        help: ArgumentHelp("Faults to leave out, by number.", valueName: "fault")
+        help: ArgumentHelp("The numbers of the faults to omit.", valueName: "fault")
     )
     var without: [Int] = []
 
-    @Flag(help: "Shows what happened in each run.")
+    @Flag(help: "Print the events of each run.")
     var trace = false
 
-    @Flag(help: "Tells of a broken promise at once, and not which faults it takes.")
+    @Flag(help: "Report a violation without minimising the list of faults.")
     var whole = false
 
-    @Option(help: "A bug to plant first, in the build that has them.")
+    @Option(help: "The planted bug to activate. Only test builds contain planted bugs.")
     var plant: String?
 
     func validate() throws {
         if let plant, !PlantedBugs.bugs.contains(plant) {
             let bugs = PlantedBugs.bugs.isEmpty ? "none" : PlantedBugs.bugs.joined(separator: ", ")
-            throw ValidationError("this build has no bug \(plant); it has \(bugs)")
+            throw ValidationError("Unknown planted bug \(plant). Available in this build: \(bugs).")
         }
         guard seeds > 0 else { throw ValidationError("--seeds must be 1 or more") }
         guard minutes >= 0.1, minutes <= 120 else {
@@ -80,20 +82,20 @@ struct WarblerSim: ParsableCommand {
             } catch {
                 if plant != nil {
                     // For a planted bug only the detection matters, so the run is not shrunk.
-                    printLine("BROKEN: \(error)")
+                    printLine("INVARIANT VIOLATED: \(error)")
                     throw ExitCode(1)
                 }
                 if whole {
                     for line in simulation.trace.lines { printLine("    " + line) }
-                    printLine("BROKEN: \(error)")
+                    printLine("INVARIANT VIOLATED: \(error)")
                     throw ExitCode(1)
                 }
                 let found = Shrinker(options).run()
                 printLine("")
                 for line in found.trace.suffix(trace ? .max : 40) { printLine("    " + line) }
-                printLine("\nBROKEN: \(error)")
+                printLine("\nINVARIANT VIOLATED: \(error)")
                 printLine(
-                    "\(found.faults) of \(simulation.faultCount) faults are needed. To see it again:"
+                    "\(found.faults) of \(simulation.faultCount) faults are required. To reproduce:"
                 )
                 printLine("    warbler-sim --seed \(seed) --minutes \(minutes)\(arguments(found))")
                 throw ExitCode(1)
@@ -105,7 +107,8 @@ struct WarblerSim: ParsableCommand {
         printLine(summary(of: total, seconds: spent))
         guard total.hasEnoughLoad else {
             printLine(
-                "Too little happened: 600 requests, 6 faults and a change of leader a minute count."
+                "Too little activity: a simulated minute must average at least 600 requests, "
+                    + "6 faults and 1 leader change."
             )
             throw ExitCode(2)
         }
@@ -134,13 +137,13 @@ struct WarblerSim: ParsableCommand {
         func perMinute(_ count: Int) -> String { tenths(Double(count) / total.minutes) }
         return """
 
-            \(seeds) histories, \(tenths(total.minutes)) simulated minutes in \(tenths(seconds)) s \
-            of a core: \(tenths(total.minutes * 60 / seconds)) for one, \
-            \(tenths(Double(total.events) / seconds / 1_000)) thousand events a second
+            \(seeds) runs, \(tenths(total.minutes)) simulated minutes in \(tenths(seconds)) s \
+            of CPU time: \(tenths(total.minutes * 60 / seconds)) times real time, \
+            \(tenths(Double(total.events) / seconds / 1_000)) thousand events per second
             per simulated minute: \(perMinute(total.requests)) requests, \
-            \(perMinute(total.faults)) faults, \(perMinute(total.leaderChanges)) changes of leader, \
-            \(perMinute(total.restarts)) starts, \(perMinute(total.iterations)) turns
-            all agreed at most \(tenths(Double(total.settledAfter) / 1e9)) s after the last fault; \
+            \(perMinute(total.faults)) faults, \(perMinute(total.leaderChanges)) leader changes, \
+            \(perMinute(total.restarts)) node starts, \(perMinute(total.iterations)) iterations
+            converged at most \(tenths(Double(total.settledAfter) / 1e9)) s after the last fault; \
             fingerprint \(String(total.fingerprint, radix: 16))
             """
     }

@@ -50,7 +50,7 @@ func measureAudit(seconds: Double, in directory: String) throws {
         let result = try export.verify(against: [], witness: witness)
         precondition(
             result.problems.isEmpty && result.verifiedCount == tree.size,
-            "it was not bent"
+            "the log failed verification"
         )
         return Double(tree.size) / (wallSeconds() - began)
     }

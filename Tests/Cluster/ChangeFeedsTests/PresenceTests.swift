@@ -165,7 +165,7 @@ struct PresenceTests {
         #expect(bert.received == ["anna": .online])
         cluster.pass(seconds: 35)
         bert.poll(cluster, at: 2)
-        #expect(bert.received == ["anna": .unavailable], "the desk asked nothing for 30 s")
+        #expect(bert.received == ["anna": .unavailable], "the second device did not sync for 30 s")
         cluster.pass(seconds: 35)
         bert.poll(cluster, at: 2)
         #expect(bert.received == ["anna": .offline])
@@ -225,7 +225,7 @@ struct PresenceTests {
         )
         cluster.pass(seconds: 10)
         bert.poll(cluster, at: 2)
-        #expect(bert.status == ["anna": "\(count)"], "the last word is told")
+        #expect(bert.status == ["anna": "\(count)"], "the latest status is delivered")
     }
 
     @Test("The users of a failed node go offline unless they sync on another node")

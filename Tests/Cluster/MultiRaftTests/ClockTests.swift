@@ -140,7 +140,7 @@ struct ClockTests {
             return
         }
         let output = try world.run([.receipts(partition, set, after: seen, token: token)])
-        #expect(output.clock > seen, "whoever passes the answer on passes its clock")
+        #expect(output.clock > seen, "the output carries a later clock")
         _ = try world.sync()
         #expect(try world.tail.clock > seen)
     }

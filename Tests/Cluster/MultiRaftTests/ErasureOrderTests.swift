@@ -9,7 +9,7 @@ import Testing
 @Suite("The order of key erasure steps")
 struct ErasureOrderTests {
     private let voters = (1...3).map { ReplicaID($0) }
-    private let first = ClusterRing.create(
+    private let first = ClusterKeyRing.create(
         root: SecretKey([UInt8](repeating: 1, count: 32)),
         milliseconds: 1,
         random: randomBytes
@@ -33,7 +33,7 @@ struct ErasureOrderTests {
         return rows
     }
 
-    private func tracker(_ rings: [ClusterRing], rewrapped: UInt32 = 0) -> KeyEpochTracker {
+    private func tracker(_ rings: [ClusterKeyRing], rewrapped: UInt32 = 0) -> KeyEpochTracker {
         var tracker = KeyEpochTracker(
             of: first.clusterID,
             members: VoterConfiguration(voters: voters)
@@ -44,9 +44,9 @@ struct ErasureOrderTests {
         return tracker
     }
 
-    private func joined(_ ring: ClusterRing) throws -> ClusterRing {
-        ClusterRing(
-            joining: try RingHandover(ring.handover.encoded),
+    private func joined(_ ring: ClusterKeyRing) throws -> ClusterKeyRing {
+        ClusterKeyRing(
+            joining: try KeyRingHandover(ring.handover.encoded),
             root: SecretKey(randomBytes(32)),
             random: randomBytes
         )
@@ -54,14 +54,14 @@ struct ErasureOrderTests {
 
     private func next(
         _ rows: KeyErasureRow,
-        _ ring: ClusterRing,
+        _ ring: ClusterKeyRing,
         _ tracker: KeyEpochTracker
     ) -> KeyErasure.Action {
         var erasure = KeyErasure()
         return erasure.next(KeyErasure.Input(rows, ring, tracker, isLeader: true, now: .zero))
     }
 
-    private func begun(_ ring: ClusterRing) -> ClusterRing {
+    private func begun(_ ring: ClusterKeyRing) -> ClusterKeyRing {
         ring.beginning(above: 0, milliseconds: 2, random: randomBytes)
     }
 
@@ -94,7 +94,10 @@ struct ErasureOrderTests {
         now = now.adding(nanoseconds: KeyErasure.memberWaitTimeout - 1)
         #expect(next() == .awaitMembers(voters) && erasure.due == now.adding(nanoseconds: 1))
         now = now.adding(nanoseconds: 1)
-        #expect(next() == .trimLog(through: LogIndex(6)), "nobody is waited for that long")
+        #expect(
+            next() == .trimLog(through: LogIndex(6)),
+            "the wait for other replicas has timed out"
+        )
         #expect(erasure.due == nil, "it would be asked again and again")
         #expect(next(leads: false, rewrapped: 2) == .trimLog(through: LogIndex(6)))
         erasure.finished(.trimLog(through: LogIndex(6)), rows)
@@ -121,7 +124,7 @@ struct ErasureOrderTests {
         own = try own.merging(leader.handover)
         #expect(
             next(rows, own, tracker([own])) == .awaitKeyRing(epoch: 3),
-            "nobody else is known to hold it"
+            "no other replica is known to hold it"
         )
         #expect(
             next(rows, own, tracker([own, leader])) == .useEpoch(third)

@@ -64,7 +64,7 @@ final class GrowingCluster {
     let partitions = 2
     private(set) var machines: [NodeID: Machine] = [:]
     private let world = World()
-    private let ring = ClusterRing.create(
+    private let ring = ClusterKeyRing.create(
         root: SecretKey([UInt8](repeating: 7, count: 32)),
         milliseconds: 1
     ) { [UInt8](repeating: 9, count: $0) }

@@ -18,7 +18,7 @@ struct InboxTests {
 
         func work(on batch: inout [Int]) {
             let wasTaken = isTaken.exchange(true, ordering: .acquiringAndReleasing)
-            #expect(!wasTaken, "two at one desk")
+            #expect(!wasTaken, "two threads process the inbox at once")
             done.withLock { $0 += batch }
             batch.removeAll()
             isTaken.store(false, ordering: .releasing)

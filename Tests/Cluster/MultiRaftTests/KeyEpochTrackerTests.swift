@@ -7,7 +7,7 @@ import Testing
 /// A model of three nodes whose key ring sync messages may be lost, delayed or duplicated.
 private struct KeyRingSyncModel {
     struct Member {
-        var ring: ClusterRing
+        var ring: ClusterKeyRing
         var tracker: KeyEpochTracker
         var ringSync = KeyRingSync()
     }
@@ -20,7 +20,7 @@ private struct KeyRingSyncModel {
 
     init(seed: UInt64) throws {
         generator = SeededGenerator(seed: seed)
-        let first = ClusterRing.create(
+        let first = ClusterKeyRing.create(
             root: SecretKey([UInt8](repeating: 1, count: 32)),
             milliseconds: 1,
             random: randomBytes
@@ -30,7 +30,7 @@ private struct KeyRingSyncModel {
             let ring =
                 number == 0
                 ? first
-                : ClusterRing(
+                : ClusterKeyRing(
                     joining: first.handover,
                     root: SecretKey([UInt8](repeating: UInt8(number + 1), count: 32)),
                     random: randomBytes
@@ -105,10 +105,10 @@ struct KeyEpochTrackerTests {
         _ generation: UInt64,
         floor: UInt32 = 1,
         _ epochs: [WrapEpoch]
-    ) -> RingReport {
-        RingReport(
+    ) -> KeyRingReport {
+        KeyRingReport(
             clusterID: [],
-            edition: RingReport.Edition(generation: generation, rewrapEpoch: 0),
+            edition: KeyRingReport.Edition(generation: generation, rewrapEpoch: 0),
             floor: floor,
             epochs: epochs
         )
@@ -157,7 +157,7 @@ struct KeyEpochTrackerTests {
             members: VoterConfiguration(voters: [ReplicaID(1)], learners: [ReplicaID(2)])
         )
         tracker.record(report(3, floor: 2, [epoch]), of: ReplicaID(1))
-        #expect(tracker.holding(through: 1) == [ReplicaID(2)], "nothing was heard of the learner")
+        #expect(tracker.holding(through: 1) == [ReplicaID(2)], "the learner has not reported")
         tracker.record(report(5, floor: 2, [epoch]), of: ReplicaID(2))
         tracker.record(report(4, floor: 1, [epoch]), of: ReplicaID(2))
         #expect(tracker.holding(through: 1) == [])

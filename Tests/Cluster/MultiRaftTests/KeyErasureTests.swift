@@ -15,12 +15,12 @@ import Testing
 
 import MultiRaft
 
-/// An in-memory model of the two key ring files, updated in the same order as `ClusterRingFile`
+/// An in-memory model of the two key ring files, updated in the same order as `ClusterKeyRingFile`
 /// updates them.
 final class MemoryKeyRingFiles: Sendable {
     struct Files: Sendable {
-        var current: ClusterRing
-        var previous: ClusterRing?
+        var current: ClusterKeyRing
+        var previous: ClusterKeyRing?
         /// Whether a power failure occurs between the writes of the two files when epochs are next
         /// dropped.
         var stopsBetweenFiles = false
@@ -31,13 +31,13 @@ final class MemoryKeyRingFiles: Sendable {
 
     private let files: Mutex<Files>
 
-    init(_ ring: ClusterRing) { files = Mutex(Files(current: ring)) }
+    init(_ ring: ClusterKeyRing) { files = Mutex(Files(current: ring)) }
 
     var state: Files { files.withLock { $0 } }
     func stopBetweenFiles() { files.withLock { $0.stopsBetweenFiles = true } }
 
     /// Replaces the files with an older copy.
-    func replace(with ring: ClusterRing) { files.withLock { $0 = Files(current: ring) } }
+    func replace(with ring: ClusterKeyRing) { files.withLock { $0 = Files(current: ring) } }
 
     var store: KeyRingStore {
         KeyRingStore(
@@ -47,7 +47,7 @@ final class MemoryKeyRingFiles: Sendable {
         )
     }
 
-    private func change(_ body: KeyRingStore.Change) throws -> ClusterRing {
+    private func change(_ body: KeyRingStore.Change) throws -> ClusterKeyRing {
         try files.withLock { files in
             let (before, next) = (files.current, try body(files.current))
             if next.epochs.count > before.epochs.count { files.epochsBegun += 1 }
@@ -63,7 +63,7 @@ final class MemoryKeyRingFiles: Sendable {
     }
 }
 
-extension ClusterRing {
+extension ClusterKeyRing {
     var numbers: [UInt32] { epochs.map(\.epoch.number) }
 }
 

@@ -23,7 +23,7 @@ final class KeyRingCluster {
         /// Whether all messages to and from this node are dropped.
         var isCutOff = false
 
-        fileprivate init(_ id: NodeID, _ ring: ClusterRing) {
+        fileprivate init(_ id: NodeID, _ ring: ClusterKeyRing) {
             self.id = id
             self.ring = MemoryKeyRingFiles(ring)
         }
@@ -91,7 +91,7 @@ final class KeyRingCluster {
         let members = (1...3).map { number in
             Member(
                 NodeID(UInt32(number)),
-                ClusterRing(
+                ClusterKeyRing(
                     joining: firstNode.ring.handover,
                     root: SecretKey([UInt8](repeating: UInt8(number), count: 32)),
                     random: randomBytes
@@ -231,7 +231,7 @@ final class KeyRingCluster {
 func openCopies(
     of id: UInt64,
     in stores: [MemoryKeyValueStore],
-    with rings: [ClusterRing]
+    with rings: [ClusterKeyRing]
 ) throws -> [SecretKey] {
     var wrappers: [WrapEpoch: SecretKey] = [:]
     for held in rings.flatMap(\.epochs) { wrappers[held.epoch] = held.secret }

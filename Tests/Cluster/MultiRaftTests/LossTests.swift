@@ -174,7 +174,7 @@ struct LossTests {
         node = try after.start()
         defer { node.stop() }
         guard case .lost = node.key(keyID) else {
-            Issue.record("the key is not told as lost")
+            Issue.record("the key is not reported as lost")
             return
         }
         let sent = await node.send("no", by: alice, in: room)

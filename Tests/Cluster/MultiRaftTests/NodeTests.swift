@@ -31,7 +31,7 @@ final class MemoryWatermarkStore: Sendable {
 struct MemoryNode {
     let log: MemoryKeyValueStore
     private(set) var state: MemoryKeyValueStore
-    let ring: ClusterRing
+    let ring: ClusterKeyRing
     let watermark = MemoryWatermarkStore()
 
     /// Creates the node's stores.
@@ -45,7 +45,7 @@ struct MemoryNode {
                 durability: .synced
             )
         state = Self.emptyState()
-        ring = ClusterRing.create(
+        ring = ClusterKeyRing.create(
             root: SecretKey([UInt8](repeating: 7, count: 32)),
             milliseconds: 1_700_000_000_000,
             random: { randomBytes($0) }
@@ -87,7 +87,7 @@ struct MemoryNode {
     func node(
         partitions: Int = 4,
         host: SchedulerSettings = SchedulerSettings(),
-        ring other: ClusterRing? = nil
+        ring other: ClusterKeyRing? = nil
     ) -> Node<MemoryKeyValueStore> {
         var settings = NodeSettings(serverName: "test.example", partitions: partitions)
         settings.scheduler = host
@@ -106,7 +106,7 @@ struct MemoryNode {
     func start(
         partitions: Int = 4,
         host: SchedulerSettings = SchedulerSettings(),
-        ring other: ClusterRing? = nil,
+        ring other: ClusterKeyRing? = nil,
         watermark known: DurabilityWatermark? = nil
     ) throws -> Node<MemoryKeyValueStore> {
         let node = node(partitions: partitions, host: host, ring: other)
@@ -347,7 +347,7 @@ struct NodeTests {
         let bob = try await node.createAccount("@bob:test.example")
         let room = try await node.createRoom(by: alice)
         guard case .rejected(let error) = await node.send("hello", by: bob, in: room) else {
-            Issue.record("a stranger sent")
+            Issue.record("a non-member sent an event")
             return
         }
         #expect(error.code == .forbidden)

@@ -258,7 +258,7 @@ struct ReplicaLifecycleTests {
             rows: machine.state,
             watermark: machine.watermark
         )
-        #expect(try recovery.isReplicatedElsewhere(), "nobody may accept a loss here")
+        #expect(try recovery.isReplicatedElsewhere(), "a loss must not be accepted here")
         for partition in [PartitionID(1), .keys] {
             let rows = try machine.log.rows(in: LogFamilies.records).filter {
                 $0.key.starts(with: [

@@ -356,7 +356,7 @@ struct ReplicaSchedulerTests {
         let missed = counter.ticks(until: MonotonicTime(nanoseconds: 5_000_000_000))
         #expect(missed == 50)
         let ticks = [SchedulerInput](repeating: .tick, count: missed)
-        #expect(!isServed(try world.run(ticks + [read])), "it ran out while nobody looked")
+        #expect(!isServed(try world.run(ticks + [read])), "the lease expired before the read")
     }
 
     @Test("Missed ticks are all reported, up to a limit")
@@ -418,7 +418,7 @@ struct ReplicaSchedulerTests {
         // state.
         inputs.append(SchedulerFixture.receipt(2, token: 2))
         let output = try world.run(inputs)
-        #expect(output.unknown == [1], "what was under way in the old term is unknown")
+        #expect(output.unknown == [1], "the old term's proposal has an unknown outcome")
         let refused = output.responses.contains { response in
             guard case .command(2, .unavailable) = response else { return false }
             return true

@@ -21,7 +21,7 @@ final class SteppedCluster {
     /// An additional component that runs on each node and is stepped with it.
     struct Companion {
         /// Returns the node's own copy of the key ring, as stored in its files.
-        let ring: (NodeID) -> ClusterRing
+        let ring: (NodeID) -> ClusterKeyRing
         let started: (Node<MemoryKeyValueStore>, NodeID) -> Void
         /// Performs one step and returns whether there was any work.
         let step: (NodeID) throws -> Bool
@@ -47,7 +47,7 @@ final class SteppedCluster {
     private(set) var nodes: [NodeID: Stepped] = [:]
     private let clock = Clock()
     private let network = Network()
-    private let ring: ClusterRing
+    private let ring: ClusterKeyRing
     private let companion: Companion?
     /// Returns false to drop a message.
     var delivers: (Envelope) -> Bool = { _ in true }

@@ -88,7 +88,7 @@ struct SteppedNodeTests {
         }
         cluster.delivers = { _ in false }
         guard case .unconfirmed = try cluster.barrier(all, at: NodeID(1)) else {
-            Issue.record("told without a quorum")
+            Issue.record("responded without a quorum")
             return
         }
     }

@@ -48,7 +48,7 @@ struct BootstrapTests {
             )
             return try projector.apply(ApplyInput(record))
         }
-        #expect(try apply(.incarnationBegun, TimelineBegun(group).encoded, at: 1) == group)
+        #expect(try apply(.timelineStarted, TimelineBegun(group).encoded, at: 1) == group)
         let add = ConfigurationChange([.init(.addVoter, ReplicaID(5))], isSingleStep: true)
         let changed = try apply(.change, add.encoded(), at: 2)
         #expect(changed?.members.voters == [1, 5, 300].map { ReplicaID($0) })
@@ -73,7 +73,7 @@ struct BootstrapTests {
                 LogEntry(
                     term: Term(1),
                     index: LogIndex(9),
-                    kind: .incarnationBegun,
+                    kind: .timelineStarted,
                     clock: .zero,
                     body: begun.encoded
                 )

@@ -18,7 +18,7 @@ struct DeliveryTests {
         let map = PartitionMap(count: 3)
         let source = map.partition(of: RoomCreation.alice)
         let target = try #require(map.all.first { $0 != source })
-        var host = try TestHost(Disks(), seed: 1, shared: target)
+        var host = try TestScheduler(Disks(), seed: 1, shared: target)
         try RoomCreation.account(RoomCreation.alice, on: &host)
         try host.settle()
         let alice = try RoomCreation.member(RoomCreation.alice, host)
@@ -26,7 +26,7 @@ struct DeliveryTests {
         try host.settle()
 
         // The room's partition can append but cannot commit.
-        host.peers = { $0.kind == .append ? nil : TestHost.agree($0) }
+        host.peers = { $0.kind == .append ? nil : TestScheduler.agree($0) }
         let committed = host.inspect(target) { $0.raft.commitIndex }
         let profile = SetProfile(userID: alice.userID, displayName: "Alice", avatarURL: nil)
         _ = host.submit(command(2, .setProfile(profile)), to: source)
@@ -42,7 +42,7 @@ struct DeliveryTests {
 
         // The room's leader changes, and the uncommitted entry is lost.
         try host.follow(target, behind: committed)
-        host.peers = TestHost.agree
+        host.peers = TestScheduler.agree
         host.campaign(target)
         try host.run { $0.inspect(target) { $0.isReady } }
 
@@ -59,12 +59,12 @@ struct DeliveryTests {
         let map = PartitionMap(count: 3)
         let home = map.partition(of: RoomCreation.alice)
         let target = try #require(map.all.first { $0 != home })
-        var host = try TestHost(Disks(), seed: 1, shared: home)
+        var host = try TestScheduler(Disks(), seed: 1, shared: home)
         try RoomCreation.account(RoomCreation.alice, on: &host)
         try host.settle()
         let alice = try RoomCreation.member(RoomCreation.alice, host)
 
-        host.peers = { $0.kind == .append ? nil : TestHost.agree($0) }
+        host.peers = { $0.kind == .append ? nil : TestScheduler.agree($0) }
         let before = host.inspect(target) { $0.raft.commitIndex }
         let first = host.submit(creation(by: alice), to: target)
         try host.run { $0.inspect(target) { $0.raft.commitIndex } > before }
@@ -72,7 +72,7 @@ struct DeliveryTests {
         for _ in 0..<5 { try host.pass() }
         #expect(!host.hasOutcome(first) && !host.hasOutcome(again))
 
-        host.peers = TestHost.agree
+        host.peers = TestScheduler.agree
         let outcome = try host.outcome(of: again)
         #expect(try host.home(of: alice.userID).memberships(alice.userID).count == 1)
         guard case .answered(let result, _) = outcome,
@@ -87,7 +87,7 @@ struct DeliveryTests {
     func manyRooms() throws {
         var settings = SchedulerSettings()
         settings.messagesInFlightTotal = 6
-        var host = try TestHost(Disks(), seed: 1, settings: settings)
+        var host = try TestScheduler(Disks(), seed: 1, settings: settings)
         try RoomCreation.account(RoomCreation.alice, on: &host)
         try host.settle()
         let alice = try RoomCreation.member(RoomCreation.alice, host)
@@ -121,12 +121,16 @@ struct DeliveryTests {
         while try !isUpToDate(rooms, of: alice.userID, host) {
             try host.pass()
             passes += 1
-            try #require(passes < 20, "the account hears of one room after the other")
+            try #require(passes < 20, "the rooms are delivered one at a time")
         }
     }
 
     /// Returns whether the account's partition has the latest member event of every room.
-    private func isUpToDate(_ rooms: [RoomID], of user: UserID, _ host: TestHost) throws -> Bool {
+    private func isUpToDate(
+        _ rooms: [RoomID],
+        of user: UserID,
+        _ host: TestScheduler
+    ) throws -> Bool {
         let home = host.home(of: user)
         return try rooms.allSatisfy { roomID in
             let reader = host.home(of: roomID)
@@ -148,10 +152,10 @@ struct DeliveryTests {
         _ number: UInt64 = 1,
         by creator: Member,
         in partition: PartitionID,
-        on host: inout TestHost
+        on host: inout TestScheduler
     ) throws -> RoomID {
         let outcome = try host.perform(creation(number, by: creator), in: partition)
-        guard case .answered(.room(let room), _) = outcome else { throw TestHost.Stuck() }
+        guard case .answered(.room(let room), _) = outcome else { throw TestScheduler.Stuck() }
         return room
     }
 
@@ -181,7 +185,7 @@ struct DeliveryTests {
         return command(number, .createRoom(create))
     }
 
-    private func members(of roomID: RoomID, _ host: TestHost) throws -> Int {
+    private func members(of roomID: RoomID, _ host: TestScheduler) throws -> Int {
         let reader = host.home(of: roomID)
         let room = try #require(try reader.room(roomID))
         var count = 0

@@ -39,7 +39,7 @@ struct History {
     /// The entries of each partition, in log order.
     private(set) var logs: [PartitionID: [TimedEntry]] = [:]
 
-    init(_ host: TestHost) throws {
+    init(_ host: TestScheduler) throws {
         try self.init(host.partitions, on: host.disks, proposedAt: host.proposedAt)
     }
 

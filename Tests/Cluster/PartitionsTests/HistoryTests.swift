@@ -17,10 +17,10 @@ struct HistoryTests {
     private func history(seed: UInt64) throws -> (History, PartitionMap) {
         var random = SeededGenerator(seed: seed)
         let disks = Disks()
-        func host(_ before: TestHost?) throws -> TestHost {
+        func host(_ before: TestScheduler?) throws -> TestScheduler {
             var settings = SchedulerSettings()
             settings.acknowledgementBatchSize = 2
-            return try TestHost(
+            return try TestScheduler(
                 disks,
                 seed: random.next(),
                 milliseconds: 1_700_000_000_000 + random.next() % 10_000,
@@ -46,7 +46,7 @@ struct HistoryTests {
                     _ = now.submit(command, to: partition)
                 }
                 for _ in 0..<random.next() % 6 { try now.pass() }
-            } catch is TestHost.PowerCut {
+            } catch is TestScheduler.PowerCut {
                 disks.crash()
                 now = try host(now)
             }

@@ -236,6 +236,6 @@ extension TestCluster {
             case let settled?: return settled
             }
         }
-        throw TestHost.Stuck()
+        throw TestScheduler.Stuck()
     }
 }

@@ -70,13 +70,13 @@ struct PeerMessageTests {
                 KeyRingSyncMessage(
                     from: ReplicaID(1),
                     to: ReplicaID(300),
-                    report: RingReport(
+                    report: KeyRingReport(
                         clusterID: [UInt8](repeating: 0xAB, count: 16),
-                        edition: RingReport.Edition(generation: 4, rewrapEpoch: 3),
+                        edition: KeyRingReport.Edition(generation: 4, rewrapEpoch: 3),
                         floor: 2,
                         epochs: [WrapEpoch(number: 3, fingerprint: 7)]
                     ),
-                    acknowledged: RingReport.Edition(generation: 9, rewrapEpoch: 1),
+                    acknowledged: KeyRingReport.Edition(generation: 9, rewrapEpoch: 1),
                     needsReply: true
                 )
             ),

@@ -21,7 +21,7 @@ struct NodeRows {
     }
 }
 
-extension TestHost {
+extension TestScheduler {
     var rows: NodeRows { NodeRows(map: map, store: disks.state) }
 }
 

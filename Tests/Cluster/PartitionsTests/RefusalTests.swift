@@ -12,15 +12,15 @@ import Testing
 /// depend on a refused proposal, and no outbox message may be lost.
 @Suite("Refused proposals")
 struct RefusalTests {
-    private func host() throws -> (TestHost, RoomCreation) {
-        var host = try TestHost(Disks(), seed: 5)
+    private func host() throws -> (TestScheduler, RoomCreation) {
+        var host = try TestScheduler(Disks(), seed: 5)
         try RoomCreation.account(RoomCreation.alice, on: &host)
         try RoomCreation.account(RoomCreation.bob, on: &host)
         try host.settle()
         return (host, try RoomCreation(.v11, on: host))
     }
 
-    private func message(_ text: String, _ id: UInt64, _ host: TestHost) throws -> Command {
+    private func message(_ text: String, _ id: UInt64, _ host: TestScheduler) throws -> Command {
         let alice = try RoomCreation.member(RoomCreation.alice, host)
         return Command(
             id: CommandID(high: 9, low: id),
@@ -39,7 +39,7 @@ struct RefusalTests {
         )
     }
 
-    private func messages(_ host: TestHost) throws -> [StoredEvent] {
+    private func messages(_ host: TestScheduler) throws -> [StoredEvent] {
         let reader = host.home(of: "!room:t.example" as RoomID)
         let room = try #require(try reader.room("!room:t.example"))
         var events: [StoredEvent] = []
@@ -73,7 +73,7 @@ struct RefusalTests {
         for token in [again, third] {
             // These commands must not be decided on a state that lacks the first command.
             guard case .unavailable = try host.outcome(of: token) else {
-                Issue.record("decided without the entry under way")
+                Issue.record("the decision ignored the in-flight entry")
                 return
             }
         }

@@ -23,7 +23,7 @@ struct RoomCreation {
     let reserve: Command
     let create: Command
 
-    init(_ version: RoomVersion, on host: TestHost) throws {
+    init(_ version: RoomVersion, on host: TestScheduler) throws {
         self.version = version
         let name: RoomID = "!room:t.example"
         roomID = version.roomIDIsCreateHash ? nil : name
@@ -86,7 +86,7 @@ struct RoomCreation {
         ]
     }
 
-    static func account(_ user: UserID, on host: inout TestHost) throws {
+    static func account(_ user: UserID, on host: inout TestScheduler) throws {
         let command = Command(
             id: CommandID(high: 3, low: UInt64(user.utf8.count)),
             resultLifetime: Command.generatedIDLifetime,
@@ -106,7 +106,7 @@ struct RoomCreation {
         }
     }
 
-    static func member(_ user: UserID, _ host: TestHost) throws -> Member {
+    static func member(_ user: UserID, _ host: TestScheduler) throws -> Member {
         let account = try #require(try host.home(of: user).account(user))
         return Member(userID: user, keyID: account.keyID, displayName: nil, avatarURL: nil)
     }
@@ -127,7 +127,7 @@ struct RoomCreation {
         var alias: RoomID?
     }
 
-    static func observed(_ host: TestHost) throws -> ObservedState {
+    static func observed(_ host: TestScheduler) throws -> ObservedState {
         var observed = ObservedState()
         for partition in host.map.all {
             let reader = host.reader(partition)

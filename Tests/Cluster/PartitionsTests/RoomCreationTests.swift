@@ -11,7 +11,7 @@ struct RoomCreationTests {
     /// Returns the disks of a settled node with two accounts.
     private func disks(_ seed: UInt64) throws -> Disks {
         let disks = Disks()
-        var host = try TestHost(disks, seed: seed)
+        var host = try TestScheduler(disks, seed: seed)
         try RoomCreation.account(RoomCreation.alice, on: &host)
         try RoomCreation.account(RoomCreation.bob, on: &host)
         try host.settle()
@@ -27,7 +27,7 @@ struct RoomCreationTests {
 
     private func runFlow(
         _ flow: RoomCreation,
-        on host: inout TestHost,
+        on host: inout TestScheduler,
         _ progress: inout Progress
     ) throws {
         if !progress.isReserved {
@@ -53,7 +53,7 @@ struct RoomCreationTests {
     }
 
     /// Checks that every event and every outbox message is in the logs exactly once.
-    private func checkOnce(_ host: TestHost) throws {
+    private func checkOnce(_ host: TestScheduler) throws {
         let facts = try host.recorded()
         var events = 0
         var received: [String: Int] = [:]
@@ -85,17 +85,17 @@ struct RoomCreationTests {
         var absent = 0
         while true {
             let disks = try base.copy("\(steps)")
-            var host = try TestHost(disks, seed: seed + UInt64(steps), flushOneIn: flushOneIn)
+            var host = try TestScheduler(disks, seed: seed + UInt64(steps), flushOneIn: flushOneIn)
             let flow = try RoomCreation(version, on: host)
             var progress = Progress()
             host.stepsLeft = steps
             do {
                 try runFlow(flow, on: &host, &progress)
-            } catch is TestHost.PowerCut {}
+            } catch is TestScheduler.PowerCut {}
             let isFinished = progress.isFinished
 
             disks.crash()
-            host = try TestHost(disks, seed: seed &+ 99, milliseconds: 1_700_000_009_000)
+            host = try TestScheduler(disks, seed: seed &+ 99, milliseconds: 1_700_000_009_000)
             try host.settle()
             let observed = try RoomCreation.observed(host)
             if let room = progress.room ?? observed.rooms.first {
@@ -126,7 +126,7 @@ struct RoomCreationTests {
     )
     func cutTwice(seed: UInt64) throws {
         let base = try disks(seed)
-        var host = try TestHost(try base.copy("first"), seed: seed)
+        var host = try TestScheduler(try base.copy("first"), seed: seed)
         let flow = try RoomCreation(.v11, on: host)
         var progress = Progress()
         // The room's creation is acknowledged while its messages to other partitions are still in
@@ -141,7 +141,7 @@ struct RoomCreationTests {
         let disks = host.disks
         for recovery in 0..<30 {
             disks.crash()
-            host = try TestHost(
+            host = try TestScheduler(
                 disks,
                 seed: seed + UInt64(recovery),
                 milliseconds: 1_700_000_009_000 + UInt64(recovery) * 1_000
@@ -149,7 +149,7 @@ struct RoomCreationTests {
             host.stepsLeft = recovery % 4
             do {
                 try host.settle()
-            } catch is TestHost.PowerCut {}
+            } catch is TestScheduler.PowerCut {}
         }
         host.stepsLeft = .max
         try runFlow(flow, on: &host, &progress)

@@ -91,7 +91,7 @@ struct TestCluster {
 
     /// Creates a scheduler from the contents of a node's disks.
     private mutating func scheduler(over disks: Disks, start: UInt64) throws -> ReplicaScheduler {
-        let ring = ClusterRing.create(
+        let ring = ClusterKeyRing.create(
             root: SecretKey([UInt8](repeating: 7, count: 32)),
             milliseconds: 1
         ) { [UInt8](repeating: 9, count: $0) }
@@ -99,7 +99,7 @@ struct TestCluster {
             map: map,
             rows: disks.state,
             keys: KeyDirectory(store: disks.state, ring: ring),
-            server: ServerName(trusted: TestHost.name)
+            server: ServerName(trusted: TestScheduler.name)
         )
         var scheduler = ReplicaScheduler(
             settings: settings,
@@ -140,7 +140,7 @@ struct TestCluster {
             if try isDone(&self) { return }
             try round()
         }
-        throw TestHost.Stuck()
+        throw TestScheduler.Stuck()
     }
 
     /// Advances time by 25 ms. Each node runs one iteration unless it is randomly stalled, and then

@@ -23,7 +23,7 @@ final class LinkedCluster: Sendable {
     static let all = map.groups
 
     private let directory = NSTemporaryDirectory() + "linked-\(UUID().uuidString)"
-    private let ring = ClusterRing.create(
+    private let ring = ClusterKeyRing.create(
         root: SecretKey([UInt8](repeating: 7, count: 32)),
         milliseconds: 1,
         random: { randomBytes($0) }
@@ -132,7 +132,7 @@ final class LinkedMachine: Sendable {
 
     let id: NodeID
     private let directory: String
-    private let ring: ClusterRing
+    private let ring: ClusterKeyRing
     private let keyring: DataKeyring
     private let process = Mutex(Process())
 
@@ -141,7 +141,7 @@ final class LinkedMachine: Sendable {
     private var key: NodeKey { NodeKey(LinkedNode.secret(id.raw)) }
     var peer: Peer { Peer(id, key.peerKey, at: process.withLock { $0.address }) }
 
-    init(_ id: NodeID, among all: [NodeID], directory: String, ring: ClusterRing) throws {
+    init(_ id: NodeID, among all: [NodeID], directory: String, ring: ClusterKeyRing) throws {
         self.id = id
         self.directory = directory
         self.ring = ring

@@ -150,10 +150,10 @@ final class LinkedNode: Sendable {
 
     /// Returns the key ring sync message that a member sends to a node that lacks an epoch.
     func messageWithKeys(to node: LinkedNode) -> PeerMessage {
-        let ring = ClusterRing.create(root: Self.secret(1), milliseconds: 1) { count in
+        let ring = ClusterKeyRing.create(root: Self.secret(1), milliseconds: 1) { count in
             [UInt8](repeating: 5, count: count)
         }
-        let report = RingReport(
+        let report = KeyRingReport(
             clusterID: ring.clusterID,
             edition: .none,
             floor: ring.floor,

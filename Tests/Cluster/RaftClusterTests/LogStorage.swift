@@ -100,7 +100,7 @@ struct LogStorage: SimulatedStorage {
     mutating func apply(_ entry: Entry, in node: inout RaftNode<Log>) throws -> Bool {
         let record = try LogEntry(entry, after: projector.applied?.clock ?? .zero)
         guard try node.reader.log.record(at: entry.index).entry == record else {
-            throw Violation(description: "\(node.id) folds another record than it stored")
+            throw Violation(description: "\(node.id) applies a record that it did not store")
         }
         let group = try projector.apply(ApplyInput(record))
         if let group {

@@ -63,6 +63,7 @@ enum Interaction {
     }
 }
 
+/// Tests that Raft produces the same output as etcd-io/raft for its interaction data files.
 @Suite(
     "Interaction data of etcd-io/raft",
     .enabled(if: ConformanceData.isPresent, ConformanceData.missing)

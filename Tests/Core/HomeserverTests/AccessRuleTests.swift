@@ -16,6 +16,7 @@ private func allowedActions(_ role: Role) -> Set<AccessAction> {
     Set(AccessAction.allCases.filter { Access.decide(.remoteCLI(holder(role)), $0).outcome != .no })
 }
 
+/// Tests the rules that protect the owner role and two-person approval.
 @Suite("Role-based access control")
 struct AccessRuleTests {
     @Test(
@@ -109,9 +110,10 @@ struct AccessRuleTests {
     @Test("Two accounts that one user could control do not satisfy two-person approval")
     func provisionedAccounts() {
         var rows: [UserID: RoleRow] = [:]
-        for (user, patron) in [("b", "a"), ("c", "b"), ("d", "a"), ("a", "c")] as [(UserID, UserID)]
+        for (user, creator) in [("b", "a"), ("c", "b"), ("d", "a"), ("a", "c")]
+            as [(UserID, UserID)]
         {
-            rows[user, default: RoleRow()].add(provisioner: patron, at: start)
+            rows[user, default: RoleRow()].add(provisioner: creator, at: start)
         }
         rows["e"] = rows["d"]
         rows["x", default: RoleRow()].provider = "ldap"

@@ -7,6 +7,7 @@ import Projections
 import TestLiterals
 import Testing
 
+/// Tests that the subject of an audit entry is erased with the account's key.
 @Suite("Audit events and audit entries")
 struct AuditTests {
     private let anna: UserID = "@anna:t.example"

@@ -4,6 +4,7 @@ import Primitives
 import TestLiterals
 import Testing
 
+/// Tests that the event content that survives a redaction is readable without a key.
 @Suite("Clear and encrypted parts of event content")
 struct ContentPartsTests {
     @Test(

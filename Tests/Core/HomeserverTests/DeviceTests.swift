@@ -9,6 +9,7 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
+/// Tests device logins, eviction at the device limit and the record of login networks.
 @Suite("Device login and the device limit")
 struct DeviceTests {
     /// Returns a leader with one account that has these devices, created one second apart in the

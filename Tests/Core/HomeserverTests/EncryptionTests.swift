@@ -9,6 +9,7 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
+/// Tests the storage of key backups, cross-signing keys, signatures and device list updates.
 @Suite("Storage of end-to-end encryption keys and to-device messages")
 struct EncryptionTests {
     private func begin() -> Command.Action {
@@ -216,7 +217,7 @@ struct EncryptionTests {
         #expect(queuesOutboxMessage(facts))
         _ = try leader.decide(join("!s:t", 4))
         guard case .wait = try leader.decide(upload("c")) else {
-            Issue.record("the room would never hear of it")
+            Issue.record("the room would never be notified")
             return
         }
     }

@@ -6,6 +6,7 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
+/// Tests that an external identity is linked atomically to only one account.
 @Suite("Accounts linked to external identities")
 struct ExternalAccountTests {
     private let identity = ExternalIdentity(provider: "idp", subject: "s")

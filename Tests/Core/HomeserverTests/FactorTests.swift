@@ -7,6 +7,7 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
+/// Tests TOTP codes, recovery codes, passkeys, app passwords and account locks.
 @Suite("Authentication factors")
 struct FactorTests {
     /// The initial time of a `Leader`'s clock, which advances by one second with each command.
@@ -70,11 +71,11 @@ struct FactorTests {
             return try leader.run(change(.usePasskey([id], signCount: count, challenge: challenge)))
                 .rejection?.status
         }
-        #expect(try use(1, 5, 1) == 403, "the count stands still")
+        #expect(try use(1, 5, 1) == 403, "the counter did not increase")
         #expect(try use(1, 6, 1) == nil)
         #expect(try use(2, 0, 1) == 403, "the question was answered")
         #expect(try use(2, 0, 2) == nil, "some keys do not count")
-        #expect(try use(3, 9, 3) == 403, "it is nobody's")
+        #expect(try use(3, 9, 3) == 403, "the passkey is not registered")
         let old = ExpiringName([9], until: start)
         #expect(
             try leader.run(change(.usePasskey([2], signCount: 0, challenge: old))).rejection?.status

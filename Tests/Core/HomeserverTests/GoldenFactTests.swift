@@ -4,6 +4,7 @@ import Primitives
 import TestLiterals
 import Testing
 
+/// Tests the golden bytes of facts, entry bodies and command results, and their decoding errors.
 @Suite("Golden facts")
 struct GoldenFactTests {
     private func encode(_ fact: Fact) -> [UInt8] {
@@ -36,11 +37,11 @@ struct GoldenFactTests {
         case .deviceAdded: "deviceAdded"
         case .deviceRenamed: "deviceRenamed"
         case .devicesRemoved: "devicesRemoved"
-        case .tokensRefreshed: "tokensRenewed"
+        case .tokensRefreshed: "tokensRefreshed"
         case .profileSet: "profileSet"
         case .accountDataSet: "accountDataSet"
         case .filterStored: "filterStored"
-        case .membershipChanged: "membershipNoted"
+        case .membershipChanged: "membershipChanged"
         case .roomForgotten: "roomForgotten"
         case .loginTokenIssued: "loginTokenIssued"
         case .loginTokenSpent: "loginTokenSpent"
@@ -50,11 +51,11 @@ struct GoldenFactTests {
         case .roleSet: "roleSet"
         case .erasureSet: "erasureSet"
         case .accountLocked: "accountLocked"
-        case .auditEntryAdded: "auditLineAdded"
+        case .auditEntryAdded: "auditEntryAdded"
         case .checkpointSigned: "checkpointSigned"
-        case .auditMonthBegun: "monthBegun"
-        case .auditMetadataSet: "auditMemoSet"
-        case .externalAccountSet: "foreignAccountSet"
+        case .auditMonthBegun: "auditMonthBegun"
+        case .auditMetadataSet: "auditMetadataSet"
+        case .externalAccountSet: "externalAccountSet"
         case .deviceKeysUploaded: "deviceKeysUploaded"
         case .keysClaimed: "keysClaimed"
         case .toDeviceSent: "toDeviceSent"
@@ -79,23 +80,23 @@ struct GoldenFactTests {
         case .outboxReceived: "outboxReceived"
         case .outboxAcknowledged: "outboxAcknowledged"
         case .keyBlockGranted: "keyBlockGranted"
-        case .profileUpdateRequested: "profileSpread"
-        case .leaveRequested: "departureAsked"
+        case .profileUpdateRequested: "profileUpdateRequested"
+        case .leaveRequested: "leaveRequested"
         case .keysCreated: "keysCreated"
         case .keysDestroyed: "keysDestroyed"
         case .keyLogBegun: "keyLogBegun"
-        case .keysRewrapped: "keysRestated"
+        case .keysRewrapped: "keysRewrapped"
         case .nodeChanged: "nodeChanged"
-        case .ipRulesChanged: "accessListSet"
-        case .pendingRuleChangeSet: "listTrialSet"
-        case .deviceCodeSet: "deskCodeSet"
-        case .cliLoginsSet: "deskLoginsSet"
+        case .ipRulesChanged: "ipRulesChanged"
+        case .pendingRuleChangeSet: "pendingRuleChangeSet"
+        case .deviceCodeSet: "deviceCodeSet"
+        case .cliLoginsSet: "cliLoginsSet"
         case .joinTokenSet: "joinTokenSet"
         case .backupPlanSet: "backupPlanSet"
         case .backupDrilled: "backupDrilled"
         case .clusterRestored: "clusterRestored"
         case .recordAppended: "recordAppended"
-        case .commandCompleted: "commandAnswered"
+        case .commandCompleted: "commandCompleted"
         }
     }
 

@@ -172,7 +172,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
         ),
         GoldenFact(
             fact: .tokensRefreshed(
-                TokensRenewed(tokenMAC: [7, 7], generation: 300, confirmedAt: time)
+                TokensRefreshed(tokenMAC: [7, 7], generation: 300, confirmedAt: time)
             ),
             hex: "3502020707ac0280d095ffbc31"
         ),

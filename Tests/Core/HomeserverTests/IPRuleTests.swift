@@ -4,6 +4,7 @@ import Primitives
 import TestLiterals
 import Testing
 
+/// Tests that an IP rule lookup among nested networks agrees with a linear search.
 @Suite("IP allowlists and denylists")
 struct IPRuleTests {
     /// The initial time of a `Leader`'s clock, which advances by one second with each command.

@@ -4,6 +4,7 @@ import Primitives
 import TestLiterals
 import Testing
 
+/// Tests the validation, expiry and revocation of join tokens, and the nodes that they admit.
 @Suite("Join tokens")
 struct JoinTokenTests {
     /// The initial time of a `Leader`'s clock, which advances by one second with each command.

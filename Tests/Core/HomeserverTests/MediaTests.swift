@@ -5,6 +5,7 @@ import Primitives
 import TestLiterals
 import Testing
 
+/// Tests the order of blob changes for replication and the expiry of unused media IDs.
 @Suite("Media rows")
 struct MediaRowTests {
     /// The initial time of a `Leader`'s clock, which advances by one second with each command.

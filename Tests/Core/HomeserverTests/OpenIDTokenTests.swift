@@ -4,6 +4,7 @@ import Primitives
 import TestLiterals
 import Testing
 
+/// Tests the per-user limit on OpenID tokens and the deletion of expired tokens.
 @Suite("OpenID token rows")
 struct OpenIDTokenTests {
     /// The initial time of a `Leader`'s clock, which advances by one second with each command.

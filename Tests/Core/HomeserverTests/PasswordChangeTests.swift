@@ -6,6 +6,7 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
+/// Tests the effect of a password change on password-confirmed commands and login tokens.
 @Suite("Password changes")
 struct PasswordChangeTests {
     private let newPassword = Command.Action.revokeCredentials(

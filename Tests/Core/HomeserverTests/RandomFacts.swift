@@ -190,7 +190,7 @@ struct RandomFacts {
             )
         case 6 where below(3) == 0:
             return .tokensRefreshed(
-                TokensRenewed(
+                TokensRefreshed(
                     tokenMAC: mac(),
                     generation: UInt64(below(9)),
                     confirmedAt: now

@@ -1,6 +1,7 @@
 import Homeserver
 import Testing
 
+/// Tests that the random stream used in decisions is deterministic and does not repeat.
 @Suite("The random stream used in decisions")
 struct RandomStreamTests {
     private func stream() -> RandomStream { RandomStream(seed: [UInt8](repeating: 7, count: 32)) }

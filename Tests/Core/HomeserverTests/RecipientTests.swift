@@ -6,6 +6,7 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
+/// Tests to-device recipients after logout or deactivation, and message acknowledgement.
 @Suite("The leader's cache of to-device recipients")
 struct RecipientTests {
     private func login(_ device: DeviceID) -> Command.Action {

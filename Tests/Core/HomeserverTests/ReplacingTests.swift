@@ -7,6 +7,7 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
+/// Tests the conflicts of profile changes and conditional updates with in-flight entries.
 @Suite("Compare-and-set of account data and profiles")
 struct ReplacingTests {
     private func tags(_ content: String, replacing index: LogIndex?) -> Command.Action {
@@ -90,7 +91,7 @@ struct ReplacingTests {
             }
         }
         guard case .wait = try leader.decide(name("Ann", replacing: nil)) else {
-            Issue.record("a room that the user is in would not hear of the new name")
+            Issue.record("a joined room would not receive the new name")
             return
         }
     }
@@ -108,7 +109,7 @@ struct ReplacingTests {
         }
         // An unconditional update does not wait.
         guard case .append = try leader.decide(tags("{}", replacing: nil)) else {
-            Issue.record("an item is set whatever is under way")
+            Issue.record("an item must be set regardless of in-flight entries")
             return
         }
     }

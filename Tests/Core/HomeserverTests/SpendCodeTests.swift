@@ -6,6 +6,7 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
+/// Tests the single use, expiry and storage limit of OAuth authorisation codes.
 @Suite("OAuth authorisation codes")
 struct SpendCodeTests {
     /// The initial time of a `Leader`'s clock, which advances by one second with each command.

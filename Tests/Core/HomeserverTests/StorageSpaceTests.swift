@@ -6,6 +6,7 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
+/// Tests the commands that partitions accept and reject as the disk fills.
 @Suite("Low disk space")
 struct StorageSpaceTests {
     private func leader(with space: StorageSpace) throws -> Leader {

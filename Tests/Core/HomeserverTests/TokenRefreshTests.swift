@@ -6,6 +6,7 @@ import Testing
 
 private let alice: UserID = "@a:t"
 
+/// Tests the confirmation of a token refresh after a logout, after a new login and on a full disk.
 @Suite("Token refresh")
 struct TokenRefreshTests {
     /// The initial time of a `Leader`'s clock, which advances by one second with each command.
@@ -38,7 +39,7 @@ struct TokenRefreshTests {
         #expect(try leader.run(confirmRefresh(6)).repeated == .done)
         #expect(try leader.reader.token([1])?.refreshGeneration == 7)
         // A previous leader decided this fact, and it is applied late.
-        let late = TokensRenewed(tokenMAC: [1], generation: 3, confirmedAt: .distantFuture)
+        let late = TokensRefreshed(tokenMAC: [1], generation: 3, confirmedAt: .distantFuture)
         try leader.record([.tokensRefreshed(late)])
         #expect(try leader.reader.token([1])?.refreshGeneration == 7)
         #expect(try leader.reader.token([1])?.refreshedAt == start.adding(milliseconds: 5_000))
@@ -99,7 +100,7 @@ struct TokenRefreshTests {
         #expect(try leader.reader.token([2])?.refreshGeneration == 0)
         _ = try leader.run(.removeDevices(RemoveDevices(userID: alice, deviceIDs: [])))
         #expect(try leader.run(confirmRefresh(1, of: 2)).rejection == .unknownToken())
-        let late = TokensRenewed(tokenMAC: [2], generation: 3, confirmedAt: start)
+        let late = TokensRefreshed(tokenMAC: [2], generation: 3, confirmedAt: start)
         try leader.record([.tokensRefreshed(late)])
         #expect(try leader.reader.token([2]) == nil)
     }

@@ -2,7 +2,7 @@ import Primitives
 import Testing
 
 /// A versioned layout whose first version lacked a field.
-private struct Greeting: Versioned {
+private struct Sample: Versioned {
     static var version: UInt8 { 2 }
     var text: String
     var isLoud: Bool
@@ -27,19 +27,20 @@ private struct Greeting: Versioned {
     }
 }
 
+/// Tests that versioned layouts read older versions and reject unknown versions.
 @Suite("Versioned layouts")
 struct VersionTests {
-    private func read(_ version: UInt8, _ bytes: [UInt8]) throws(DecodeError) -> Greeting {
+    private func read(_ version: UInt8, _ bytes: [UInt8]) throws(DecodeError) -> Sample {
         var reader = ByteReader(bytes)
-        let greeting = try Greeting.read(version, from: &reader)
+        let sample = try Sample.read(version, from: &reader)
         try reader.expectEnd()
-        return greeting
+        return sample
     }
 
     @Test("A layout is written in its latest version and remains readable in its first")
     func second() throws {
-        #expect(try read(1, [2, 0x68, 0x69]) == Greeting(text: "hi", isLoud: false))
-        let now = Greeting(text: "hi", isLoud: true)
+        #expect(try read(1, [2, 0x68, 0x69]) == Sample(text: "hi", isLoud: false))
+        let now = Sample(text: "hi", isLoud: true)
         var writer = ByteWriter()
         now.encode(into: &writer)
         #expect(writer.bytes == [2, 0x68, 0x69, 1])

@@ -2,6 +2,7 @@ import MatrixModel
 import Primitives
 import Testing
 
+/// Tests byte string equality, the encoding of typed values and saturating time arithmetic.
 @Suite("Byte strings and times")
 struct ByteStringAndTimeTests {
     @Test(

@@ -1,6 +1,7 @@
 import Primitives
 import Testing
 
+/// Tests Base64 encoding and decoding with both alphabets, including canonical decoding.
 @Suite("Base64")
 struct Base64Tests {
     @Test(

@@ -1,6 +1,7 @@
 import Primitives
 import Testing
 
+/// Tests hexadecimal encoding and decoding, including uppercase and malformed input.
 @Suite("Hexadecimal")
 struct HexadecimalTests {
     @Test("Every byte is encoded as two lowercase digits and decodes to itself")

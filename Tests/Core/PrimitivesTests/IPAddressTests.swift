@@ -1,6 +1,7 @@
 import Primitives
 import Testing
 
+/// Tests the parsing and formatting of IP addresses and the detection of loopback hosts.
 @Suite("IP addresses")
 struct IPAddressTests {
     @Test(

@@ -1,6 +1,7 @@
 import Primitives
 import Testing
 
+/// Tests the parsing, formatting and prefix matching of IP networks.
 @Suite("IP networks")
 struct IPNetworkTests {
     @Test(

@@ -4,6 +4,7 @@ import Sync
 import TestLiterals
 import Testing
 
+/// Tests the parsing of sync filters and the matching and cost of event type patterns.
 @Suite("Filters")
 struct FilterTests {
     @Test(

@@ -4,6 +4,7 @@ import Sync
 import TestLiterals
 import Testing
 
+/// Tests the receipt events that sync sends to clients.
 @Suite("Receipt events")
 struct ReceiptEventsTests {
     @Test(

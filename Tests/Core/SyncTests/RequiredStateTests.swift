@@ -4,6 +4,7 @@ import Sync
 import TestLiterals
 import Testing
 
+/// Tests the matching, coverage and union of the required state of sliding sync requests.
 @Suite("Required state")
 struct RequiredStateTests {
     private typealias Pair = (ByteString, ByteString)

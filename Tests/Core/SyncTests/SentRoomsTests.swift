@@ -4,6 +4,7 @@ import Sync
 import TestLiterals
 import Testing
 
+/// Tests the room configuration and required state that a sliding sync position records.
 @Suite("Sliding sync positions")
 struct SentRoomsTests {
     private func way(
@@ -20,7 +21,7 @@ struct SentRoomsTests {
 
     private func position(_ rooms: SentRooms) -> SlidingPosition {
         SlidingPosition(
-            stream: StreamToken(incarnation: 1, account: LogIndex(5), positions: []),
+            stream: StreamToken(timelineNumber: 1, account: LogIndex(5), positions: []),
             rooms: rooms,
             user: "@a:t",
             device: "D"

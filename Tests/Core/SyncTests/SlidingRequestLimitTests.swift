@@ -3,6 +3,7 @@ import Primitives
 import Sync
 import Testing
 
+/// Tests the 255-byte limit on strings and room types in sliding sync requests.
 @Suite("Limits of sliding sync requests")
 struct SlidingRequestLimitTests {
     @Test(

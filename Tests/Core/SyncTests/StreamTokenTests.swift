@@ -3,6 +3,7 @@ import Primitives
 import Sync
 import Testing
 
+/// Tests the contents, versions and golden bytes of sync tokens, and the rejection of bad tokens.
 @Suite("Sync tokens")
 struct StreamTokenTests {
     @Test("A sync token survives a round trip through its text form", arguments: [0, 1, 64, 4_000])
@@ -11,7 +12,7 @@ struct StreamTokenTests {
             StreamToken.Position(PartitionID(UInt16($0)), LogIndex(UInt64($0) * 77_777))
         }
         let token = StreamToken(
-            incarnation: 3,
+            timelineNumber: 3,
             account: LogIndex(12),
             positions: positions.reversed(),
             typing: TypingCursor([1, .max])
@@ -24,7 +25,7 @@ struct StreamTokenTests {
     @Test("A sync token returns positions only for the partitions that it contains")
     func lookUp() {
         let token = StreamToken(
-            incarnation: 1,
+            timelineNumber: 1,
             account: LogIndex(5),
             positions: [2, 9, 5].map { .init(PartitionID($0), LogIndex(UInt64($0) + 100)) }
         )
@@ -56,7 +57,7 @@ struct StreamTokenTests {
 
     private func token(typists: [UInt64]) -> StreamToken {
         StreamToken(
-            incarnation: 2,
+            timelineNumber: 2,
             account: LogIndex(300),
             positions: [
                 .init(PartitionID(1), LogIndex(5)), .init(PartitionID(0x0102), LogIndex(128)),
@@ -80,7 +81,7 @@ struct StreamTokenTests {
     )
     func lateRooms() {
         let token = StreamToken(
-            incarnation: 2,
+            timelineNumber: 2,
             account: LogIndex(300),
             positions: [
                 .init(PartitionID(1), LogIndex(5), roomsUntil: LogIndex(299)),
@@ -133,13 +134,13 @@ struct StreamTokenTests {
     @Test("A token with trailing bytes or an impossible index is rejected")
     func trailing() {
         let text = StreamToken(
-            incarnation: 1,
+            timelineNumber: 1,
             account: .zero,
             positions: [.init(PartitionID(1), LogIndex(5))]
         ).text
         #expect(StreamToken(text + "AAAA") == nil)
         let huge = StreamToken(
-            incarnation: 1,
+            timelineNumber: 1,
             account: .zero,
             positions: [.init(PartitionID(1), LogIndex(1 << 60))]
         ).text

@@ -4,6 +4,7 @@ import Glibc
 // Runs libFuzzer on one target. libFuzzer ignores options that start with two hyphens and passes
 // them on to its child processes, so `-fork` and `-minimize_crash` work.
 
+/// Runs libFuzzer's driver, which calls `callback` with each input.
 @_silgen_name("LLVMFuzzerRunDriver")
 func runLibFuzzer(
     _ argc: UnsafeMutablePointer<Int32>,

@@ -2,6 +2,7 @@ import Foundation
 import FuzzTargets
 import Testing
 
+/// Tests that every seed and regression input passes its fuzz target.
 @Suite("Fuzz corpus")
 struct CorpusTests {
     private static let corpus = URL(filePath: #filePath).deletingLastPathComponent()

@@ -49,8 +49,12 @@ enum TokenTarget {
                 }
             }
         }
-        if let token = InboxToken(text, incarnation: 1) {
-            try requireEqual(InboxToken(token.text, incarnation: 1), token, "To-device round trip")
+        if let token = InboxToken(text, timelineNumber: 1) {
+            try requireEqual(
+                InboxToken(token.text, timelineNumber: 1),
+                token,
+                "To-device round trip"
+            )
         }
         if case .position(let position) = SlidingPosition.read(text, by: user, device) {
             let reread = SlidingPosition.read(position.text, by: user, device)
@@ -67,7 +71,7 @@ enum TokenTarget {
     }
 
     private static let emptyPosition = SlidingPosition(
-        stream: StreamToken(incarnation: 1, account: LogIndex(1), positions: []),
+        stream: StreamToken(timelineNumber: 1, account: LogIndex(1), positions: []),
         rooms: .none,
         user: user,
         device: device

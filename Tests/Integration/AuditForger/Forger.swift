@@ -41,7 +41,7 @@ struct Forger: ParsableCommand {
         let state = try open("state", [.state], .noWAL, keyRing)
         let keys = KeyDirectory(
             store: state,
-            ring: try ClusterRingFile(directory: data + "/keys").load(root: root).ring
+            ring: try ClusterKeyRingFile(directory: data + "/keys").load(root: root).ring
         )
         keys.use(try space(of: .keys, in: state))
         guard case .found(let seed) = keys.key(ServerSecret.signingSeed.rawValue) else {
@@ -128,7 +128,7 @@ struct Forger: ParsableCommand {
             )
             forged.append(facts == originalFacts ? entry : other)
         }
-        guard line <= number else { throw ValidationError("the record has \(number) lines") }
+        guard line <= number else { throw ValidationError("the audit log has \(number) entries") }
         return forged
     }
 

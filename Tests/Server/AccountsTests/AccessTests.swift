@@ -127,7 +127,7 @@ struct AccessTests {
     )
     func confirmed() async throws {
         try await TestServer.run {
-            $0.secondFactorFor = .everybody
+            $0.secondFactorFor = .allUsers
         } _: { server in
             let (alice, _) = (try await server.user("alice"), try await server.user("bob"))
             let body =

@@ -15,7 +15,7 @@ struct AdministrationTests {
     func accounts() async throws {
         try await TestServer.run {
             $0.registration = .closed
-            $0.secondFactorFor = .nobody
+            $0.secondFactorFor = .noUsers
         } _: { server in
             let accounts = AccountAdministration(server.accounts)
             #expect(

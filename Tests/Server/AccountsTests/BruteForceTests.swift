@@ -41,7 +41,7 @@ struct BruteForceTests {
         "Guessing from many addresses is rate-limited, and the owner can still log in from known addresses"
     )
     func unknownNetworks() async throws {
-        for kind in [RateKind.strangerLogin, .strangerLoginsPerDay] {
+        for kind in [RateKind.unknownNetworkLogin, .unknownNetworkLoginsPerDay] {
             try await TestServer.run {
                 $0.rates[kind] = slow
             } _: { server in

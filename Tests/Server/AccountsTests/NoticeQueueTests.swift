@@ -58,7 +58,7 @@ struct NoticeQueueTests {
     func limits() {
         var notices = StringNoticeQueue(interval: 1_000, subjectsMax: 3, waitingMax: 5)
         for number in 0..<5 { #expect(notices.add("", about: "\(number)", now: .zero) == .send) }
-        #expect(notices.add("", about: "5", now: .zero) == .nothing, "nobody takes them")
+        #expect(notices.add("", about: "5", now: .zero) == .nothing, "the queue is full")
         while notices.next() != nil { notices.finish() }
         // Only three subjects are tracked. Notices about the others are sent again at once.
         #expect(

@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import Testing
 
+/// Tests the encoding, default values and validation of admin command arguments.
 @Suite("Admin command arguments")
 struct ArgumentTests {
     @Test("Fields are encoded in declaration order, in snake case and without nil")

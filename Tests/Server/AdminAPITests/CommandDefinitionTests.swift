@@ -6,6 +6,7 @@ import Homeserver
 import NodeRuntime
 import Testing
 
+/// Tests the handlers, permissions and audit rules of admin commands.
 @Suite("Admin command definitions")
 struct CommandDefinitionTests {
     private func rule(_ command: String, _ arguments: AdminValue = [:]) throws -> CommandRule {

@@ -6,6 +6,7 @@ import Encryption
 import Primitives
 import Testing
 
+/// Tests the encoding, encryption, syslog format and paginated search of audit entries.
 @Suite("Audit entries")
 struct AuditEntryTests {
     private func key(_ id: UInt64) -> SecretKey {

@@ -4,6 +4,7 @@ import MultiRaft
 import NodeRuntime
 import Testing
 
+/// Tests the error codes and messages that failed backup commands report.
 @Suite("Errors of backup commands")
 struct BackupFailureTests {
     @Test("An error that has a code keeps its code and its message")

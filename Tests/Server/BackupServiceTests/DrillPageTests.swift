@@ -3,6 +3,7 @@ import Homeserver
 import Primitives
 import Testing
 
+/// Tests the contents of the restore drill report for passed, partial and failed drills.
 @Suite("The restore drill report")
 struct DrillPageTests {
     /// 2023-11-14 22:13:20 UTC.

@@ -5,6 +5,7 @@ import Primitives
 import TestLiterals
 import Testing
 
+/// Tests the round trip of signed backup manifests and the rejection of other versions.
 @Suite("Backup manifests")
 struct BackupManifestTests {
     private let signer = BackupSigner(SecretKey([UInt8](repeating: 2, count: 32)))
@@ -15,7 +16,7 @@ struct BackupManifestTests {
             partitions: 8,
             mode: "encrypted",
             cluster: ClusterID(high: 1, low: 2),
-            incarnation: 1,
+            timelineNumber: 1,
             history: 7,
             clock: HybridTimestamp(milliseconds: 5_000),
             lastNode: NodeID(3),

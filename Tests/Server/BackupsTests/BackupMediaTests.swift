@@ -4,6 +4,7 @@ import Encryption
 import Foundation
 import Testing
 
+/// Tests that blobs are backed up unchanged and that corrupt blobs are not backed up or restored.
 @Suite("Uploaded files in a backup")
 struct BackupMediaTests {
     @Test("Blobs are backed up unchanged, and a corrupt copy is not restored")

@@ -2,6 +2,7 @@ import Backups
 import Primitives
 import Testing
 
+/// Tests the timing of the first restore drill, weekly drills and retries.
 @Suite("The restore drill schedule")
 struct DrillScheduleTests {
     private static let hour: UInt64 = 3_600_000

@@ -2,6 +2,7 @@ import Backups
 import Primitives
 import Testing
 
+/// Tests the calculation of the history that restored clusters have in common.
 @Suite("The common history of restored clusters")
 struct LineageTests {
     private func restored(_ history: UInt64, at end: UInt64) -> BackupManifest.RestorePoint {

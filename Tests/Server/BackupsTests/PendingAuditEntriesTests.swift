@@ -4,6 +4,7 @@ import MessageLog
 import Primitives
 import Testing
 
+/// Tests that audit entries in flight at the end of a restored history are delivered exactly once.
 @Suite("Audit entries in flight at the end of a restored history")
 struct PendingAuditEntriesTests {
     private let source = PartitionID(3)
@@ -30,7 +31,7 @@ struct PendingAuditEntriesTests {
     @Test("The audit log receives each missing entry once and then accepts any sequence number")
     func lacking() throws {
         var pending = PendingAuditEntries()
-        try pending.take(entry(1, kind: .incarnationBegun), of: source)
+        try pending.take(entry(1, kind: .timelineStarted), of: source)
         try pending.take(
             entry(2, queued(9, for: .control), queued(1), queued(2), queued(3)),
             of: source
@@ -48,7 +49,7 @@ struct PendingAuditEntriesTests {
     func restored(wasDelivered: Bool) throws {
         var pending = PendingAuditEntries()
         try pending.take(entry(2, queued(1)), of: source)
-        try pending.take(entry(3, kind: .incarnationBegun), of: source)
+        try pending.take(entry(3, kind: .timelineStarted), of: source)
         try pending.take(entry(4, queued(2), queued(3)), of: source)
         try pending.take(entry(2, received(wasDelivered ? 3 << 20 + 1 : 0)), of: .audit)
         let expected = (wasDelivered ? [] : [auditEntry(2)]) + [auditEntry(3), received(0)]

@@ -2,6 +2,7 @@ import Backups
 import Encryption
 import Testing
 
+/// Tests the parsing of written recovery keys and the detection of typing errors.
 @Suite("The written form of the recovery key")
 struct RecoveryKeyTests {
     @Test("A written recovery key is parsed regardless of case, spacing and look-alike characters")

@@ -3,6 +3,7 @@ import Encryption
 import Glibc
 import Testing
 
+/// Tests the encryption and signatures of archives, and the verification of signed reports.
 @Suite("Archive encryption")
 struct SealedArchiveTests {
     private static let servers = SecretKey([UInt8](repeating: 1, count: 32))

@@ -4,6 +4,7 @@ import MessageLog
 import Primitives
 import Testing
 
+/// Tests that snapshot items survive a round trip and are rejected when truncated.
 @Suite("Snapshot items")
 struct SnapshotItemTests {
     private static let manifest = SnapshotManifest(
@@ -11,7 +12,7 @@ struct SnapshotItemTests {
         partitions: 8,
         mode: "encrypted",
         cluster: ClusterID(high: 1, low: 2),
-        incarnation: 3,
+        timelineNumber: 3,
         history: 0,
         clock: HybridTimestamp(milliseconds: 4, counter: 5),
         lastNode: NodeID(6),

@@ -146,7 +146,7 @@ struct EgressTests {
             #expect(received.status == 200 && received.body == Array(#"{"rejected":[]}"#.utf8))
             #expect(seen.requests.withLock { $0[0].body } == Array("{}".utf8))
             #expect(try await post(client, base + "away").get().status == 302)
-            #expect(seen.count == 2, "nobody follows a redirect")
+            #expect(seen.count == 2, "redirects are not followed")
             #expect(try await post(client, base + "long") == .failure(.tooLarge))
             #expect(try await post(client, base + "never") == .failure(.timedOut))
         }

@@ -10,6 +10,7 @@ import Raft
 import RocksKeyValue
 import Testing
 
+/// Tests that a node repairs a corrupt log or state store with data from its peers.
 @Suite("Repair of a node's corrupt files from its peers")
 struct ClusterRepairTests {
     enum CorruptedFile: CaseIterable {

@@ -7,6 +7,7 @@ import Primitives
 import RocksKeyValue
 import Testing
 
+/// Tests that a corrupt log either opens without data loss or is reported as corrupt.
 @Suite("Corrupt log files")
 struct CorruptFilesTests {
     /// The number of rows with a 500-byte body that fit into a block, plus one that begins before

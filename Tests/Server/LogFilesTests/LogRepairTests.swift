@@ -6,6 +6,7 @@ import RocksKeyValue
 import Synchronization
 import Testing
 
+/// Tests log repair at startup after crashes between repair steps and after bit flips in memory.
 @Suite("Repair of a replicated log at startup")
 struct LogRepairTests {
     private func corruptEntries(

@@ -3,6 +3,7 @@ import LogFiles
 import RocksKeyValue
 import Testing
 
+/// Tests that startup rejects a corrupt log without changing it or scanning all of it.
 @Suite("Startup rejects a corrupt log quickly, with a reason and without changes")
 struct RefusedStartTests {
     @Test("Without a durability watermark, a corrupt log is rejected and left unchanged")

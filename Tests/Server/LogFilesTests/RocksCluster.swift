@@ -58,7 +58,7 @@ final class RocksCluster {
     var namesPeers = false
     private let world = World()
     private let keyring: DataKeyring
-    private let keyRing = ClusterRing.create(
+    private let keyRing = ClusterKeyRing.create(
         root: SecretKey([UInt8](repeating: 7, count: 32)),
         milliseconds: 1
     ) { [UInt8](repeating: 9, count: $0) }

@@ -7,6 +7,7 @@ import Primitives
 import RocksKeyValue
 import Testing
 
+/// Tests that log validation changes no file and distinguishes corruption from interrupted writes.
 @Suite("Validating the log at startup never modifies it")
 struct ValidatedOpeningTests {
     /// A reversible fault in the log of a crashed node.

@@ -3,6 +3,8 @@ import PeerLinks
 import Primitives
 import Testing
 
+/// Tests the format of the peers file and the handling of removed nodes and missing or corrupt
+/// files.
 @Suite("The peers file")
 struct PeersFileTests {
     /// Returns the file of node `own` in a cluster of three nodes, of which node 3 was removed.

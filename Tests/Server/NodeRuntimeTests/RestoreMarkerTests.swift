@@ -1,6 +1,7 @@
 import NodeRuntime
 import Testing
 
+/// Tests that a data directory is refused while it contains the restore marker.
 @Suite("The restore marker")
 struct RestoreMarkerTests {
     @Test("A data directory is refused while it contains the marker")

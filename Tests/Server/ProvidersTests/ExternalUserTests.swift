@@ -2,6 +2,7 @@ import Testing
 
 import Providers
 
+/// Tests the validation of the subjects and names that external identity providers supply.
 @Suite("Users of external identity providers")
 struct ExternalUserTests {
     @Test("An external user needs a subject of 1 to 255 bytes")

@@ -5,6 +5,7 @@ import Testing
 
 import Providers
 
+/// Tests JWS verification with the RFC examples, forged or malformed tokens and unsuitable keys.
 @Suite("JWS verification")
 struct JWSTests {
     /// An example from RFC 7515 A.2, RFC 7515 A.3 or RFC 8037 A.4.

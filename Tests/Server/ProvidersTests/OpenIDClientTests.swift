@@ -7,6 +7,7 @@ import Testing
 
 import Providers
 
+/// Tests OpenID Connect login, signing key refresh, provider outages and back-channel logout.
 @Suite("OpenID Connect login", .timeLimit(.minutes(2)))
 struct OpenIDClientTests {
     private static let callback = "https://chat.example.org/callback/company"

@@ -4,6 +4,7 @@ import Testing
 
 import Providers
 
+/// Tests the validation of claims in OpenID Connect ID tokens and logout tokens.
 @Suite("OpenID token claims")
 struct TokenClaimsTests {
     private static let now: Double = 1_800_000_000

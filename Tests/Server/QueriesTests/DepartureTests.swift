@@ -35,7 +35,7 @@ struct DepartureTests {
         let old = try #require(StreamToken(since))
         let ahead = StreamToken.Position(world.map.partition(of: other), LogIndex(1_000_000))
         let forged = StreamToken(
-            incarnation: old.incarnation,
+            timelineNumber: old.timelineNumber,
             account: old.account,
             positions: old.positions + [ahead]
         )

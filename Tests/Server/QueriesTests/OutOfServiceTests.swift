@@ -62,7 +62,7 @@ struct OutOfServiceTests {
         let section = try #require(after.joined(new))
         let all =
             section.at("state", "events").types + section.at("timeline", "events").types
-        #expect(all.contains("m.room.create"), "its state was never told")
+        #expect(all.contains("m.room.create"), "the room's state was never sent")
         #expect(after.joined(away) == nil, "nothing is new in the room beside it")
         #expect(StreamToken(after.nextBatch)?.positions.allSatisfy { $0.roomsUntil == nil } == true)
     }

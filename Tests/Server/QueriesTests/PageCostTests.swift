@@ -13,7 +13,7 @@ private let alice: UserID = "@alice:t"
 @Suite("The cost of pages of events")
 struct PageCostTests {
     private func world(pageBytes: Int = 2 << 20, pageRows: Int = 20_000) -> SyncWorld {
-        var settings = ReadSettings(serverName: "t", incarnation: 1)
+        var settings = ReadSettings(serverName: "t", timelineNumber: 1)
         settings.pageBytesMax = pageBytes
         settings.pageRowsMax = pageRows
         let world = SyncWorld(settings: settings)

@@ -446,7 +446,7 @@ struct QueriesTests {
         world.room(room, by: alice)
         let since = try world.sync(user).nextBatch
         let keys: [ByteString] = ["e\u{301}", "\u{e9}"]
-        #expect(keys[0] == keys[1])
+        #expect(keys[0].raw == keys[1].raw)
         world.setState(room, alice, "x", #"{"n":0}"#, key: keys[0])
         world.send(room, alice, "in between")
         world.setState(room, alice, "x", #"{"n":1}"#, key: keys[1])

@@ -20,7 +20,7 @@ private let neighbour = PartitionMap(count: 4).neighbour(of: room)
 @Suite("The room history cache")
 struct RoomHistoryCacheTests {
     private func world(historyBytes: Int = 24 << 20) -> SyncWorld {
-        var settings = ReadSettings(serverName: "t", incarnation: 1)
+        var settings = ReadSettings(serverName: "t", timelineNumber: 1)
         settings.historyBytes = historyBytes
         let world = SyncWorld(settings: settings)
         world.room(room, by: alice)

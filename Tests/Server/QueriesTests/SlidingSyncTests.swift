@@ -263,7 +263,7 @@ struct SlidingSyncTests {
             return
         }
         old.stream = StreamToken(
-            incarnation: old.stream.incarnation + 1,
+            timelineNumber: old.stream.timelineNumber + 1,
             account: old.stream.account,
             positions: old.stream.positions
         )

@@ -24,7 +24,7 @@ struct StateVisibilityTests {
         let known = try #require(StreamToken(token))
         let partition = SyncWorld().map.partition(of: room)
         return StreamToken(
-            incarnation: known.incarnation,
+            timelineNumber: known.timelineNumber,
             account: known.account,
             positions: known.positions + [.init(partition, LogIndex(1 << 51))],
             typing: known.typing

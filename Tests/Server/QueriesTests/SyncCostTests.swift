@@ -38,7 +38,7 @@ struct SyncCostTests {
 
     @Test("A sync fails if the state of joined or left rooms exceeds the response size limit")
     func largeResponses() throws {
-        var settings = ReadSettings(serverName: "t", incarnation: 1)
+        var settings = ReadSettings(serverName: "t", timelineNumber: 1)
         settings.syncBytesHardMax = 50_000
         let world = SyncWorld(settings: settings)
         let user = world.user(alice)

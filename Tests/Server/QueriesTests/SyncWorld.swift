@@ -54,7 +54,7 @@ final class SyncWorld: @unchecked Sendable {
     init(settings: ReadSettings? = nil, hasPresence: Bool = false) {
         feed = ChangeFeed { _ in }
         service = ReadService(
-            settings: settings ?? ReadSettings(serverName: "t", incarnation: 1),
+            settings: settings ?? ReadSettings(serverName: "t", timelineNumber: 1),
             map: map,
             feed: feed,
             keys: { [unowned self] in key($0) },

@@ -37,7 +37,7 @@ struct PasskeyPageTests {
             let options = try browser.passkeyOptions()
             try await browser.send(["answer": "allow"])
             browser.page.expect(403)
-            #expect(browser.header("Location") == nil, "nobody gets past it by saying so")
+            #expect(browser.header("Location") == nil, "the step cannot be skipped")
 
             // This assertion is valid except for its origin.
             var lured = passkey
@@ -156,7 +156,7 @@ struct PasskeyPageTests {
     @Test("A user who must have a second factor can register a passkey during login")
     func required() async throws {
         try await TestServer.run {
-            $0.secondFactorFor = .everybody
+            $0.secondFactorFor = .allUsers
         } _: { server in
             _ = try await server.user("alice")
             var (browser, passkey) = (Browser(server), try SoftPasskey())

@@ -143,7 +143,7 @@ struct ProviderLoginTests: ProviderVisiting {
                 try await owner.send(unlink, to: "account")
                 owner.page.expect(200)
                 try await visitor.send(["answer": "allow"])
-                #expect(visitor.answer("code") == nil, "a page that was open lets nobody in")
+                #expect(visitor.answer("code") == nil, "a stale page must not complete a login")
                 try await owner.open([:], at: "account")
                 #expect(owner.text.contains("Sign out of all devices"))
                 visitor.cookie = ""
@@ -231,7 +231,7 @@ struct ProviderLoginTests: ProviderVisiting {
             let settings = company.settings { $0.secondFactors = ["mfa"] }
             try await TestServer.run({
                 $0.openIDProviders = [settings]
-                $0.secondFactorFor = .everybody
+                $0.secondFactorFor = .allUsers
             }) { server in
                 let app = try await OAuthApp(at: server)
                 var browser = Browser(server)
@@ -281,7 +281,7 @@ struct ProviderLoginTests: ProviderVisiting {
                     try await browser.logIn("alice")
                     try await sendLogout(token).expect(200)
                     try await browser.open([:], at: "account")
-                    #expect(browser.text.contains("My account"), "it was told before")
+                    #expect(browser.text.contains("My account"), "the notice was already shown")
                 }
             }
         }

@@ -71,7 +71,7 @@ struct SecondFactorTests {
             #expect(browser.text.contains("one-time-code"))
             try await browser.send(["answer": "allow"])
             browser.page.expect(403)
-            #expect(browser.header("Location") == nil, "nobody gets past it by saying so")
+            #expect(browser.header("Location") == nil, "the step cannot be skipped")
             try await browser.send(["code": used])
             browser.page.expect(403)
             let code = phone.code(in: 1)
@@ -148,7 +148,7 @@ struct SecondFactorTests {
     @Test("Guesses at a code count against the daily limit, even from the owner's usual network")
     func guessed() async throws {
         try await TestServer.run {
-            $0.rates[.strangerLoginsPerDay] = .init(perSecond: 0.001, burst: 4)
+            $0.rates[.unknownNetworkLoginsPerDay] = .init(perSecond: 0.001, burst: 4)
         } _: { server in
             _ = try await server.user("alice")
             var owner = Browser(server)
@@ -199,7 +199,7 @@ struct SecondFactorTests {
     @Test("A user who must have a second factor sets it up during login")
     func required() async throws {
         try await TestServer.run {
-            $0.secondFactorFor = .everybody
+            $0.secondFactorFor = .allUsers
         } _: { server in
             _ = try await server.user("alice")
             let app = try await OAuthApp(at: server)

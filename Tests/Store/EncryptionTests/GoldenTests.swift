@@ -103,8 +103,8 @@ struct GoldenTests {
     }
 
     /// A key ring with one active epoch and one that is not yet active.
-    private var clusterRing: ClusterRing {
-        ClusterRing.create(
+    private var clusterRing: ClusterKeyRing {
+        ClusterKeyRing.create(
             root: SecretKey(counting(from: 1, 32)),
             milliseconds: 1000,
             random: countingSource()
@@ -131,19 +131,19 @@ struct GoldenTests {
                 + "6465666768696a6b6c6d6e6f707172737475767778797a7b7c7d7e7f80818283"
         )
         #expect(clusterRing.handover.encoded == handover)
-        #expect(try RingHandover(handover).encoded == handover)
+        #expect(try KeyRingHandover(handover).encoded == handover)
         let report = hex(
             "01202122232425262728292a2b2c2d2e2f0000000000000002000000070000000102"
                 + "00000001a267021ea302f04d000000025907efa12cc64814"
         )
         #expect(clusterRing.report(rewrapEpoch: 7).encoded == report)
-        #expect(try RingReport(report) == clusterRing.report(rewrapEpoch: 7))
+        #expect(try KeyRingReport(report) == clusterRing.report(rewrapEpoch: 7))
 
         let message = KeyRingSyncMessage(
             from: ReplicaID(1),
             to: ReplicaID(300),
             report: clusterRing.report(rewrapEpoch: 7),
-            acknowledged: RingReport.Edition(generation: 5, rewrapEpoch: 6),
+            acknowledged: KeyRingReport.Edition(generation: 5, rewrapEpoch: 6),
             needsReply: true,
             handover: clusterRing.handover
         )

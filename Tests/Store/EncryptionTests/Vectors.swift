@@ -1,6 +1,7 @@
 // Published test vectors from RFC 4231 §4, RFC 5869 appendix A, and the AES-256 cases of the GCM
 // specification that NIST SP 800-38D cites.
 
+/// An HMAC test vector: a key, the input data and the expected authentication code.
 struct HMACVector: Sendable {
     let key: [UInt8]
     let data: [UInt8]

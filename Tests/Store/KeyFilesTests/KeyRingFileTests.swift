@@ -295,26 +295,26 @@ struct KeyRingFileTests {
 
 /// Tests of the files of the cluster key ring.
 @Suite("Cluster key ring files")
-struct ClusterRingFileTests {
+struct ClusterKeyRingFileTests {
     private let directory = TemporaryDirectory()
     private let root = SecretKey([UInt8](repeating: 1, count: 32))
-    private var file: ClusterRingFile { ClusterRingFile(directory: directory.path) }
+    private var file: ClusterKeyRingFile { ClusterKeyRingFile(directory: directory.path) }
 
     /// Creates and activates an epoch in one change.
-    private func activateNewEpoch(inBoth: Bool) throws -> ClusterRing {
+    private func activateNewEpoch(inBoth: Bool) throws -> ClusterKeyRing {
         try file.change(root: root, inBoth: inBoth) { ring throws(KeyError) in
             let next = ring.beginning(above: 0, milliseconds: 6, random: Entropy.bytes)
             return try next.using(next.begun().last!)
         }
     }
 
-    private func drop(before number: UInt32) throws -> ClusterRing {
+    private func drop(before number: UInt32) throws -> ClusterKeyRing {
         try file.change(root: root, inBoth: true) { ring throws(KeyError) in
             try ring.dropping(before: number)
         }
     }
 
-    private func numbers(_ ring: ClusterRing) -> [UInt32] { ring.epochs.map(\.epoch.number) }
+    private func numbers(_ ring: ClusterKeyRing) -> [UInt32] { ring.epochs.map(\.epoch.number) }
 
     @Test("The node and cluster key rings use separate files in one directory")
     func sharedDirectory() throws {
@@ -353,7 +353,7 @@ struct ClusterRingFileTests {
         let secret = try activateNewEpoch(inBoth: true).currentWrapKey.key
         let taken = try #require(directory.read(name))
         let previous = try #require(directory.read(name + ".prev"))
-        #expect(numbers(try ClusterRing(opening: previous, root: root)) == [1, 2])
+        #expect(numbers(try ClusterKeyRing(opening: previous, root: root)) == [1, 2])
         #expect(numbers(try drop(before: 2)) == [2])
         let dropped = try #require(directory.read(name))
         let states: [[String: [UInt8]]] = [
@@ -373,7 +373,7 @@ struct ClusterRingFileTests {
             #expect(numbers(ring) == [2] && ring.currentWrapKey.key.isSame(as: secret))
             for found in directory.names where !found.hasSuffix(".lock") {
                 let bytes = try #require(directory.read(found))
-                let held = try ClusterRing(opening: bytes, root: root)
+                let held = try ClusterKeyRing(opening: bytes, root: root)
                 #expect(numbers(held) == [2], "\(found) of \(state.keys.sorted())")
             }
         }
@@ -396,7 +396,7 @@ struct ClusterRingFileTests {
     }
 }
 
-extension RingFile where Ring == KeyRing {
+extension EncryptedKeyRingFile where Ring == KeyRing {
     func rotate(
         _ kind: KeyKind,
         root: SecretKey,

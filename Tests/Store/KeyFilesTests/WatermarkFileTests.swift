@@ -56,7 +56,7 @@ struct WatermarkFileTests {
         var bytes = try #require(directory.read("MARK"))
         bytes[60] ^= 0xFF
         directory.write("MARK", bytes)
-        #expect(try found()?.entries == watermark(3).entries, "sequence 4 lies in the first slot")
+        #expect(try found()?.entries == watermark(3).entries, "sequence 4 is in the first slot")
         bytes[4_096 + 60] ^= 0xFF
         directory.write("MARK", bytes)
         let corrupt = try WatermarkFile(path: path, partitions: 3)

@@ -3,6 +3,7 @@ import KeyValue
 import RocksKeyValue
 import Testing
 
+/// A column family that the RocksDB tests use for sample data.
 let rooms = ColumnFamily(id: 1, name: "rooms")
 let users = ColumnFamily(id: 2, name: "users")
 

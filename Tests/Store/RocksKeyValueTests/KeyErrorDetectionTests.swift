@@ -107,7 +107,7 @@ struct KeyErrorDetectionTests {
         let store = try scratch.open(keyring())
         #expect(try store.keys() == ["a", "b"])
         try store.close()
-        #expect(try readFile(scratch("db/IDENTITY")) != content, "it is written anew")
+        #expect(try readFile(scratch("db/IDENTITY")) != content, "the file is rewritten")
     }
 
     @Test("An unused write-ahead log file stays empty")

@@ -1,6 +1,7 @@
 package import MatrixModel
 import Testing
 
+/// Helpers that let the test browser use passkeys.
 extension Browser {
     /// Returns the WebAuthn options that the page's script would pass to the authenticator.
     package func passkeyOptions() throws -> JSONValue {

@@ -19,7 +19,7 @@ package final class TestCluster: Sendable {
     package struct ServerSlot: Sendable {
         package let id: NodeID
         package let log = Store(families: LogFamilies.all + [.default], durability: .synced)
-        package let ring: ClusterRing
+        package let ring: ClusterKeyRing
         package fileprivate(set) var watermark = DurabilityWatermark(bootEpoch: 0)
         fileprivate let network: MemoryNetwork
 
@@ -76,7 +76,7 @@ package final class TestCluster: Sendable {
     private init(_ settings: GatewaySettings) async throws {
         let network = MemoryNetwork()
         self.network = network
-        let ring = ClusterRing.create(
+        let ring = ClusterKeyRing.create(
             root: SecretKey([UInt8](repeating: 7, count: 32)),
             milliseconds: 1_700_000_000_000,
             random: { randomBytes($0) }
@@ -100,7 +100,7 @@ package final class TestCluster: Sendable {
             for entry in bootstrap.watermarks { slot.watermark.set(entry) }
             return slot
         }
-        let reading = ReadSettings(serverName: TestServer.name, incarnation: 1)
+        let reading = ReadSettings(serverName: TestServer.name, timelineNumber: 1)
         // The servers start concurrently, because each one serves requests only once there is a
         // quorum.
         servers = try await withThrowingTaskGroup(of: (NodeID, TestServer).self) { group in

@@ -78,7 +78,7 @@ package final class TestServer: Sendable {
         // Many tests log a user in twice, and a new-device notice would add an unexpected room.
         settings.sendsServerNotices = false
         adjust(&settings)
-        var readSettings = ReadSettings(serverName: name, incarnation: 1)
+        var readSettings = ReadSettings(serverName: name, timelineNumber: 1)
         adjustReading(&readSettings)
         let server = try await TestServer(
             settings,
@@ -117,7 +117,7 @@ package final class TestServer: Sendable {
                 ?? MemoryKeyValueStore(families: LogFamilies.all + [.default], durability: .synced),
             state: state,
             ring: slot?.ring
-                ?? ClusterRing.create(
+                ?? ClusterKeyRing.create(
                     root: SecretKey([UInt8](repeating: 7, count: 32)),
                     milliseconds: 1_700_000_000_000,
                     random: { randomBytes($0) }

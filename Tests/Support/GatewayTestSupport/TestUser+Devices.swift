@@ -1,6 +1,7 @@
 import MatrixModel
 import Testing
 
+/// Helpers that return a test user's device ID and build dehydrated device uploads.
 extension TestUser {
     package var device: String {
         get async throws {

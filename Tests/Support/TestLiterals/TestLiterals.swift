@@ -5,6 +5,7 @@ package import Primitives
 // have them, so it must parse its input. A literal is not validated, and `UserID("…")` counts as a
 // literal wherever this module is imported.
 
+/// A conformance that lets tests write a user ID as an unvalidated string literal.
 extension UserID: ExpressibleByStringInterpolation {
     package init(stringLiteral text: String) { self.init(trusted: text) }
 }

@@ -1,6 +1,8 @@
 import AdminProtocol
 import Testing
 
+/// Tests that the admin protocol rejects long runs of combining marks in requests but not in
+/// replies.
 @Suite("Hostile text on the admin socket")
 struct HostileTextTests {
     @Test(

@@ -4,6 +4,7 @@ import Keyspace
 import Primitives
 import Testing
 
+/// Tests the defaults, parsing, validation and error messages of the configuration file.
 @Suite("Configuration")
 struct ConfigurationTests {
     /// Loads `yaml` as if it were the file `warbler.yaml` in its own directory.
@@ -93,7 +94,9 @@ struct ConfigurationTests {
             "those that MatrixModel knows"
         )
         #expect(configuration.server.registration == .open)
-        #expect(configuration.network.trustedProxies.map(\.description) == ["10.0.0.0/8", "::1"])
+        #expect(
+            configuration.network.trustedProxies.map(\.compactDescription) == ["10.0.0.0/8", "::1"]
+        )
         #expect(!configuration.network.tokenInQuery)
         #expect(configuration.keys.command == ["/usr/bin/fetch", "root key"])
         #expect(configuration.storage.cacheBytes == 1 << 30)

@@ -1,6 +1,7 @@
 import Configuration
 import Testing
 
+/// Tests the parsing of LDAP URIs and the rejection of insecure or inconsistent LDAP settings.
 @Suite("LDAP settings")
 struct LDAPConfigurationTests {
     private func errorMessages(_ settings: String) -> [String] {

@@ -2,6 +2,8 @@ import Configuration
 import Foundation
 import Testing
 
+/// Tests the loading and validation of OpenID provider settings and the protection of their
+/// secrets.
 @Suite("OpenID provider settings")
 struct OpenIDProviderTests {
     private func load(

@@ -1,6 +1,7 @@
 import Configuration
 import Testing
 
+/// Tests that ineffective or misspelled security settings are reported instead of ignored.
 @Suite("Security settings fail closed")
 struct SecuritySettingTests {
     private func load(_ yaml: String, _ environment: [String: String] = [:]) throws -> Configuration

@@ -1,6 +1,7 @@
 import Configuration
 import Testing
 
+/// Tests that test-only settings are absent from the default file and can only shorten intervals.
 @Suite("Test-only settings")
 struct TestingSettingTests {
     private func load(_ key: String, _ value: Int) throws -> Configuration {

@@ -3,6 +3,7 @@ import Logging
 import Observability
 import Testing
 
+/// Tests log formats, log privacy and rotation, and metrics in the Prometheus text format.
 @Suite("Structured logs")
 struct StructuredLogHandlerTests {
     private func lines(

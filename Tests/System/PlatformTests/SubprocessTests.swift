@@ -3,6 +3,7 @@ import Platform
 import Primitives
 import Testing
 
+/// Tests the descriptors, signals, environment, output and exit status of child processes.
 @Suite("Subprocess")
 struct SubprocessTests {
     @Test("A child does not inherit a descriptor that lacks O_CLOEXEC")

@@ -3,6 +3,7 @@ import Synchronization
 import Testing
 import Platform
 
+/// Tests the capacity, fairness and shutdown of worker pools, and the order of timers.
 @Suite("Threads")
 struct ThreadTests {
     @Test("A full worker pool rejects jobs, and a stopped pool finishes the jobs that it accepted")

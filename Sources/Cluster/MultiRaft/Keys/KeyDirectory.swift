@@ -11,7 +11,7 @@ import Synchronization
 /// key partition.
 package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
     private struct State: Sendable {
-        var ring: ClusterRing
+        var ring: ClusterKeyRing
         var rows: StateReader
         var known: [UInt64: KeyLookup] = [:]
         var signer: SigningKey?
@@ -24,7 +24,7 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
     private let state: Mutex<State>
     private static var cacheSizeMax: Int { 65_536 }
 
-    package init(store: Store, ring: ClusterRing) {
+    package init(store: Store, ring: ClusterKeyRing) {
         self.store = store
         state = Mutex(State(ring: ring, rows: StateReader(.first(of: .keys), store)))
     }
@@ -44,14 +44,14 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
     ///
     /// A generation that is not newer than the current one is ignored, because two changes can
     /// arrive out of order.
-    package func replace(_ ring: ClusterRing) {
+    package func replace(_ ring: ClusterKeyRing) {
         state.withLock {
             guard ring.generation > $0.ring.generation else { return }
             $0.ring = ring
         }
     }
 
-    package var ring: ClusterRing { state.withLock { $0.ring } }
+    package var ring: ClusterKeyRing { state.withLock { $0.ring } }
 
     /// The key that wraps new content keys.
     ///

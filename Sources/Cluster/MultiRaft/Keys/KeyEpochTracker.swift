@@ -16,7 +16,7 @@ package struct KeyEpochTracker: Sendable {
     private let clusterID: [UInt8]
     /// The members of the key partition, according to this node's state store.
     package private(set) var members: VoterConfiguration
-    private var reports: [ReplicaID: RingReport] = [:]
+    private var reports: [ReplicaID: KeyRingReport] = [:]
 
     /// - Parameter clusterID: The cluster that owns the key ring. Reports about other clusters are
     ///   ignored.
@@ -37,14 +37,14 @@ package struct KeyEpochTracker: Sendable {
     ///
     /// - Returns: False if the report is about another cluster or is not from a member.
     @discardableResult
-    package mutating func record(_ report: RingReport, of member: ReplicaID) -> Bool {
+    package mutating func record(_ report: KeyRingReport, of member: ReplicaID) -> Bool {
         guard report.clusterID == clusterID, members.contains(member) else { return false }
         if let known = reports[member], known.edition >= report.edition { return true }
         reports[member] = report
         return true
     }
 
-    package func report(of member: ReplicaID) -> RingReport? { reports[member] }
+    package func report(of member: ReplicaID) -> KeyRingReport? { reports[member] }
 
     /// Whether keys may be wrapped under `epoch` from now on.
     package func isHeldByMajority(_ epoch: WrapEpoch) -> Bool {

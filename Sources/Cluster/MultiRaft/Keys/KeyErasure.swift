@@ -20,7 +20,7 @@ package struct KeyErasure: Sendable {
     package struct Input: Sendable {
         /// The erasure progress of the key partition, according to this node's state store.
         package var rows: KeyErasureRow
-        package var ring: ClusterRing
+        package var ring: ClusterKeyRing
         /// The epochs that each member holds, including this node.
         package var tracker: KeyEpochTracker
         /// Whether this node leads the key partition.
@@ -29,7 +29,7 @@ package struct KeyErasure: Sendable {
 
         package init(
             _ rows: KeyErasureRow,
-            _ ring: ClusterRing,
+            _ ring: ClusterKeyRing,
             _ tracker: KeyEpochTracker,
             isLeader: Bool,
             now: MonotonicTime

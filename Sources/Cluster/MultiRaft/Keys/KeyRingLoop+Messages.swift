@@ -8,7 +8,7 @@ import Synchronization
 extension KeyRingLoop {
     func send(
         from own: ReplicaID,
-        _ held: ClusterRing,
+        _ held: ClusterKeyRing,
         _ now: MonotonicTime,
         _ work: inout Work
     ) {
@@ -170,7 +170,7 @@ struct KeyDestructionTracker: Sendable {
     /// Returns the requests to send now, and updates `due`.
     mutating func pendingMessages(
         from own: ReplicaID,
-        _ ring: ClusterRing,
+        _ ring: ClusterKeyRing,
         now: MonotonicTime
     ) -> [KeyDestructionRequest] {
         due = nil

@@ -9,10 +9,10 @@ import Synchronization
 
 /// The operations on this node's on-disk copy of the cluster key ring.
 package struct KeyRingStore: Sendable {
-    package typealias Change = (ClusterRing) throws(KeyError) -> ClusterRing
+    package typealias Change = (ClusterKeyRing) throws(KeyError) -> ClusterKeyRing
 
     /// Applies a change and returns the resulting key ring once it is durable in both of its files.
-    let change: @Sendable (Change) throws -> ClusterRing
+    let change: @Sendable (Change) throws -> ClusterKeyRing
     /// Overwrites and removes the files of the cluster key ring and of the node's own key ring.
     let destroy: @Sendable () throws -> Void
     /// Returns cryptographically secure random bytes.
@@ -23,7 +23,7 @@ package struct KeyRingStore: Sendable {
     /// - Parameter destroy: Removes everything from the disk that a root key can decrypt.
     /// - Parameter random: Returns the given number of cryptographically secure random bytes.
     package init(
-        change: @escaping @Sendable (Change) throws -> ClusterRing,
+        change: @escaping @Sendable (Change) throws -> ClusterKeyRing,
         destroy: @escaping @Sendable () throws -> Void,
         random: @escaping @Sendable (Int) -> [UInt8]
     ) {
@@ -335,14 +335,14 @@ package final class KeyRingLoop<Store: KeyValueStore>: Sendable {
     func changeDurably(
         _ work: inout Work,
         _ body: KeyRingStore.Change
-    ) throws -> ClusterRing {
+    ) throws -> ClusterKeyRing {
         work.isKeyRingDurable = false
         let next = try change(body)
         work.isKeyRingDurable = true
         return next
     }
 
-    private func change(_ body: KeyRingStore.Change) throws -> ClusterRing {
+    private func change(_ body: KeyRingStore.Change) throws -> ClusterKeyRing {
         let next = try ring.change(body)
         node.keys.replace(next)
         return next

@@ -10,10 +10,10 @@ import Raft
 package struct KeyRingSync: Sendable {
     private struct PeerState: Sendable {
         /// The newest report of this node that the peer is known to have received.
-        var confirmed = RingReport.Edition.none
+        var confirmed = KeyRingReport.Edition.none
         var awaitsResponse = false
         /// The report that the last message carried, and the time at which it was sent.
-        var sentEdition = RingReport.Edition.none
+        var sentEdition = KeyRingReport.Edition.none
         var sentAt = MonotonicTime.zero
     }
 
@@ -38,7 +38,7 @@ package struct KeyRingSync: Sendable {
     /// - Parameter now: The current monotonic time.
     package mutating func pendingMessages(
         from own: ReplicaID,
-        _ ring: ClusterRing,
+        _ ring: ClusterKeyRing,
         _ tracker: KeyEpochTracker,
         now: MonotonicTime
     ) -> [KeyRingSyncMessage] {

@@ -2,6 +2,7 @@ package import Homeserver
 package import Partitions
 package import Primitives
 
+/// Submits commands and receipts to the leaders of their partitions.
 extension Node {
     /// Sends a command to the leader of a partition. `done` is called once, in a scheduler
     /// iteration, so it must be quick and must not block.

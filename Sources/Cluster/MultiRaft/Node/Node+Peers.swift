@@ -2,6 +2,7 @@ package import Partitions
 package import Primitives
 import Raft
 
+/// Handles messages from other nodes and reports that a peer has exited.
 extension Node {
     /// Reports that a peer's process has exited, according to the peer's machine. This node then
     /// need not wait for the support that it granted to expire, and does not report that another

@@ -3,6 +3,7 @@ package import KeyValue
 import Partitions
 import Primitives
 
+/// Connects the presence tracker to the other nodes of the cluster.
 extension Node {
     /// The other nodes of the cluster.
     var others: [NodeID] { shared.others }

@@ -2,6 +2,7 @@ package import Homeserver
 import Partitions
 package import Primitives
 
+/// Reports the node's free disk space and requests leadership transfers.
 extension Node {
     /// Reports the free space on this node's disk. The partitions that this node leads use it from
     /// now on.

@@ -2,6 +2,7 @@ import Keyspace
 package import MatrixModel
 import Partitions
 
+/// Sends typing notifications to the other nodes.
 extension Node {
     /// Notifies the other nodes that a user is typing in a room for `milliseconds`, or has stopped
     /// (0). Delivery is not acknowledged.

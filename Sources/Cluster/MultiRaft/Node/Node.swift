@@ -81,7 +81,7 @@ package enum NodeError: Error, Sendable {
     /// leader. No data was modified.
     case onlyVoterLost([LogFinding], copiesAt: NodeID)
     /// The control partition's log does not identify the cluster.
-    case noIncarnation
+    case missingTimeline
     /// A partition's commit index could not be confirmed in time, because its leader is unreachable
     /// or there is no leader.
     case unconfirmed
@@ -128,7 +128,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
         settings: NodeSettings,
         log: Store,
         state: Store,
-        ring: ClusterRing,
+        ring: ClusterKeyRing,
         entropy: @escaping @Sendable (Int) -> [UInt8],
         time: NodeTime = .machine,
         writeWatermark: @escaping @Sendable ([WatermarkEntry]) throws -> Void,
@@ -282,7 +282,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
     package var clock: HybridTimestamp { shared.clock }
 
     /// The cluster and its timeline. Sync tokens are tied to this value.
-    package var incarnation: Timeline { shared.incarnation }
+    package var timeline: Timeline { shared.timeline }
 
     /// The node's ID in the cluster.
     package var number: NodeID { shared.node }
@@ -341,7 +341,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
     ) throws -> RecoveredNode {
         guard ServerName(serverName) != nil else { throw NodeError.invalidServerName(serverName) }
         let bootEpoch = DurabilityWatermark.bootEpoch(after: watermark)
-        shared.begin(incarnation: watermark == nil ? shared.randomBootEpoch() : bootEpoch)
+        shared.begin(bootEpoch: watermark == nil ? shared.randomBootEpoch() : bootEpoch)
         var (logs, findings, awaited) = try recover(watermark)
         let floor = try ClockFloor.stored(in: logStore)
         try checkKeyRing(against: logs[.control]?.log)
@@ -419,7 +419,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
         }
         // The scheduler already serves the partition, but readers may see its fault cleared
         // slightly later.
-        shared.setIncarnation(try storedIncarnation())
+        shared.setTimeline(try storedTimeline())
         shared.endReplay()
         // Flush so that a node in a crash loop does not have more to replay at each start.
         if shared.unflushed().entries >= NodeBounds.flushAfterReplayEntries {

@@ -1,3 +1,4 @@
+/// Readable descriptions of node errors.
 extension NodeError: CustomStringConvertible {
     package var description: String {
         switch self {
@@ -6,7 +7,7 @@ extension NodeError: CustomStringConvertible {
         case .outOfService(let partition): "partition \(partition) is unavailable"
         case .onlyVoterLost(_, let node):
             "the only voter has lost acknowledged writes; node \(node) has replicas"
-        case .noIncarnation: "the log of the control partition contains no cluster ID"
+        case .missingTimeline: "the log of the control partition contains no cluster ID"
         case .unconfirmed: "the leader of a partition is unreachable, or there is no leader"
         case .stopped: "the node is stopping"
         }

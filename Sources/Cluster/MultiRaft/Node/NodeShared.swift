@@ -63,8 +63,8 @@ final class NodeShared: Sendable {
 
     /// Sets the boot epoch of request tokens. Call it once, before registering any request that is
     /// sent to other nodes.
-    func begin(incarnation: UInt64) {
-        waiting.withLock { $0.tokens = ResponseTokens(bootEpoch: incarnation) }
+    func begin(bootEpoch: UInt64) {
+        waiting.withLock { $0.tokens = ResponseTokens(bootEpoch: bootEpoch) }
     }
 
     /// The ID of this node, or 0 until it has been read from disk.
@@ -140,8 +140,8 @@ final class NodeShared: Sendable {
         listener?.handle(update)
     }
 
-    func setIncarnation(_ incarnation: Timeline) { history.withLock { $0 = incarnation } }
-    var incarnation: Timeline {
+    func setTimeline(_ timeline: Timeline) { history.withLock { $0 = timeline } }
+    var timeline: Timeline {
         guard let known = history.withLock({ $0 }) else {
             preconditionFailure("a node knows its cluster once it has started")
         }

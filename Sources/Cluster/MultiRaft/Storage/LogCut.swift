@@ -215,11 +215,11 @@ extension Node {
     }
 
     /// Returns the stored cluster ID and timeline. It also works before the node is serving.
-    package func storedIncarnation() throws -> Timeline {
+    package func storedTimeline() throws -> Timeline {
         let rows = StateReader(shared.spaces[.control], stateStore)
         if let row = try rows.group { return try ReplicaGroup(decoding: row.group).timeline }
         let log = try MessageLog.recover(.control, from: logStore, watermark: nil).log
-        guard let group = try ReplicaGroup(beginning: log) else { throw NodeError.noIncarnation }
+        guard let group = try ReplicaGroup(beginning: log) else { throw NodeError.missingTimeline }
         return group.timeline
     }
 

@@ -16,27 +16,27 @@ struct Freshness: Sendable {
     struct LeaderReport: Sendable {
         var term: Term
         var commit: LogIndex
-        var heard: UInt64
+        var lastReceived: UInt64
     }
 
     /// The latest report whose commit index has been applied.
     private(set) var settled: LeaderReport?
     /// The latest report whose commit index has not been applied yet.
     private var awaited: LeaderReport?
-    private var terms: [(replica: ReplicaID, term: Term, heard: UInt64)] = []
+    private var terms: [(replica: ReplicaID, term: Term, lastReceived: UInt64)] = []
     /// The number of this node's last heartbeat at whose send time the replica is known to have
     /// been current.
     var heartbeat: UInt64 = 0
 
-    mutating func note(_ other: ReplicaHeartbeat, after heard: UInt64, applied: LogIndex) {
+    mutating func note(_ other: ReplicaHeartbeat, after lastReceived: UInt64, applied: LogIndex) {
         if let position = terms.firstIndex(where: { $0.replica == other.replica }) {
-            terms[position] = (other.replica, other.term, heard)
+            terms[position] = (other.replica, other.term, lastReceived)
         } else {
-            terms.append((other.replica, other.term, heard))
+            terms.append((other.replica, other.term, lastReceived))
         }
         settle(applied)
         guard other.state == .leader else { return }
-        awaited = LeaderReport(term: other.term, commit: other.commit, heard: heard)
+        awaited = LeaderReport(term: other.term, commit: other.commit, lastReceived: lastReceived)
         settle(applied)
     }
 
@@ -48,8 +48,8 @@ struct Freshness: Sendable {
 
     /// Returns the number of the last heartbeat after which `replica` was still in `term` or an
     /// earlier term, or 0 if there is none.
-    func heard(by replica: ReplicaID, in term: Term) -> UInt64 {
-        terms.first { $0.replica == replica && $0.term <= term }?.heard ?? 0
+    func lastReceived(by replica: ReplicaID, in term: Term) -> UInt64 {
+        terms.first { $0.replica == replica && $0.term <= term }?.lastReceived ?? 0
     }
 }
 
@@ -73,14 +73,14 @@ extension PartitionReplica {
     /// if that number has not advanced.
     fileprivate mutating func noteFreshness(
         _ other: ReplicaHeartbeat,
-        after heard: UInt64,
+        after lastReceived: UInt64,
         sent: UInt64
     ) -> UInt64? {
-        freshness.note(other, after: heard, applied: applied)
+        freshness.note(other, after: lastReceived, applied: applied)
         let report: Freshness.LeaderReport
         if isReady {
             // A leader acknowledges no write before it has applied it.
-            report = Freshness.LeaderReport(term: raft.term, commit: applied, heard: sent)
+            report = Freshness.LeaderReport(term: raft.term, commit: applied, lastReceived: sent)
         } else {
             guard let settledReport = freshness.settled, settledReport.term >= raft.term else {
                 return nil
@@ -90,9 +90,9 @@ extension PartitionReplica {
         let members = raft.configuration
         let quorum = JointQuorum(incoming: members.voters, outgoing: members.outgoingVoters)
         let agreed = quorum.committed { voter in
-            LogIndex(voter == raft.id ? sent : freshness.heard(by: voter, in: report.term))
+            LogIndex(voter == raft.id ? sent : freshness.lastReceived(by: voter, in: report.term))
         }
-        let heartbeat = min(report.heard, agreed?.raw ?? 0)
+        let heartbeat = min(report.lastReceived, agreed?.raw ?? 0)
         guard heartbeat > freshness.heartbeat else { return nil }
         freshness.heartbeat = heartbeat
         return heartbeat

@@ -3,6 +3,7 @@ package import Primitives
 
 // The wire encoding of liveness messages. See `Specs/Reference/Formats/PeerMessages.md`.
 
+/// The wire encoding of the liveness messages: support requests, support responses and heartbeats.
 extension SupportRequest: PeerPayload {
     package static var kind: UInt8 { 16 }
     /// Version 1 did not include the boot time.

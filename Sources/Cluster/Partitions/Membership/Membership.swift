@@ -27,7 +27,7 @@ struct Membership: Sendable {
     }
 
     /// A node that belongs to the cluster.
-    struct RosterNode: Hashable, Sendable {
+    struct ClusterMember: Hashable, Sendable {
         var id: NodeID
         var isDraining = false
     }
@@ -40,7 +40,7 @@ struct Membership: Sendable {
     /// from this tick at the earliest.
     var controlLeaderSince: UInt64?
     /// The cluster's nodes according to the control partition, or `nil` if they must be read again.
-    var roster: [RosterNode]?
+    var roster: [ClusterMember]?
     /// The removed nodes according to the control partition. If a node is in neither list, the
     /// local control partition is too stale to know it.
     var removed: Set<NodeID> = []

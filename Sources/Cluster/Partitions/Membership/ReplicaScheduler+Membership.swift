@@ -4,6 +4,7 @@ import MessageLog
 package import Primitives
 import Raft
 
+/// Adds and replaces this node's replicas, and reconciles the membership of partitions.
 extension ReplicaScheduler {
     // MARK: Local replicas that do not exist yet
 
@@ -204,7 +205,7 @@ extension ReplicaScheduler {
     /// control partition. If this node awaits a replica or lags in a partition, it must assume that
     /// any removed node does.
     private mutating func departingNodes(
-        beside roster: [Membership.RosterNode]
+        beside roster: [Membership.ClusterMember]
     ) throws -> [NodeID] {
         var nodes: Set<NodeID> = []
         let knowsAll =
@@ -270,15 +271,15 @@ extension PartitionReplica {
 
     /// Returns the cluster's nodes in sorted order and the removed nodes, from the control
     /// partition. A member without a row has existed since bootstrap.
-    func roster() throws -> (nodes: [Membership.RosterNode], removed: Set<NodeID>) {
+    func roster() throws -> (nodes: [Membership.ClusterMember], removed: Set<NodeID>) {
         let rows = try decider.rows.nodes()
         let founders = Set(raft.configuration.members.map(\.node)).subtracting(rows.map { $0.id })
         let joined = rows.filter { !$0.row.state.isRemoved }.map {
-            Membership.RosterNode(id: $0.id, isDraining: $0.row.state == .draining)
+            Membership.ClusterMember(id: $0.id, isDraining: $0.row.state == .draining)
         }
         let removed = rows.filter { $0.row.state.isRemoved }.map { $0.id }
         return (
-            (founders.map { Membership.RosterNode(id: $0) } + joined).sorted { $0.id < $1.id },
+            (founders.map { Membership.ClusterMember(id: $0) } + joined).sorted { $0.id < $1.id },
             Set(removed)
         )
     }
@@ -292,7 +293,7 @@ extension PartitionReplica {
     ///   caught up.
     /// - Parameter joiningReplicas: The replicas that ask to be added, by node.
     fileprivate mutating func reconcileMembers(
-        _ roster: [Membership.RosterNode],
+        _ roster: [Membership.ClusterMember],
         _ pattern: [NodeID]?,
         _ departing: [NodeID],
         _ settled: LogIndex,

@@ -1,5 +1,7 @@
 package import Encryption
 
+/// The peer message kinds for key ring synchronisation and key destruction. This file also
+/// identifies the messages that contain keys.
 extension KeyRingSyncMessage: PeerPayload { package static var kind: UInt8 { 24 } }
 extension KeyDestructionRequest: PeerPayload { package static var kind: UInt8 { 25 } }
 

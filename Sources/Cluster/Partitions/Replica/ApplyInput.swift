@@ -49,7 +49,7 @@ package struct ApplyInput: Sendable {
             controlChange = .membersChanged(
                 try ConfigurationChange(decoding: record.body, kind: .changeV2)
             )
-        case .incarnationBegun:
+        case .timelineStarted:
             controlChange = .timelineBegun(try TimelineBegun(decoding: record.body))
         case .lossAccepted: controlChange = .lossAccepted
         case .lost: break
@@ -103,7 +103,7 @@ extension LogEntry {
         switch kind {
         case .change, .changes: true
         case .facts: body.isEmpty && !isBlank
-        case .incarnationBegun, .lost, .lossAccepted: false
+        case .timelineStarted, .lost, .lossAccepted: false
         }
     }
 
@@ -119,7 +119,7 @@ extension LogEntry {
             self.init(term: entry.term, index: entry.index, clock: previous, body: [])
         case .normal, .members:
             self = try EntryEnvelope.decode(entry.payload, term: entry.term, index: entry.index)
-            guard (entry.kind == .members) == (kind == .incarnationBegun) else {
+            guard (entry.kind == .members) == (kind == .timelineStarted) else {
                 throw .invalid("the envelope type does not match the log entry type")
             }
         case .change, .changeV2:

@@ -43,7 +43,7 @@ package struct Bootstrap: Sendable {
                 LogEntry(
                     term: Term(1),
                     index: first,
-                    kind: .incarnationBegun,
+                    kind: .timelineStarted,
                     clock: clock,
                     body: begun.encoded
                 )

@@ -7,6 +7,8 @@ import Primitives
 import Projections
 import Raft
 
+/// Applies committed entries to the state store, handles Raft role changes and adds entries to the
+/// log batch.
 extension PartitionReplica {
     /// Applies committed, locally durable entries and responds to the commands that produced them.
     mutating func apply(

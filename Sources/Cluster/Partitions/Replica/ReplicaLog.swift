@@ -69,7 +69,7 @@ package struct ReplicaLog: LogReader, Sendable {
         switch stored.kind {
         case .change: kind = .change
         case .changes: kind = .changeV2
-        case .incarnationBegun: kind = .members
+        case .timelineStarted: kind = .members
         case .facts, .lost, .lossAccepted: kind = .normal
         }
         return Entry(

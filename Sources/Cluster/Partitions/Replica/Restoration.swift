@@ -56,7 +56,7 @@ package struct Restoration: Sendable {
         // Entries after the snapshot may have issued any number up to this floor.
         let floor = numbersFloor(at: log.lastIndex.next)
         let begun = TimelineBegun(group, outboxAbove: floor, keysAbove: floor)
-        var entries = [entry(behind: log, kind: .incarnationBegun, begun.encoded)]
+        var entries = [entry(behind: log, kind: .timelineStarted, begun.encoded)]
         for first in stride(from: 0, to: facts.count, by: Self.factsPerEntry) {
             let some = Array(facts[first..<min(first + Self.factsPerEntry, facts.count)])
             let body = EntryBody.encode(some)

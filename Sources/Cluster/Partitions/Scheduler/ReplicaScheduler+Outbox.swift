@@ -5,6 +5,7 @@ import Primitives
 import Projections
 import Raft
 
+/// Delivers outbox messages between partitions and requests keys from the key partition.
 extension ReplicaScheduler {
     /// Sends the outbox messages of partitions led here to their targets' leaders, local or remote,
     /// and requests keys.

@@ -3,6 +3,7 @@ import KeyValue
 import Primitives
 import Raft
 
+/// Sends typing notifications to the other replicas of a room's partition.
 extension ReplicaScheduler {
     /// Sends a typing notification to every other node that holds the room. Each node wakes its own
     /// clients.

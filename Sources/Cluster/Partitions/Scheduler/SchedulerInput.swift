@@ -196,7 +196,7 @@ package struct SchedulerOutput: Sendable {
     package var heartbeat: UInt64?
     /// The partitions whose freshness has advanced. The state store contains every write that had
     /// been acknowledged when the heartbeat with this number was sent.
-    package var fresh: [(PartitionID, pulse: UInt64)] = []
+    package var fresh: [(PartitionID, heartbeat: UInt64)] = []
     /// The offset of the majority's time from the local clock (negative if the majority is behind),
     /// while the skew is large enough to give up leadership. It is 0 once the skew has ended.
     package var aheadMilliseconds: Int64?

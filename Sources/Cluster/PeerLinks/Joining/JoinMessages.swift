@@ -58,7 +58,7 @@ package struct JoinAcceptance: Hashable, Sendable {
     package var history: UInt64
     /// All nodes, including the new one.
     package var peers: [NamedPeer]
-    package var keyRing: RingHandover
+    package var keyRing: KeyRingHandover
 
     package init(
         node: NodeID,
@@ -66,7 +66,7 @@ package struct JoinAcceptance: Hashable, Sendable {
         partitions: UInt16,
         history: UInt64,
         peers: [NamedPeer],
-        keyRing: RingHandover
+        keyRing: KeyRingHandover
     ) {
         self.node = node
         self.serverName = serverName
@@ -116,7 +116,7 @@ package struct JoinAcceptance: Hashable, Sendable {
         }
         var secret = Array(try reader.blob())
         defer { Cipher.wipe(&secret) }
-        keyRing = try RingHandover(secret)
+        keyRing = try KeyRingHandover(secret)
     }
 }
 

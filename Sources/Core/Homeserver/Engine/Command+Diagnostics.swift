@@ -1,6 +1,7 @@
 import MatrixModel
 package import Primitives
 
+/// The type name and the issuing account of a command, for diagnostics.
 extension Command.Action {
     /// The name of the command's type, such as `SendToDevice`.
     package var typeName: String {

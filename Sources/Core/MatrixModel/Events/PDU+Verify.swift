@@ -1,5 +1,6 @@
 import Primitives
 
+/// Serialises and redacts an event, and verifies its content hash, ID and signatures.
 extension PDU {
     private func layout(_ version: RoomVersion) -> EventLayout {
         let definesRoomID = version.roomIDIsCreateHash && type == "m.room.create"

@@ -1,5 +1,6 @@
 package import Primitives
 
+/// Writes typed identifiers, such as user IDs, as JSON keys and strings.
 extension JSONWriter {
     @inlinable package mutating func key(_ name: some ByteStringRepresentable) { key(name.raw) }
 

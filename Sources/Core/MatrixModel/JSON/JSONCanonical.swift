@@ -1,3 +1,4 @@
+/// Encodes parsed JSON as Matrix canonical JSON, for hashing and signing.
 extension JSONView {
     /// Returns the value as canonical JSON (Matrix appendices, "Canonical JSON").
     ///

@@ -1,3 +1,4 @@
+/// Detects duplicate keys in JSON objects.
 extension JSONParser {
     /// The largest number of keys that are compared pairwise. More keys are sorted first.
     private static var fewKeys: Int { 12 }

@@ -1,5 +1,6 @@
 import Primitives
 
+/// Parses and validates JSON strings and numbers.
 extension JSONParser {
     /// Parses a string from its opening quote, scanning eight bytes at a time up to the next
     /// special byte.

@@ -1,3 +1,4 @@
+/// Appends JSON numbers, strings and literals to a byte array.
 extension [UInt8] {
     /// Appends the decimal digits of a number.
     package mutating func appendDecimal(_ value: Int64) {

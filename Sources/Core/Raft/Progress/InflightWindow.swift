@@ -35,7 +35,7 @@ package struct InflightWindow: Sendable {
 
     /// Records a sent message whose last entry has the index `last`.
     package mutating func add(_ last: LogIndex, bytes size: Int) {
-        precondition(!isFull, "no room for another message under way")
+        precondition(!isFull, "the in-flight window is full")
         if count == ring.count { grow() }
         var slot = start + count
         if slot >= ring.count { slot -= ring.count }

@@ -6,6 +6,7 @@ import Platform
 import Primitives
 import Synchronization
 
+/// Sends server notices about account changes and CLI commands, and retries after a failure.
 extension AccountService {
     /// Sends a server notice about a completed change to a user's account.
     ///

@@ -8,6 +8,8 @@ package import Primitives
 package import Providers
 package import Queries
 
+/// Login through an LDAP directory, with its identities, its errors and the delay that hides the
+/// reason for a rejection.
 extension ExternalIdentity {
     package init(_ externalUser: ExternalUser) {
         self.init(provider: Self.directory, subject: externalUser.subject)

@@ -218,9 +218,9 @@ extension Gateway {
         // Without the web pages, the user could not set up a second factor.
         guard settings.oauth != nil else { return false }
         return switch settings.secondFactorFor {
-        case .nobody: false
+        case .noUsers: false
         case .administrators: role(of: account.userID).isPrivileged
-        case .everybody: true
+        case .allUsers: true
         }
     }
 }

@@ -4,6 +4,7 @@ import Identity
 package import MatrixModel
 import Primitives
 
+/// Issues single-use login tokens.
 extension AccountCall {
     /// The lifetime of a login token.
     package static let loginTokenMilliseconds: UInt64 = 120_000

@@ -70,7 +70,7 @@ extension AccountCall {
     package func login(
         _ device: NewDevice,
         to account: AccountView
-    ) throws -> (tokens: DeviceTokens, command: AddDevice, isNews: Bool) {
+    ) throws -> (tokens: DeviceTokens, command: AddDevice, needsNotice: Bool) {
         try admit(gateway.role(of: account.userID))
         let secret = gateway.node.random(AccessToken.secretCount)
         let tokens = gateway.tokens(for: device, of: account.userID, secret: secret)

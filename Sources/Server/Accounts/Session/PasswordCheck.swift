@@ -6,6 +6,7 @@ package import MatrixModel
 package import Primitives
 package import Queries
 
+/// Validates new passwords, verifies local passwords and limits the rate of guesses.
 extension GatewaySettings {
     package func checkPasswordSize(_ password: String) throws(MatrixError) {
         guard password.utf8.count <= passwordBytesMax else {
@@ -111,7 +112,10 @@ extension AccountCall {
     package func guess(at user: ByteString, _ account: AccountView?) throws -> [Gateway.Cost] {
         let own = Gateway.Cost(.failedLogin, guessPrincipal(of: user))
         if let account, try isKnownNetwork(account) { return [own] }
-        return [own, Gateway.Cost(.strangerLogin, user), Gateway.Cost(.strangerLoginsPerDay, user)]
+        return [
+            own, Gateway.Cost(.unknownNetworkLogin, user),
+            Gateway.Cost(.unknownNetworkLoginsPerDay, user),
+        ]
     }
 
     /// Returns the rate limit costs of one guess at a second factor.
@@ -122,10 +126,10 @@ extension AccountCall {
     package func codeGuess(at account: AccountView) throws -> [Gateway.Cost] {
         let name: ByteString = "second factor of \(account.userID)"
         let costs = try guess(at: name, account)
-        let isCounted = costs.contains { $0.kind == .strangerLoginsPerDay }
+        let isCounted = costs.contains { $0.kind == .unknownNetworkLoginsPerDay }
         return costs
             + (isCounted
-                ? [] : [Gateway.Cost(.strangerLoginsPerDay, ByteString("\(name) at home"))])
+                ? [] : [Gateway.Cost(.unknownNetworkLoginsPerDay, ByteString("\(name) at home"))])
     }
 
     /// Returns whether the account is or was logged in from the request's network.

@@ -4,6 +4,7 @@ import Identity
 import MatrixModel
 import Queries
 
+/// Finds the user of a remote CLI login token.
 extension AccountService {
     /// Returns the user of a remote CLI login token, or nil if the login has ended. The lookup is
     /// never cached and reflects earlier changes on all nodes.

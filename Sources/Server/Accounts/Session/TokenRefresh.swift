@@ -5,6 +5,7 @@ import MatrixModel
 import Primitives
 import Queries
 
+/// Exchanges a refresh token for new tokens, and detects the reuse of old refresh tokens.
 extension AccountService {
     /// Returns the next tokens for a refresh token. The reuse of a token that was superseded long
     /// ago logs the device out.

@@ -6,6 +6,7 @@ import Primitives
 import RocksKeyValue
 import Synchronization
 
+/// Reports the progress of an erasure to the command that destroyed the content key.
 extension AdminCommands {
     /// The maximum time that a command waits for a key to become unrecoverable. The erasure
     /// continues in the background afterwards.

@@ -6,6 +6,7 @@ import MatrixModel
 import NodeRuntime
 import Primitives
 
+/// Records admin commands, their outcomes and refused attempts in the audit log.
 extension AuditEvent {
     /// Whether the action consists only of commands, each of which is committed in one log entry
     /// together with its audit entry.

@@ -8,6 +8,7 @@ import Primitives
 import Projections
 import RocksKeyValue
 
+/// Computes the hash of the state store that `warbler log digest` prints.
 extension AdminCommands {
     /// The tables that change through an election, or through the delivery of a message that was
     /// queued earlier.

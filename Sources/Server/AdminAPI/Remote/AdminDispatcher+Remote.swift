@@ -2,6 +2,7 @@ package import Accounts
 import AdminProtocol
 import MatrixModel
 
+/// Connects the remote admin API to the dispatcher.
 extension AdminDispatcher {
     /// Creates the HTTPS endpoint that passes remote commands to this dispatcher.
     package func remoteAPI(at accounts: AccountService) -> RemoteAdminAPI {

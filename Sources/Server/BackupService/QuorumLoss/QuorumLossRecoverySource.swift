@@ -250,7 +250,7 @@ struct QuorumLossRecoverySource: RestoreSource {
                     entries[0] = LogEntry(
                         term: first.term,
                         index: first.index,
-                        kind: .incarnationBegun,
+                        kind: .timelineStarted,
                         clock: first.clock,
                         body: beginning
                     )

@@ -92,7 +92,7 @@ package struct RestoreCluster {
                 continue
             }
             let isLater = newest.map {
-                ($0.state.incarnation, $0.state.clock) < (state.incarnation, state.clock)
+                ($0.state.timelineNumber, $0.state.clock) < (state.timelineNumber, state.clock)
             }
             if isLater ?? true { newest = (target, state) }
         }
@@ -265,7 +265,7 @@ package struct RestoreCluster {
     private func clear(_ directory: String) throws {
         let keys = directory + "/keys"
         try KeyRingFile(directory: keys).destroy()
-        try ClusterRingFile(directory: keys).destroy()
+        try ClusterKeyRingFile(directory: keys).destroy()
         try RecoveredDirectory.removeData(in: directory)
     }
 }

@@ -37,7 +37,7 @@ struct RestoredDirectory {
         if let last = later?.manifest {
             // The later timeline's audit log and its keys are restored too, so none of its IDs may
             // be reused.
-            manifest.incarnation = max(manifest.incarnation, last.incarnation)
+            manifest.timelineNumber = max(manifest.timelineNumber, last.timelineNumber)
             manifest.lastNode = max(manifest.lastNode, last.lastNode)
             manifest.keyLogEnd = max(manifest.keyLogEnd, last.keyLogEnd)
             manifest.nextKeyID = max(manifest.nextKeyID, last.nextKeyID)
@@ -50,8 +50,8 @@ struct RestoredDirectory {
         try identity.write(in: directory)
         try NodeFiles.createDirectory(directory + "/keys")
         let (high, low) = (manifest.cluster.high, manifest.cluster.low)
-        let ring = try ClusterRingFile(directory: directory + "/keys").create(
-            ClusterRing.create(
+        let ring = try ClusterKeyRingFile(directory: directory + "/keys").create(
+            ClusterKeyRing.create(
                 withUnsafeBytes(of: (high.bigEndian, low.bigEndian)) { Array($0) },
                 epoch: manifest.wrapEpoch + 1,
                 root: root.secret,

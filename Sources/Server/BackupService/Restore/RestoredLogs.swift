@@ -72,7 +72,7 @@ struct RestoredLogs {
         // This machine's clock may be behind the cluster's clock.
         let now = HybridTimestamp(WallTime.now)
         restoration = Restoration(
-            Timeline(cluster: manifest.cluster, number: manifest.incarnation + 1),
+            Timeline(cluster: manifest.cluster, number: manifest.timelineNumber + 1),
             as: NodeID(manifest.lastNode.raw + 1),
             clock: max(now, HybridTimestamp(manifest.clock.raw + 1))
         )
@@ -275,7 +275,7 @@ struct RestoredLogs {
             )
         }
         let restored = ClusterRestored(
-            timeline: manifest.incarnation + 1,
+            timeline: manifest.timelineNumber + 1,
             historyID: Entropy.bytes(8).reduce(0) { $0 << 8 | UInt64($1) } | 1,
             at: WallTime.now,
             restorePoint: (agreed?.moment ?? end).wallTime,

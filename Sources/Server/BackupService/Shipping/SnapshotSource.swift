@@ -129,13 +129,13 @@ package struct SnapshotSource: Sendable {
     func describe(at clock: HybridTimestamp, history: UInt64) throws -> SnapshotManifest {
         let identity = try DataDirectoryIdentity.read(in: directory)
         let known = try node.storedView().reader(.control).nodes().last?.id
-        let incarnation = try node.storedIncarnation()
+        let timeline = try node.storedTimeline()
         return SnapshotManifest(
             serverName: identity.serverName,
             partitions: UInt16(identity.partitions),
             mode: identity.mode,
-            cluster: incarnation.cluster,
-            incarnation: incarnation.number,
+            cluster: timeline.cluster,
+            timelineNumber: timeline.number,
             history: history,
             clock: clock,
             lastNode: max(known ?? NodeID(0), node.number),

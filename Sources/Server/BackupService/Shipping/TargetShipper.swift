@@ -273,7 +273,7 @@ final class TargetShipper: @unchecked Sendable {
         let found = try destination.newestManifest(signedBy: source.signer.publicKey)
         guard let newest = found else { return nil }
         let lineage = try source.lineage()
-        guard newest.state.cluster == source.node.incarnation.cluster,
+        guard newest.state.cluster == source.node.timeline.cluster,
             BackupManifest.common(lineage, newest.lineage) != nil
         else {
             throw ArchiveError.unrecognized(

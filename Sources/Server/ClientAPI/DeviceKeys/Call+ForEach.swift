@@ -1,5 +1,6 @@
 import GatewayCore
 
+/// Processes the items of one request with bounded concurrency.
 extension Call {
     /// Runs `body` for all items with bounded concurrency, and returns the results in no particular
     /// order. A failure does not affect the other items.

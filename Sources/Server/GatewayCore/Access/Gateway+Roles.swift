@@ -5,6 +5,7 @@ import Primitives
 import Providers
 import Queries
 
+/// Looks up users' roles, updates role metadata and ensures that the server keeps an owner.
 extension Gateway {
     /// Returns a user's role from this node's in-memory cache, which is cheap enough for every
     /// request.

@@ -1,6 +1,7 @@
 package import HTTPService
 package import Homeserver
 
+/// Registers routes together with the action that their callers must be permitted to perform.
 extension Router where Value == HTTPRoute {
     /// Registers a route. Every route is added through this method. The permission table does not
     /// change while a node runs, so it is checked once, here.

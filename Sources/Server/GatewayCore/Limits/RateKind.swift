@@ -9,9 +9,10 @@ package enum RateKind: String, Sendable, CaseIterable {
     case loginPerAddress = "login_per_address"
     case loginPerAccount = "login_per_account"
     case failedLogin = "failed_login"
-    case strangerLogin = "stranger_login"
+    case unknownNetworkLogin = "stranger_login"
     case unknownToken = "unknown_token"
-    case roomsPerDay, invitesPerDay, strangerLoginsPerDay
+    case roomsPerDay, invitesPerDay
+    case unknownNetworkLoginsPerDay = "strangerLoginsPerDay"
     /// The bytes that a user adds permanently to the log.
     case bytesPerDay
     /// The rate-limit rejections that are sent without a delay.
@@ -26,8 +27,8 @@ package enum RateKind: String, Sendable, CaseIterable {
     /// local to the node.
     var broadcastThreshold: Double? {
         switch self {
-        case .registration, .loginPerAddress, .loginPerAccount, .failedLogin, .strangerLogin,
-            .createRoom, .report, .roomsPerDay, .invitesPerDay, .strangerLoginsPerDay:
+        case .registration, .loginPerAddress, .loginPerAccount, .failedLogin, .unknownNetworkLogin,
+            .createRoom, .report, .roomsPerDay, .invitesPerDay, .unknownNetworkLoginsPerDay:
             1
         case .bytesPerDay: 1_048_576
         case .message, .join, .invite, .profile, .deviceKeys, .typing, .upload, .download,

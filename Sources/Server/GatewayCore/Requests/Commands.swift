@@ -8,6 +8,7 @@ import Platform
 package import Primitives
 import Queries
 
+/// Submits commands to partitions, with retries and deadlines.
 extension Gateway {
     /// Submits an action to a partition under a new command ID, and returns the result once it is
     /// committed.

@@ -1,5 +1,6 @@
 package import MatrixModel
 
+/// The Matrix errors that the gateway's endpoints share.
 extension MatrixError {
     static let missingToken = MatrixError(.missingToken, "Missing access token")
 

@@ -1,6 +1,7 @@
 package import NIOCore
 package import Primitives
 
+/// Represents the addresses of HTTP peers and groups them into networks of different sizes.
 extension IPAddress {
     /// The placeholder address of a Unix socket peer or of a peer that has already disconnected.
     package static let none = IPAddress(high: 0, low: 0)

@@ -20,10 +20,10 @@ package struct DeviceGrant: Sendable {
 
     /// Derives the keys of the grant.
     ///
-    /// - Parameter incarnation: The cluster's timeline. Codes and tokens from before a restore are
+    /// - Parameter timelineNumber: The cluster's timeline. Codes and tokens from before a restore are
     ///   rejected, because they may have been used or revoked since.
-    package init(key: SecretKey, incarnation: UInt64) {
-        self.key = key.expanded(for: .cliLogin, number: incarnation)
+    package init(key: SecretKey, timelineNumber: UInt64) {
+        self.key = key.expanded(for: .cliLogin, number: timelineNumber)
         deviceCodes = EncryptedTokenCodec(key: self.key, for: .cliDeviceCode)
         tokens = EncryptedTokenCodec(key: self.key, for: .cliToken)
     }

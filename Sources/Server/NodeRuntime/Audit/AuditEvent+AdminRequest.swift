@@ -5,6 +5,7 @@ import Homeserver
 import MatrixModel
 import Primitives
 
+/// Creates audit events from admin requests, and identifies the arguments that are personal data.
 extension AuditEvent {
     /// The audited arguments of actions that are not admin commands.
     private static let otherArguments = ["backup.restore": ["to"]]

@@ -6,6 +6,7 @@ import MultiRaft
 import Primitives
 import Projections
 
+/// Reads and decrypts the entries of the audit log.
 extension Node {
     /// Returns audit entries, decrypted with the keys that have not been destroyed.
     package func decryptedAuditEntries(_ range: Range<UInt64>) throws -> [DecryptedAuditEntry] {

@@ -20,7 +20,7 @@ import Platform
 ///
 /// A single-node server opens no cluster port and has no peers file until a second node is added.
 package final class ClusterLinks: Sendable {
-    private struct State: Sendable {
+    struct State: Sendable {
         var file: PeersFile?
         var links: PeerLinks?
         var node: RocksNode?
@@ -42,7 +42,7 @@ package final class ClusterLinks: Sendable {
         var refusedAt = WallTime.zero
     }
 
-    private struct Outage {
+    struct Outage {
         var since: WallTime
         /// Whether the outage has been logged.
         var isReported = false
@@ -63,17 +63,17 @@ package final class ClusterLinks: Sendable {
     /// The port for peer connections, unless another process uses it.
     static let defaultPort: UInt16 = 8_449
 
-    package let survivors = Survivors()
+    package let survivors = QuorumLossRecoveryClient()
     package let auditMonitor = AuditDivergenceMonitor()
     private let directory: String
-    private let serverName: String
+    let serverName: String
     private let settings: SharedSettings
-    private let clusterRing: KeyRingKeeper<ClusterRing>
-    private let key: NodeKey
-    private let logger: Logger
-    private let state: Mutex<State>
+    let clusterRing: KeyRingService<ClusterKeyRing>
+    let key: NodeKey
+    let logger: Logger
+    let state: Mutex<State>
     /// The queue that serialises updates of the member list.
-    private let queue = DispatchQueue(label: "wbl-cluster")
+    let queue = DispatchQueue(label: "wbl-cluster")
     private let addressPublisher = NodeAddressPublisher()
     /// The gateway that records joins in the audit log. It is nil until the node serves requests.
     package let recorder = Shared<Gateway?>(nil)
@@ -179,7 +179,7 @@ package final class ClusterLinks: Sendable {
 
     /// Returns descriptions of the settings in which other nodes differ from this node, and the
     /// names of nodes that have not sent their settings.
-    func compareSettings() -> (differences: [String], unheard: [String]) {
+    func compareSettings() -> (differences: [String], unreported: [String]) {
         state.withLock { state in
             var differences: [String] = []
             var unreported: [String] = []
@@ -217,7 +217,7 @@ package final class ClusterLinks: Sendable {
         }
     }
 
-    // MARK: =
+    // MARK: Listening
 
     /// Starts listening for other nodes and returns the peer description to register in the control
     /// partition. Does nothing if the node already listens at that address.
@@ -442,7 +442,7 @@ package final class ClusterLinks: Sendable {
     }
 
     /// Returns all nodes that have a key in the control partition, in ID order.
-    private static func registeredPeers(of node: RocksNode) throws -> [NamedPeer] {
+    static func registeredPeers(of node: RocksNode) throws -> [NamedPeer] {
         try node.view().reader(.control).nodes().compactMap { id, row in
             guard row.state != .erased, let key = PeerKey(row.description.key) else {
                 return nil
@@ -455,101 +455,6 @@ package final class ClusterLinks: Sendable {
             )
             return NamedPeer(name: row.description.name, peer: peer)
         }
-    }
-
-    // MARK: Joining nodes
-
-    /// Handles a join request. Called on an event loop.
-    private func admit(
-        _ request: JoinRequest,
-        _ machine: PeerKey,
-        _ reply: @escaping @Sendable (JoinReply) -> Void
-    ) {
-        guard let node = state.withLock({ $0.node }) else {
-            return reply(.retryLater("the node is still starting"))
-        }
-        let (token, address) = (Cipher.sha256(request.secret), request.address)
-        queue.async { [self] in
-            let tokens = try? node.view().reader(.control).joinTokens()
-            // A caller without a valid token must not cause an outbound connection. The admission
-            // command rejects it.
-            guard tokens?.contains(where: { $0.token.hash == token }) == true else {
-                return admit(token, machine, at: address, node, reply)
-            }
-            Task { [self] in
-                guard let failure = await JoinClient.probe(at: address, of: machine, with: key)
-                else { return admit(token, machine, at: address, node, reply) }
-                reply(
-                    .rejected(
-                        "The cluster cannot connect to this machine at \(address) "
-                            + "(\(failure)). Open that port in the firewall, or specify a "
-                            + "reachable address with `Deploy/run --join TOKEN --address HOST`."
-                    )
-                )
-            }
-        }
-    }
-
-    private func admit(
-        _ token: [UInt8],
-        _ machine: PeerKey,
-        at address: PeerAddress,
-        _ node: RocksNode,
-        _ reply: @escaping @Sendable (JoinReply) -> Void
-    ) {
-        let admission = AdmitNode(
-            tokenHash: token,
-            key: machine.bytes,
-            address: address.description
-        )
-        guard let recorder = recorder.withLock({ $0 }) else {
-            return reply(.retryLater("the node is still starting"))
-        }
-        let auditEvent = AuditEvent("cluster.join", address: address.description)
-        recorder.submit(.admitNode(admission), as: auditEvent) { [self] outcome in
-            switch outcome {
-            case .answered(.text(let number), _):
-                node.readBarrier([.control]) { [self] barrierError in
-                    queue.async { [self] in
-                        reply(
-                            barrierError == nil
-                                ? joinReply(number, node) : .retryLater("\(barrierError!)")
-                        )
-                    }
-                }
-            case .rejected(let error): reply(.rejected(error.message))
-            case .unavailable(let reason): reply(.retryLater(reason))
-            case .outcomeUnknown, .answered: reply(.retryLater("the cluster is electing a leader"))
-            }
-        }
-    }
-
-    private func joinReply(_ number: String, _ node: RocksNode) -> JoinReply {
-        guard let id = UInt32(number), let peers = try? Self.registeredPeers(of: node),
-            let history = try? node.historyID()
-        else {
-            return .retryLater("the node cannot read its state store")
-        }
-        // A joining node with no known peers would bootstrap a cluster of its own.
-        let members = peers.filter { $0.peer.membership == .member }.map(\.peer)
-        guard members.contains(where: { $0.node == NodeID(id) }),
-            members.contains(where: { $0.key == key.peerKey && $0.address != nil })
-        else {
-            return .retryLater(
-                "the member list is incomplete; if this persists, run `warbler cluster add NAME` again"
-            )
-        }
-        logger.log(.notice, "node joined the cluster", [.node: LogValue(id)])
-        return .admitted(
-            JoinAcceptance(
-                node: NodeID(id),
-                serverName: serverName,
-                partitions: UInt16(node.map.count),
-                history: history,
-                peers: peers,
-                keyRing: clusterRing.ring.handover
-            )
-        )
     }
 
     // MARK: Connection events

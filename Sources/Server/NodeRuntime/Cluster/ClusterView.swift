@@ -120,9 +120,9 @@ package struct ClusterView: Sendable {
             "next_step": .string(lost > 0 ? next : auditLog.advice ?? next),
             "config_differences": settings.differences.isEmpty
                 ? .string(
-                    settings.unheard.isEmpty
+                    settings.unreported.isEmpty
                         ? "none"
-                        : "unknown: \(settings.unheard.joined(separator: ", ")) did not respond"
+                        : "unknown: \(settings.unreported.joined(separator: ", ")) did not respond"
                 ) : .array(settings.differences.map { .string($0) }),
             "nodes": .array(
                 nodes.map { node in

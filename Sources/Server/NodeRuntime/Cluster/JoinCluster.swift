@@ -59,7 +59,7 @@ package struct JoinCluster {
         let directory = configuration.data.directory
         try NodeFiles.claimDirectory(directory)
         let keys = directory + "/keys"
-        let cluster = ClusterRingFile(directory: keys)
+        let cluster = ClusterKeyRingFile(directory: keys)
         let isInterrupted = Self.isInterrupted(directory)
         if !isInterrupted, cluster.exists, let file = try PeersFile.read(in: directory),
             let own = file.nodes.first(where: { $0.peer.node == file.own })
@@ -89,7 +89,7 @@ package struct JoinCluster {
         if let seed { _ = try open(seed) }
         let root = try NodeFiles.rootKey(configuration)
         try NodeFiles.createDirectory(keys)
-        let ring = try KeyRingKeeper<KeyRing>(keys, root: root.secret, isNew: true).ring
+        let ring = try KeyRingService<KeyRing>(keys, root: root.secret, isNew: true).ring
         let admission = try requestAdmission(token, with: ClusterLinks.key(of: ring))
         guard let own = admission.peers.first(where: { $0.peer.node == admission.node }),
             let port = own.peer.address?.port
@@ -128,7 +128,7 @@ package struct JoinCluster {
         try file.write(in: directory)
         if cluster.exists { try cluster.destroy() }
         _ = try cluster.create(
-            ClusterRing(joining: admission.keyRing, root: root.secret, random: Entropy.bytes)
+            ClusterKeyRing(joining: admission.keyRing, root: root.secret, random: Entropy.bytes)
         )
         if let seed { try fill(from: seed, admission, root) }
         try removeFile(Self.markerPath(in: directory))

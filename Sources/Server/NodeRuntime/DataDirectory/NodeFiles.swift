@@ -32,8 +32,8 @@ package struct StoreMode: Sendable {
 package struct NodeFiles: Sendable {
     package let directory: String
     package let root: RootKey
-    package let nodeRing: KeyRingKeeper<KeyRing>
-    package let clusterRing: KeyRingKeeper<ClusterRing>
+    package let nodeRing: KeyRingService<KeyRing>
+    package let clusterRing: KeyRingService<ClusterKeyRing>
     let dataKeys: DataKeyring
     /// The log database. It is not writable if the purpose is `readOnly`.
     package let log: RocksKeyValueStore
@@ -50,7 +50,7 @@ package struct NodeFiles: Sendable {
         RecoveredDirectory.removeOld(in: configuration.data.directory)
         guard try !isLeftOver(configuration.data.directory) else {
             // A crash may have occurred between the destruction of the two key rings.
-            let ring = ClusterRingFile(directory: configuration.data.directory + "/keys")
+            let ring = ClusterKeyRingFile(directory: configuration.data.directory + "/keys")
             if ring.exists { try ring.destroy() }
             throw StartFailure(
                 "E-NODE-REMOVED",
@@ -90,7 +90,7 @@ package struct NodeFiles: Sendable {
     static func isLeftOver(_ directory: String) throws -> Bool {
         let keys = directory + "/keys"
         return try PeersFile.read(in: directory)?.isRemoved == true
-            && !(KeyRingFile(directory: keys).exists && ClusterRingFile(directory: keys).exists)
+            && !(KeyRingFile(directory: keys).exists && ClusterKeyRingFile(directory: keys).exists)
     }
 
     package static func hasLog(_ directory: String) -> Bool { exists(directory + "/log/CURRENT") }
@@ -129,8 +129,8 @@ package struct NodeFiles: Sendable {
         let peers = try PeersFile.read(in: directory)
         // A node that joined received the cluster key ring from its peers and must not create one.
         let isNew = !Self.hasLog(directory) && peers == nil
-        nodeRing = try KeyRingKeeper(keys, root: root.secret, isNew: isNew)
-        clusterRing = try KeyRingKeeper(keys, root: root.secret, isNew: isNew)
+        nodeRing = try KeyRingService(keys, root: root.secret, isNew: isNew)
+        clusterRing = try KeyRingService(keys, root: root.secret, isNew: isNew)
         dataKeys = try Self.dataKeys(of: nodeRing.ring)
         encryption =
             mode.isPlain ? .plain : .keyring(dataKeys)

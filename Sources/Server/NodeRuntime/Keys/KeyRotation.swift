@@ -142,7 +142,7 @@ package final class KeyRotation: Sendable {
         ]
     }
 
-    private func wrapEpochs(of ring: ClusterRing) -> [AdminValue] {
+    private func wrapEpochs(of ring: ClusterKeyRing) -> [AdminValue] {
         let current = ring.currentWrapKey.epoch
         return ring.epochs.map { held in
             [
@@ -158,7 +158,7 @@ package final class KeyRotation: Sendable {
 
 extension DataKeyring {
     /// Adds a key from the node's key ring.
-    func add(_ key: RingKey) throws {
+    func add(_ key: KeyRingEntry) throws {
         try key.secret.withExposedBytes { bytes in try add(epoch: key.epoch, key: bytes) }
     }
 }

@@ -2,6 +2,7 @@ package import Homeserver
 import MultiRaft
 package import Primitives
 
+/// Reads the changes to a partition's uploaded files in batches.
 extension RocksNode {
     private static var blobChangeBatchSize: Int { 1_000 }
 

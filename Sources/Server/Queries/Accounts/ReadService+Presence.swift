@@ -6,6 +6,7 @@ import Primitives
 import Projections
 import Sync
 
+/// Propagates presence changes, and serves presence to requests and syncs.
 extension ReadService {
     /// Propagates presence to other nodes and wakes the syncs that wait for it. Call this about
     /// once a second. It reads the state store.

@@ -4,6 +4,7 @@ package import Primitives
 import Projections
 package import Sync
 
+/// Reads a user's dehydrated device and its to-device messages.
 extension ReadView {
     /// Returns the user's dehydrated device and the data with which a client rehydrates it.
     package func dehydratedDevice(

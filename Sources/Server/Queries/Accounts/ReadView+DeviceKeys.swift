@@ -5,6 +5,8 @@ import Primitives
 import Projections
 package import Sync
 
+/// Reads device keys, cross-signing keys, key counts and device list changes for end-to-end
+/// encryption.
 extension ReadView {
     /// The public device keys and cross-signing keys of a user, which other users need for
     /// encryption and verification.
@@ -99,7 +101,7 @@ extension ReadView {
         return try mappingErrors {
             // Positions from another cluster timeline are meaningless, so any user's devices may
             // have changed.
-            let isKnown = from.incarnation == settings.incarnation
+            let isKnown = from.timelineNumber == settings.timelineNumber
             let known = isKnown ? from.account : .zero
             var lists = DeviceLists()
             var rooms: Set<RoomID> = []

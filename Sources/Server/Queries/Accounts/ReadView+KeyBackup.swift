@@ -2,6 +2,7 @@ package import Homeserver
 package import MatrixModel
 import Projections
 
+/// Reads key backup versions and the room keys that they contain.
 extension ReadView {
     package typealias KeyBackup = (version: UInt64, row: KeyBackupRow)
 

@@ -91,9 +91,9 @@ extension ReadView {
             }
             let found = all.compactMap { entry in
                 entry.userID == requester.userID
-                    ? nil : entry.rank(of: term).map { (rank: $0, person: entry) }
+                    ? nil : entry.rank(of: term).map { (rank: $0, entry: entry) }
             }
-            .sorted { ($0.rank, $0.person.userID) < ($1.rank, $1.person.userID) }
+            .sorted { ($0.rank, $0.entry.userID) < ($1.rank, $1.entry.userID) }
             var writer = JSONWriter()
             writer.beginObject()
             writer.member("limited", found.count > limit)

@@ -6,6 +6,7 @@ import Primitives
 import Projections
 import Sync
 
+/// Lists a user's notifications from all joined rooms, one page at a time.
 extension ReadView {
     /// The budget of one page: bytes of content plus push rule work (`PushRuleSet.work`).
     private static var pageWorkMax: Int { 64 << 20 }

@@ -4,6 +4,7 @@ package import MatrixModel
 import MatrixRules
 package import Primitives
 
+/// Updates users' typing state, which is not written to the log.
 extension ReadService {
     /// Sets a user's typing state. Typing is not written to the log and has no consistency
     /// guarantee, so membership is checked against the local replica.

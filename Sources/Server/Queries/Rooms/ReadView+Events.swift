@@ -6,6 +6,7 @@ package import Primitives
 import Projections
 import Sync
 
+/// Reads single events and their context, receipt targets and fully read markers.
 extension ReadView {
     /// Serves `GET /rooms/{roomId}/event/{eventId}`.
     package func event(

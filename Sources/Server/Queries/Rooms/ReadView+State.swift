@@ -6,6 +6,7 @@ package import Primitives
 import Projections
 import Sync
 
+/// Serves the endpoints that read a room's state and members.
 extension ReadView {
     /// Serves `GET /rooms/{roomId}/state`: the full state, as of the reader's leave event if the
     /// reader has left.

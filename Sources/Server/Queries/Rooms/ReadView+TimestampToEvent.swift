@@ -5,6 +5,7 @@ package import Primitives
 import Projections
 import Sync
 
+/// Finds the event of a room that is closest to a timestamp, in a given direction.
 extension ReadView {
     /// Serves `GET /rooms/{roomId}/timestamp_to_event`: the first visible event at or after `time`,
     /// or the last one at or before it.

@@ -1,6 +1,7 @@
 import Primitives
 import Sync
 
+/// Reads ranges of a room's events through the history cache.
 extension RoomRows {
     /// Visits the decrypted events with `lower ≤ position < upper`, using the history cache.
     ///

@@ -4,6 +4,7 @@ import Primitives
 import Projections
 import Sync
 
+/// Adds the federation format fields to the events of a room section.
 extension RoomRows {
     /// Adds the federation format fields, for clients that request them. The salt is omitted,
     /// because it prevents the content hash from revealing content whose key was destroyed.

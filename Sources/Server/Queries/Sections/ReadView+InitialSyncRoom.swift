@@ -6,6 +6,7 @@ import Primitives
 import Projections
 import Sync
 
+/// Builds a room's section of an initial sync from data that all readers share.
 extension ReadView {
     /// Builds the section of a room that is new to the reader from the shared `InitialSyncRoom`.
     /// Returns nil if that is not sufficient, in which case the section must be read for this

@@ -5,6 +5,7 @@ import Primitives
 import Projections
 import Sync
 
+/// Selects the state events that accompany the timeline in a room's sync section.
 extension SectionBuilder {
     /// Sets the timeline, `limited`, `prev_batch` and state consistently. The state is as of the
     /// start or the end of the timeline, and is either complete or the changes since the token.

@@ -5,6 +5,7 @@ import Primitives
 import Projections
 import Sync
 
+/// Builds the receipts, the typing event and the room summary of a room's sync section.
 extension ReceiptText {
     init(_ receipt: Receipt) {
         self.init(

@@ -126,14 +126,14 @@ extension SlidingFetch {
         _ request: SlidingSyncParameters.ToDevice
     ) throws -> SlidingExtensions.ToDevice {
         var last =
-            request.since.flatMap { InboxToken($0, incarnation: view.settings.incarnation) }?
+            request.since.flatMap { InboxToken($0, timelineNumber: view.settings.timelineNumber) }?
             .position ?? .zero
         var section = DeviceSection()
         let counts = base.account.devices.counts[base.sync.requester.deviceID]
         if let counts, counts.waiting > 0 {
             try base.addMessages(to: &section, &last, limit: request.limit)
         }
-        let token = InboxToken(incarnation: view.settings.incarnation, position: last)
+        let token = InboxToken(timelineNumber: view.settings.timelineNumber, position: last)
         return SlidingExtensions.ToDevice(next: token.text, messages: section.messages)
     }
 }

@@ -4,6 +4,7 @@ import MatrixRules
 import Primitives
 import Sync
 
+/// Selects and sorts the rooms of a sliding sync request, and merges their list configurations.
 extension SlidingFetch {
     /// The rooms that a request selects, and the configuration for each.
     struct RoomSelection {

@@ -8,6 +8,7 @@ import Primitives
 import Projections
 import Sync
 
+/// Adds the updates of joined and left rooms to a sliding sync response.
 extension SlidingFetch {
     /// Adds the updates of the selected rooms to the draft.
     ///

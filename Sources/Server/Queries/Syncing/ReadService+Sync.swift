@@ -156,7 +156,7 @@ extension ReadService {
         try mappingErrors {
             guard case .completed(let syncPass) = try syncPass(prepare(request), isLast: true)
             else {
-                preconditionFailure("a last look tells what there is")
+                preconditionFailure("the last sync pass must complete")
             }
             return syncPass.body
         }
@@ -207,7 +207,7 @@ extension ReadService {
     private func sincePosition(_ since: String) throws -> SincePosition? {
         switch StreamToken.read(since) {
         case .token(let token):
-            token.incarnation == settings.incarnation ? SincePosition(token) : nil
+            token.timelineNumber == settings.timelineNumber ? SincePosition(token) : nil
         case .otherVersion: nil
         case .invalid:
             throw MatrixError.invalidParam(
@@ -221,7 +221,7 @@ extension ReadService {
     private func sincePosition(_ position: String, of device: Requester) throws -> SincePosition? {
         switch SlidingPosition.read(position, by: device.userID, device.deviceID) {
         case .position(let known):
-            known.stream.incarnation == settings.incarnation ? SincePosition(known) : nil
+            known.stream.timelineNumber == settings.timelineNumber ? SincePosition(known) : nil
         case .otherVersion: nil
         case .unknown:
             throw MatrixError(

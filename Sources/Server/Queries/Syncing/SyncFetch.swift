@@ -187,7 +187,7 @@ struct SyncFetch {
         }
         let planner = SyncPlanner(
             since: since,
-            incarnation: service.settings.incarnation,
+            timelineNumber: service.settings.timelineNumber,
             account: sync.account,
             fullState: sync.fullState,
             includeLeave: filter.includeLeave,

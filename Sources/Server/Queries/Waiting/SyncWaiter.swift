@@ -151,7 +151,7 @@ package final class SyncWaiter: Sendable {
         guard isFirst else { return }
         _ = schedule(milliseconds) { [self] in
             let polls = paused.withLock { $0.removeValue(forKey: due) } ?? []
-            let jobs = polls.map { poll, lastResponse -> (person: ByteString, job: FairQueue.Job) in
+            let jobs = polls.map { poll, lastResponse -> (user: ByteString, job: FairQueue.Job) in
                 (ByteString(poll.userID), { self.resumePaused(poll, lastResponse) })
             }
             fairQueue.submit(all: jobs)

@@ -4,6 +4,7 @@ import HTTPService
 import Identity
 import MatrixModel
 
+/// Creates the handlers, responses and error responses of OAuth endpoints.
 extension EndpointWork where Services == AccountService {
     /// Creates the handler of an OAuth endpoint, which returns errors in the OAuth format and
     /// responses that must not be cached.

@@ -46,8 +46,9 @@ extension Simulation {
                     }
                     guard hasAuditEntry else {
                         throw Violation(
-                            "act and line, or neither",
-                            "record \(record.index) of \(partition) has \(act.alias) without a line"
+                            "an action and its audit entry are atomic",
+                            "entry \(record.index) of \(partition) has no audit entry for "
+                                + "\(act.alias)"
                         )
                     }
                 }
@@ -55,8 +56,8 @@ extension Simulation {
         }
         if let (act, count) = balance.filter({ $0.value != 0 }).min(by: { $0.key < $1.key }) {
             throw Violation(
-                "act and line, or neither",
-                "the record \(count > 0 ? "lacks the line" : "has a line too many") of \(act)"
+                "an action and its audit entry are atomic",
+                "the audit log has \(count > 0 ? "a missing" : "an extra") entry for \(act)"
             )
         }
     }

@@ -52,8 +52,9 @@ struct ClosedTimestampChecker {
         _ node: NodeID
     ) -> Violation {
         Violation(
-            "nothing is committed at or below a closed time",
-            "record \(index) of \(partition) has the clock \(clock.milliseconds).\(clock.raw & 0xFFFF);"
+            "no entry is committed at or before a closed timestamp",
+            "entry \(index) of \(partition) has timestamp "
+                + "\(clock.milliseconds).\(clock.raw & 0xFFFF), but"
                 + " node \(node) had closed \(closed.milliseconds).\(closed.raw & 0xFFFF)"
         )
     }

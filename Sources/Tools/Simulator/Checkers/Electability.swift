@@ -18,10 +18,10 @@ extension ReplicaHistory {
             let votes = disks.filter { !candidate.isOlder(than: $0) }.map(\.replica)
             guard members.isMajority(votes.contains) else { continue }
             throw Violation(
-                "whoever can be elected has all that is committed",
-                "the disk of \(candidate.replica), which ends at \(candidate.last) of "
+                "every electable replica has all committed entries",
+                "replica \(candidate.replica), whose log ends at \(candidate.last) of "
                     + "\(partition) in term \(candidate.lastTerm), would get the votes of "
-                    + "\(votes) among \(members), and has not what was committed at "
+                    + "\(votes) among \(members), but lacks the committed entry "
                     + "\(lastCommitted) in term \(last.term)"
             )
         }
@@ -65,9 +65,9 @@ extension Simulation {
                 continue
             }
             throw Violation(
-                "a disk knows the members but for the last change",
-                "one begins \(partition) with \(log.committed) as committed; its members changed at "
-                    + "\(earlier), and again since"
+                "the stored membership is at most one change behind",
+                "the stored commit index of \(partition) is \(log.committed), but the membership "
+                    + "changed at \(earlier) and again later"
             )
         }
     }

@@ -30,8 +30,8 @@ extension Simulation {
                         )
                         guard earlier == nil else {
                             throw Violation(
-                                "a command happens once",
-                                "command \(one.command) of \(partition) happened at "
+                                "a command takes effect once",
+                                "command \(one.command) of \(partition) took effect at "
                                     + "\(earlier!.index) and at \(record.index)"
                             )
                         }
@@ -42,9 +42,9 @@ extension Simulation {
                         let expected = received[pair, default: 0] + 1
                         guard message.sequence == expected else {
                             throw Violation(
-                                "messages between partitions come in order, each once",
-                                "\(partition) folded \(message.sequence) of \(message.source) "
-                                    + "where \(expected) was next"
+                                "outbox messages arrive once and in order",
+                                "\(partition) applied message \(message.sequence) from "
+                                    + "\(message.source), but expected \(expected)"
                             )
                         }
                         received[pair] = expected
@@ -57,8 +57,8 @@ extension Simulation {
         try checkAuditEntries()
         for (pair, count) in received where count > queued[pair, default: 0] {
             throw Violation(
-                "no effect without its cause",
-                "\(pair.target) folded \(count) messages of \(pair.source), which queued "
+                "only queued outbox messages are applied",
+                "\(pair.target) applied \(count) messages from \(pair.source), which queued "
                     + "\(queued[pair, default: 0])"
             )
         }
@@ -82,9 +82,9 @@ extension Simulation {
             try checkE2EEInbox(of: client, follower.e2eeInbox)
             if let (room, users) = follower.typists.min(by: { $0.key < $1.key }) {
                 throw Violation(
-                    "nobody types for ever",
-                    "node \(nodes[follower.node].id) never told \(client.user) that \(users) have "
-                        + "stopped in \(room)"
+                    "every typing notification ends",
+                    "node \(nodes[follower.node].id) never notified \(client.user) that "
+                        + "\(users) stopped typing in \(room)"
                 )
             }
             for number in client.rooms {
@@ -126,15 +126,15 @@ extension Simulation {
         for one in population.acknowledged where one.partition == partition {
             guard let recorded = results[one.command] else {
                 throw Violation(
-                    "what was acknowledged stays",
-                    "\(one.goal) was answered, and is not in the log of \(partition)"
+                    "acknowledged writes are never lost",
+                    "\(one.goal) was acknowledged, but is not in the log of \(partition)"
                 )
             }
             guard recorded.answer == one.result.encoded else {
                 throw Violation(
-                    "a command has one answer",
-                    "\(one.goal) of \(partition) was answered \(one.result), and record "
-                        + "\(recorded.index) says \(try CommandResult(recorded.answer))"
+                    "a command always returns the same result",
+                    "\(one.goal) of \(partition) returned \(one.result), but entry "
+                        + "\(recorded.index) contains \(try CommandResult(recorded.answer))"
                 )
             }
             inOrder.append((recorded.index, one))
@@ -146,9 +146,9 @@ extension Simulation {
         for (index, one) in inOrder {
             guard one.ended >= latest.began else {
                 throw Violation(
-                    "what was answered first comes first",
-                    "record \(latest.index) of \(partition) was asked for after \(index) had been "
-                        + "answered"
+                    "log order agrees with acknowledgement order",
+                    "entry \(latest.index) of \(partition) was requested after entry \(index) "
+                        + "was acknowledged"
                 )
             }
             if one.began > latest.began { latest = (one.began, index) }

@@ -64,8 +64,8 @@ final class LogEntryObserver {
         let earlier = sealed.updateValue(hash, forKey: Self.hash(identity))
         guard earlier ?? hash == hash else {
             throw Violation(
-                "nothing is sealed twice under one key and nonce",
-                "two texts begin with \(identity)"
+                "no key and nonce pair is reused",
+                "two different ciphertexts begin with \(identity)"
             )
         }
     }

@@ -62,9 +62,9 @@ struct OutboxHistory {
         }
         guard isCommitted != true else { return }
         throw Violation(
-            "no message is forgotten before its target has it",
-            "\(settled.source) settles its messages to \(settled.target) up to \(settled.upTo), "
-                + "which nobody has committed there"
+            "an outbox retains each message until its target commits it",
+            "\(settled.source) deleted its messages to \(settled.target) up to "
+                + "\(settled.upTo), but the target has not committed them"
         )
     }
 }

@@ -60,7 +60,7 @@ struct ReplicaHistory {
         if let known = leaders[term] {
             guard known == replica else {
                 throw Violation(
-                    "one leader in each term",
+                    "each term has at most one leader",
                     "replicas \(known) and \(replica) of \(partition) both lead in term \(term)"
                 )
             }
@@ -85,8 +85,8 @@ struct ReplicaHistory {
         announced = index
         guard disks.contains(where: { $0[index]?.term == term }) else {
             throw Violation(
-                "leaders commit by their own term's records",
-                "the leader of \(partition) in term \(term) calls \(index) committed, of term "
+                "a leader commits only through an entry of its own term",
+                "the leader of \(partition) in term \(term) committed entry \(index) of term "
                     + "\(disks.lazy.compactMap { $0[index]?.term }.first ?? .zero)"
             )
         }
@@ -99,9 +99,9 @@ struct ReplicaHistory {
         if let loss = durable.loss {
             guard message.kind != .voteResponse && message.kind != .appendResponse else {
                 throw Violation(
-                    "who has forgotten promises nothing",
-                    "\(message.from) of \(partition) answers \(message.to) with a \(message.kind) in "
-                        + "term \(message.term), and has lost what it had promised (\(loss))"
+                    "a replica that lost data neither votes nor acknowledges",
+                    "\(message.from) of \(partition) sent \(message.kind) to \(message.to) in "
+                        + "term \(message.term) after losing acknowledged state (\(loss))"
                 )
             }
         }
@@ -112,17 +112,18 @@ struct ReplicaHistory {
                     || stored.term == message.term && stored.vote == message.to
             else {
                 throw Violation(
-                    "no promise before the disk",
-                    "\(message.from) of \(partition) votes for \(message.to) in term "
-                        + "\(message.term); its disk says \(stored.vote) in term \(stored.term)"
+                    "votes and acknowledgements are durable before they are sent",
+                    "\(message.from) of \(partition) voted for \(message.to) in term "
+                        + "\(message.term), but its stored vote is \(stored.vote) "
+                        + "in term \(stored.term)"
                 )
             }
         case .appendResponse where message.term == stored.term:
             guard message.index <= durable.last else {
                 throw Violation(
-                    "no promise before the disk",
-                    "\(message.from) of \(partition) acknowledges \(message.index); its disk "
-                        + "ends at \(durable.last)"
+                    "votes and acknowledgements are durable before they are sent",
+                    "\(message.from) of \(partition) acknowledged \(message.index), but its "
+                        + "durable log ends at \(durable.last)"
                 )
             }
         default: break
@@ -148,13 +149,13 @@ struct ReplicaHistory {
         if let before = votes[now.replica] {
             guard now.term >= before.term else {
                 throw Violation(
-                    "terms grow on disk",
+                    "the stored term never decreases",
                     "\(now.replica) of \(partition) went from term \(before.term) to \(now.term)"
                 )
             }
             guard now.term > before.term || before.vote == .none || now.vote == before.vote else {
                 throw Violation(
-                    "one vote in each term",
+                    "a replica votes at most once per term",
                     "\(now.replica) of \(partition) voted for \(before.vote) and \(now.vote) in "
                         + "term \(now.term)"
                 )
@@ -177,8 +178,8 @@ struct ReplicaHistory {
     ) throws(Violation) {
         guard index <= disks[own].last else {
             throw Violation(
-                "applied is durable here",
-                "node \(node) applied \(index) of \(partition); its disk ends at "
+                "applied entries are durable locally",
+                "node \(node) applied \(index) of \(partition), but its durable log ends at "
                     + "\(disks[own].last)"
             )
         }
@@ -190,24 +191,25 @@ struct ReplicaHistory {
             if next <= lastCommitted {
                 guard committed[Int(next.raw) - 1] == seal else {
                     throw Violation(
-                        "one record at each index",
-                        "node \(node) applied another record \(next) of \(partition)"
+                        "all replicas have the same entry at each index",
+                        "node \(node) applied a different entry at index \(next) of \(partition)"
                     )
                 }
                 continue
             }
             guard next == lastCommitted.next else {
                 throw Violation(
-                    "no record is passed over",
-                    "node \(node) applied \(next) of \(partition), nobody \(lastCommitted.next)"
+                    "no entry is skipped",
+                    "node \(node) applied \(next) of \(partition), but no node has applied "
+                        + "\(lastCommitted.next)"
                 )
             }
             if let group = disks[own].groups.first(where: { $0.since == next }) {
                 // An even number of voters tolerates no more failures than the odd number below it.
                 guard [1, 3, 5].contains(group.members.voters.count) else {
                     throw Violation(
-                        "one, three or five vote",
-                        "record \(next) of \(partition) makes these its members: \(group.members)"
+                        "a partition has 1, 3 or 5 voters",
+                        "entry \(next) of \(partition) sets the members to \(group.members)"
                     )
                 }
                 groups.append(group)
@@ -216,8 +218,8 @@ struct ReplicaHistory {
                 .map(\.replica)
             guard deciding(on: next).contains(where: { $0.isMajority(holders.contains) }) else {
                 throw Violation(
-                    "committed is on the disks of a majority",
-                    "node \(node) applied \(next) of \(partition), which \(holders) hold; the "
+                    "committed entries are durable on a majority",
+                    "node \(node) applied \(next) of \(partition), stored only by \(holders); the "
                         + "members are \(members)"
                 )
             }
@@ -226,7 +228,7 @@ struct ReplicaHistory {
         }
         if let known = rows.updateValue(digest, forKey: index), known != digest {
             throw Violation(
-                "equal rows at equal positions",
+                "replicas have identical state at the same index",
                 "the rows of \(partition) at \(index) differ on node \(node)"
             )
         }

@@ -67,7 +67,7 @@ struct Client {
         /// Claims a one-time key of a client's device.
         case claim(of: Int)
         /// Sends a to-device message to a client's device.
-        case letter(to: Int, number: UInt64)
+        case toDeviceMessage(to: Int, number: UInt64)
     }
 
     /// Assigns a number to the next attempt. The number is unique across all operations of this

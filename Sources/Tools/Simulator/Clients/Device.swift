@@ -18,7 +18,7 @@ struct Device {
             case receipt(event: EventID, room: RoomID)
             case typing(room: RoomID, milliseconds: UInt64)
             /// Only checks that the access token is valid.
-            case look
+            case checkToken
         }
 
         var device: Int
@@ -140,13 +140,13 @@ struct Devices {
         guard device.loginState == .loggedIn else { return .login }
         let rooms = client.syncClient?.rooms.filter { !$0.value.events.isEmpty } ?? [:]
         let room = rooms.isEmpty ? nil : random.one(of: rooms.keys.sorted())
-        guard let room, let event = rooms[room]?.events.last else { return .look }
+        guard let room, let event = rooms[room]?.events.last else { return .checkToken }
         switch random.below(100) as Int {
         case 0..<8: return .logout
         case 8..<45: return .tag("u.\(device.number).\(device.requests)", room: room)
         case 45..<65: return .receipt(event: event, room: room)
         case 65..<85: return .typing(room: room, milliseconds: random.within(500...3_000))
-        default: return .look
+        default: return .checkToken
         }
     }
 }

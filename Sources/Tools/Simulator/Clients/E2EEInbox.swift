@@ -34,8 +34,8 @@ struct E2EEInbox {
             else { continue }
             if let last = messages[sender]?.last, last >= number {
                 throw Violation(
-                    "a message to a device comes once, and in order",
-                    "letter \(number) of \(sender) came after \(last)"
+                    "to-device messages arrive once and in order",
+                    "to-device message \(number) from \(sender) arrived after message \(last)"
                 )
             }
             messages[sender, default: []].append(number)

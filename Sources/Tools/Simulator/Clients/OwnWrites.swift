@@ -8,7 +8,7 @@ struct OwnWrites {
         case event(EventID, room: RoomID)
         case room(RoomID)
         /// An account data item, identified by its number. Each item replaces all earlier ones.
-        case item(UInt64)
+        case accountData(UInt64)
     }
 
     /// The writes that were acknowledged but have not yet appeared in a response.
@@ -34,7 +34,7 @@ struct OwnWrites {
             case .event(let event, let room):
                 timelines[room]?.knows(event) == true || gapTimes[room] ?? 0 >= began
             case .room(let room): timelines[room] != nil
-            case .item(let number): lastItem >= number
+            case .accountData(let number): lastItem >= number
             }
         if !isKnown { unseen.insert(write) }
     }
@@ -67,7 +67,7 @@ struct OwnWrites {
             lastItem = max(lastItem, UInt64(number))
         }
         unseen = unseen.filter { [lastItem] in
-            if case .item(let number) = $0 { number > lastItem } else { true }
+            if case .accountData(let number) = $0 { number > lastItem } else { true }
         }
     }
 

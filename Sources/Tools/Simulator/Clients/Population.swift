@@ -114,7 +114,7 @@ struct Population {
             // Favour one client, so that it receives traffic from all the others.
             let other = random.happens(.perMille(500)) ? first : random.one(of: others)
             return random.happens(.perMille(500))
-                ? .claim(of: other) : .letter(to: other, number: client.operationCount)
+                ? .claim(of: other) : .toDeviceMessage(to: other, number: client.operationCount)
         default:
             guard !client.rooms.isEmpty else { return .accountData }
             let room = random.one(of: client.rooms)
@@ -192,7 +192,7 @@ struct Population {
             )
             let claim = ClaimKeys(userID: clients[other].user, requests: [keyRequest])
             return (.claimKeys(claim), map.partition(of: claim.userID))
-        case .letter(let other, let number):
+        case .toDeviceMessage(let other, let number):
             let toDevice = SendToDevice(
                 sender: client.user,
                 target: clients[other].user,
@@ -297,7 +297,7 @@ struct Population {
         case .join(let room): clients[number].rooms.append(room)
         case .account: clients[number].hasAccount = true
         case .keys: clients[number].keysSince = operation.began
-        case .letter(let other, let toDevice):
+        case .toDeviceMessage(let other, let toDevice):
             toDeviceMessages[other, default: [:]][clients[number].user, default: []].append(
                 toDevice
             )

@@ -17,7 +17,7 @@ struct SimulatedSyncClient {
             let ids = timeline["events"]?.elements.compactMap { $0["event_id"]?.string } ?? []
             for event in ids.map(EventID.init(trusted:)) {
                 guard known.insert(event).inserted else {
-                    throw Violation("a sync repeats nothing", "event \(event) came again")
+                    throw Violation("sync repeats no events", "event \(event) was returned twice")
                 }
                 events.append(event)
             }
@@ -74,27 +74,27 @@ struct SimulatedSyncClient {
     /// Compares the events received for a room with its complete timeline.
     func check(_ room: RoomID, against timeline: [EventID]) throws(Violation) {
         guard let received = rooms[room] else {
-            throw Violation("a sync leaves nothing out", "nothing of \(room) was ever told")
+            throw Violation("sync omits no events", "no sync response included \(room)")
         }
         var positions: [EventID: Int] = [:]
         for (position, event) in timeline.enumerated() { positions[event] = position }
         var next: Int?
         for (number, event) in received.events.enumerated() {
             guard let position = positions[event] else {
-                throw Violation("a sync tells what is there", "\(event) is not in \(room)")
+                throw Violation("sync returns only stored events", "\(event) is not in \(room)")
             }
             if let next, position != next, !(position > next && received.gaps.contains(number)) {
                 throw Violation(
-                    "a sync leaves nothing out",
-                    "of \(room), event \(position) came where \(next) was next"
+                    "sync omits no events",
+                    "expected event \(next) of \(room), but received event \(position)"
                 )
             }
             next = position + 1
         }
         guard next == timeline.count else {
             throw Violation(
-                "a sync leaves nothing out",
-                "of \(room), \(next ?? 0) of \(timeline.count) events were told in the end"
+                "sync omits no events",
+                "sync returned only \(next ?? 0) of \(timeline.count) events in \(room)"
             )
         }
     }

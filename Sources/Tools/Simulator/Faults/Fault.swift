@@ -7,21 +7,21 @@ struct Fault: Sendable {
         /// A node can neither send nor receive messages.
         case isolation
         /// A node receives messages, but everything that it sends is lost.
-        case deafness
+        case outboundIsolation
         /// A network partition divides the nodes into two groups.
-        case split
+        case networkPartition
         /// The process is suspended and later resumes.
         case pause
         case slowDisk
         case hungDisk
         /// A node's wall clock is set to the wrong time.
-        case wrongDate
+        case clockSkew
         case slowLinks
         /// Each new leader is isolated before, or soon after, its first messages arrive. The
         /// previous leader is reconnected.
-        case shortReigns
+        case leaderChurn
         /// All messages to a node are delayed until the fault ends, and then arrive in any order.
-        case lateMail
+        case delayedMessages
         /// A new machine joins the cluster.
         case joining
         /// A node is drained, temporarily or permanently.
@@ -30,9 +30,9 @@ struct Fault: Sendable {
         /// needed.
         case removal
         /// The power fails for so long that another node, if one is available, replaces the voter.
-        case absence
+        case longOutage
         /// Bits flip in stored log entries.
-        case damagedRecords
+        case corruptEntries
         /// A node restarts with empty disks.
         case lostDisks
         /// A node restarts with an older copy of its disks.
@@ -40,19 +40,19 @@ struct Fault: Sendable {
         /// The disk runs out of space.
         case fullDisk
         /// A disk hangs for so long that the process must exit.
-        case deadDisk
+        case fatalDiskHang
         /// All wall clocks run minutes ahead while entries are written, and are then corrected.
-        case datesAhead
+        case clocksAhead
         /// A node's Raft scheduler thread blocks while its other threads continue.
-        case hungHost
+        case hungScheduler
 
         /// The kinds that do not change the membership, excluding the `rare` kinds.
         static let usual = allCases.filter {
-            !([joining, drain, removal, absence] + rare).contains($0)
+            !([joining, drain, removal, longOutage] + rare).contains($0)
         }
         /// The kinds that few runs use. They were added later, and listing them in `usual` would
         /// change the run of every seed.
-        static let rare = [datesAhead, hungHost]
+        static let rare = [clocksAhead, hungScheduler]
     }
 
     let number: Int
@@ -107,25 +107,26 @@ extension Fault.Kind {
     var duration: ClosedRange<UInt64> {
         switch self {
         case .crash: Span.milliseconds(50)...Span.seconds(6)
-        case .isolation, .deafness, .split: Span.milliseconds(500)...Span.seconds(7)
+        case .isolation, .outboundIsolation, .networkPartition:
+            Span.milliseconds(500)...Span.seconds(7)
         case .pause: Span.milliseconds(100)...Span.seconds(5)
         case .slowDisk, .slowLinks: Span.seconds(1)...Span.seconds(10)
         case .hungDisk: Span.milliseconds(200)...Span.seconds(6)
-        case .wrongDate: Span.seconds(1)...Span.seconds(8)
+        case .clockSkew: Span.seconds(1)...Span.seconds(8)
         // This is long enough for a few elections.
-        case .shortReigns: Span.seconds(3)...Span.seconds(10)
+        case .leaderChurn: Span.seconds(3)...Span.seconds(10)
         // This is about the time that an election takes.
-        case .lateMail: Span.milliseconds(300)...Span.seconds(3)
+        case .delayedMessages: Span.milliseconds(300)...Span.seconds(3)
         // This is the delay until the new machine starts.
         case .joining: 0...Span.seconds(3)
         case .drain: Span.seconds(3)...Span.seconds(15)
         case .removal: 0...0
-        case .absence: Span.seconds(8)...Span.seconds(16)
-        case .damagedRecords, .lostDisks, .rolledBackDisks: Span.milliseconds(100)...Span.seconds(5)
+        case .longOutage: Span.seconds(8)...Span.seconds(16)
+        case .corruptEntries, .lostDisks, .rolledBackDisks: Span.milliseconds(100)...Span.seconds(5)
         case .fullDisk: Span.seconds(1)...Span.seconds(8)
-        case .deadDisk: Span.seconds(21)...Span.seconds(35)
-        case .datesAhead: Span.seconds(4)...Span.seconds(12)
-        case .hungHost: Span.seconds(1)...Span.seconds(30)
+        case .fatalDiskHang: Span.seconds(21)...Span.seconds(35)
+        case .clocksAhead: Span.seconds(4)...Span.seconds(12)
+        case .hungScheduler: Span.seconds(1)...Span.seconds(30)
         }
     }
 }

@@ -31,7 +31,7 @@ struct MemberPlan: Sendable {
         while true {
             time += random.within(settings.gap)
             guard time < end else { return plan }
-            var kind = random.one(of: [Fault.Kind.drain, .removal, .absence])
+            var kind = random.one(of: [Fault.Kind.drain, .removal, .longOutage])
             if present < settings.nodes { kind = .joining }
             if kind == .joining {
                 guard machines < machinesMax else { return plan }

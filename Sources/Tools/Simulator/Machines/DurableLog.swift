@@ -30,9 +30,9 @@ struct DurableLog {
 
     enum Loss {
         /// The disk was rolled back. The replica does not know this until its peers report it.
-        case past
+        case rolledBack
         /// The end of the log is unreadable, which the node detects at startup.
-        case end
+        case corruptTail
     }
 
     var last: LogIndex { LogIndex(base + UInt64(records.count)) }
@@ -61,7 +61,7 @@ struct DurableLog {
 
     mutating func put(_ record: RecordRow, at index: LogIndex) {
         if records.isEmpty { base = index.raw - 1 }
-        precondition(index.raw > base && index <= last.next, "a log is written without holes")
+        precondition(index.raw > base && index <= last.next, "an append must not leave a gap")
         if index == last.next {
             records.append(record.seal)
             note(record.notice, at: index)
@@ -91,7 +91,7 @@ struct DurableLog {
             groups.removeAll { $0.since.raw >= range.lowerBound }
             if range.lowerBound == 0 { base = 0 }
         } else if first < range.upperBound {
-            precondition(first == base + 1, "a log has no gaps")
+            precondition(first == base + 1, "the log must be contiguous")
             records.removeFirst(Int(range.upperBound - first))
             base = range.upperBound - 1
         }
@@ -124,7 +124,7 @@ struct RecordRow {
         )
         facts = header.kind == .facts ? body : []
         switch header.kind {
-        case .incarnationBegun:
+        case .timelineStarted:
             notice = .timelineBegun(try TimelineBegun(decoding: Array(body)))
         case .change, .changes:
             let kind = header.kind == .change ? EntryKind.change : .changeV2
@@ -143,7 +143,7 @@ struct HardStateFields {
 
     init(_ row: ArraySlice<UInt8>) throws(DecodeError) {
         var reader = ByteReader(row)
-        guard try reader.u8() == 2 else { throw .invalid("a hard state of another version") }
+        guard try reader.u8() == 2 else { throw .invalid("unsupported hard state version") }
         hardState = LogHardState(
             replica: ReplicaID(try reader.u64()),
             term: Term(try reader.u64()),

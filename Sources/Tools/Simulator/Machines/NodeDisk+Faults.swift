@@ -20,7 +20,7 @@ extension NodeDisk {
     struct CorruptRow: Equatable, CustomStringConvertible {
         let key: [UInt8]
         let family: UInt32
-        var description: String { "\(key) of family \(family)" }
+        var description: String { "\(key) in column family \(family)" }
     }
 
     private static var copiesMax: Int { 4 }
@@ -50,7 +50,7 @@ extension NodeDisk {
         corruptRows = copy.corruptRows
         // An image without any replica is equivalent to a new disk.
         isRolledBack = durable.contains { $0.replica != .none }
-        for slot in durable.indices { durable[slot].lose(.past) }
+        for slot in durable.indices { durable[slot].lose(.rolledBack) }
         copies = []
     }
 
@@ -163,7 +163,7 @@ extension NodeDisk {
                     && (row.family == LogFamilies.meta.id
                         || row.key.dropFirst(2).reduce(0) { $0 << 8 | UInt64($1) } == last)
             }
-            if isLost { durable[slot].lose(.end) }
+            if isLost { durable[slot].lose(.corruptTail) }
         }
     }
 }

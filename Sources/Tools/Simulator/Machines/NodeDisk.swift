@@ -99,9 +99,9 @@ final class NodeDisk {
     /// Increments the boot epoch in the watermark, as a starting node does before any other write.
     func begin(_ found: [WatermarkEntry]) throws {
         foundFloor = try ClockFloor.stored(in: log)
-        let incarnation = DurabilityWatermark.bootEpoch(after: watermark)
+        let bootEpoch = DurabilityWatermark.bootEpoch(after: watermark)
         watermark = watermark ?? DurabilityWatermark(bootEpoch: 0)
-        watermark?.bootEpoch = incarnation
+        watermark?.bootEpoch = bootEpoch
         storeWatermark(found)
     }
 

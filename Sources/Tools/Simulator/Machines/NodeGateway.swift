@@ -96,7 +96,7 @@ final class NodeGateway: Sendable {
 
     private func act(_ request: Device.Request) {
         switch request.work {
-        case .login, .look: respond(request, .done)
+        case .login, .checkToken: respond(request, .done)
         case .logout:
             let removal = RemoveDevices(userID: request.user, deviceIDs: [request.name])
             perform(.removeDevices(removal), request)

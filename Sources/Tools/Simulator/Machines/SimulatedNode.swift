@@ -21,9 +21,9 @@ final class SimulatedNode {
         case draining
         /// The machine will be shut down as soon as it is no longer needed.
         case leaving
-        case gone
+        case decommissioned
 
-        var isPresent: Bool { self != .absent && self != .gone }
+        var isPresent: Bool { self != .absent && self != .decommissioned }
     }
 
     let id: NodeID
@@ -78,7 +78,7 @@ final class SimulatedNode {
 
     /// Starts a process from the contents of the disk.
     func start(
-        _ cluster: ClusterRing,
+        _ cluster: ClusterKeyRing,
         _ secrets: RandomStreams,
         peers: [NodeID],
         awaySeconds: UInt64
@@ -175,7 +175,7 @@ final class NodeProcess {
 
     fileprivate init(
         on machine: SimulatedNode,
-        _ cluster: ClusterRing,
+        _ cluster: ClusterKeyRing,
         _ settings: NodeSettings,
         _ secrets: RandomStreams
     ) throws {
@@ -196,7 +196,7 @@ final class NodeProcess {
                 }
             },
             time: machine.clock.time,
-            writeWatermark: { _ in preconditionFailure("a founded node writes its mark in steps") },
+            writeWatermark: { _ in preconditionFailure("unexpected synchronous watermark write") },
             send: { messages in output.change { $0.messages += messages } },
             publish: { changes in
                 for one in changes {

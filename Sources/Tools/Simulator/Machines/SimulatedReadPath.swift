@@ -31,7 +31,7 @@ final class SimulatedReadPath: Sendable {
             node,
             settings: ReadSettings(
                 serverName: node.serverName,
-                incarnation: node.incarnation.number
+                timelineNumber: node.timeline.number
             ),
             feed: feed,
             failed: { error in output.change { $0.failure = error } }

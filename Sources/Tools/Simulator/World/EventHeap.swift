@@ -41,7 +41,7 @@ struct EventHeap<Event> {
         }
         free.append(first.slot)
         guard let event = slots[first.slot].take() else {
-            preconditionFailure("a place in the heap has an event")
+            preconditionFailure("every heap entry must have an event")
         }
         return (first.time, event)
     }

@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import AuditTrail
 
+/// Checks the server's audit log against the local witness of a remote CLI login.
 extension RemoteLogin {
     var witness: Witness { Witness(in: directory + "/witness") }
 

@@ -78,7 +78,7 @@ final class WatchedCluster {
     private(set) var milliseconds: UInt64 = 0
     var random: SeededGenerator
     private var inFlight: [(due: UInt64, to: Int, message: PeerMessage)] = []
-    private let ring = ClusterRing.create(
+    private let ring = ClusterKeyRing.create(
         root: SecretKey([UInt8](repeating: 7, count: 32)),
         milliseconds: 1_700_000_000_000,
         random: { [UInt8](repeating: 9, count: $0) }

@@ -1,6 +1,7 @@
 import MatrixModel
 import Testing
 
+/// Tests the bodies of Matrix errors and the mapping of JSON errors to Matrix errors.
 @Suite("Matrix errors")
 struct MatrixErrorTests {
     @Test("An error body contains errcode, error and the fields specific to its code")

@@ -1,6 +1,7 @@
 import MatrixModel
 import Testing
 
+/// Tests the fields that clients receive in state, sync and stripped events.
 @Suite("The client event format")
 struct ClientEventTests {
     private var event: ClientEvent {

@@ -3,6 +3,7 @@ import MatrixModel
 import Primitives
 import Testing
 
+/// Tests the hashes, IDs, signatures, salts and size limits of newly built events.
 @Suite("Building events")
 struct EventBuilderTests {
     static let seed = Base64.decode("YJDBA9Xnr2sVqXD9Vj7XVUnmFZcZrlw8Md7kMW+3XA1") ?? []

@@ -1,6 +1,7 @@
 import MatrixModel
 import Testing
 
+/// Tests that state slots compare the type and the state key separately and byte by byte.
 @Suite("State slots")
 struct StateSlotTests {
     @Test("Canonically equivalent state keys are different state slots")

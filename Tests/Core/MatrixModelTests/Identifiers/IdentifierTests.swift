@@ -1,6 +1,7 @@
 import MatrixModel
 import Testing
 
+/// Tests the grammar and length limits of server names and Matrix identifiers.
 @Suite("Identifiers")
 struct IdentifierTests {
     private func padded(_ prefix: String, _ suffix: String, to count: Int) -> String {

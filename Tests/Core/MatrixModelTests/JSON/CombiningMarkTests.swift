@@ -3,6 +3,8 @@ import MatrixModel
 import Primitives
 import Testing
 
+/// Tests the limit on consecutive combining marks in JSON strings, and the exemption of stored
+/// JSON.
 @Suite("The limit on consecutive combining marks")
 struct CombiningMarkTests {
     private func marks(_ count: Int, _ mark: String = "\u{301}") -> String {

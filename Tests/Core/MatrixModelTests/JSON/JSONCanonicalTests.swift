@@ -2,6 +2,7 @@ import MatrixModel
 import Primitives
 import Testing
 
+/// Tests the key order, string escapes and number rules of canonical JSON.
 @Suite("Canonical JSON")
 struct JSONCanonicalTests {
     private func canonical(_ text: String) throws -> String {

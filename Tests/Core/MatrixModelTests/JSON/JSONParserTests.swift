@@ -2,6 +2,7 @@ import MatrixModel
 import Primitives
 import Testing
 
+/// Tests the JSON parser's checks of syntax, UTF-8, duplicate keys and nesting depth.
 @Suite("JSON parsing")
 struct JSONParserTests {
     private func parse(_ text: String, _ limits: JSONLimits = JSONLimits()) throws -> JSONView {
@@ -90,7 +91,7 @@ struct JSONParserTests {
     func invalidUTF8(sequence: [UInt8]) {
         let quote = UInt8(ascii: "\"")
         #expect(failure([quote] + sequence + [quote]) == .invalidUTF8(at: 1))
-        // At every alignment, so that the eight-byte scan sees it in each place.
+        // Test every alignment, because the parser scans eight bytes at a time.
         for lead in 0..<9 {
             let text = [quote] + [UInt8](repeating: 0x61, count: lead) + sequence + [quote]
             #expect(failure(text) == .invalidUTF8(at: 1 + lead))

@@ -1,6 +1,7 @@
 import MatrixModel
 import Testing
 
+/// Tests the literals, equality and member editing of mutable JSON values.
 @Suite("Mutable JSON values")
 struct JSONValueTests {
     @Test("Swift literals serialise to the equivalent JSON")

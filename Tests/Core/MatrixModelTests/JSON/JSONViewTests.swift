@@ -1,6 +1,7 @@
 import MatrixModel
 import Testing
 
+/// Tests the reading of parsed JSON through typed accessors, key lookup, iteration and raw bytes.
 @Suite("JSON: reading values")
 struct JSONViewTests {
     private func parse(_ text: String) throws -> JSONView { try JSONDocument(parsing: text).root }

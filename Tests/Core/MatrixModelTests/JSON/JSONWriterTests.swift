@@ -1,6 +1,7 @@
 import MatrixModel
 import Testing
 
+/// Tests the separators, string escapes, numbers and raw slices that the JSON writer produces.
 @Suite("JSON: writing")
 struct JSONWriterTests {
     private func text(_ body: (inout JSONWriter) -> Void) -> String {

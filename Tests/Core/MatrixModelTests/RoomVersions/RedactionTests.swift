@@ -1,6 +1,7 @@
 import MatrixModel
 import Testing
 
+/// Tests the keys that redaction keeps for each event type and room version.
 @Suite("Redaction")
 struct RedactionTests {
     @Test(

@@ -1,6 +1,7 @@
 import MatrixModel
 import Testing
 
+/// Tests the recognised room versions and the features of each version.
 @Suite("Room versions")
 struct RoomVersionTests {
     @Test("Room versions 3 to 12 are recognised and all other identifiers are unknown")

@@ -2,6 +2,7 @@ import MatrixModel
 import MatrixRules
 import Testing
 
+/// Tests the selection of auth events and the check of a remote event's auth events.
 @Suite("Auth events")
 struct AuthEventsTests {
     private let create = StateSlot("m.room.create")

@@ -2,6 +2,7 @@ import MatrixModel
 import MatrixRules
 import Testing
 
+/// Tests the authorisation rules and the decoding of `m.room.create` events.
 @Suite("Authorization: m.room.create")
 struct CreateRulesTests {
     private func create(

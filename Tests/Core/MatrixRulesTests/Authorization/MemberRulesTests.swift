@@ -2,6 +2,7 @@ import MatrixModel
 import MatrixRules
 import Testing
 
+/// Tests the authorisation rules for membership changes, such as joins, invites and leaves.
 @Suite("Authorization: m.room.member")
 struct MemberRulesTests {
     @Test("A member event needs a user ID as state key and a known membership")

@@ -2,6 +2,7 @@ import MatrixModel
 import MatrixRules
 import Testing
 
+/// Tests the validation, authorisation and decoding of `m.room.power_levels` events.
 @Suite("Authorization: m.room.power_levels")
 struct PowerLevelRulesTests {
     @Test(

@@ -2,6 +2,7 @@ import MatrixModel
 import MatrixRules
 import Testing
 
+/// Tests the initial state that each room preset produces, and the decoding of join rules.
 @Suite("Room presets and stripped state")
 struct RoomPresetTests {
     private func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }

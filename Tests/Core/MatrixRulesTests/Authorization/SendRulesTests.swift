@@ -2,6 +2,7 @@ import MatrixModel
 import MatrixRules
 import Testing
 
+/// Tests the membership and power levels that a user needs to send or redact events.
 @Suite("Authorization: sending")
 struct SendRulesTests {
     @Test("Only joined users may send events", arguments: Membership.allCases)

@@ -3,6 +3,7 @@ import MatrixRules
 import Primitives
 import Testing
 
+/// Tests the authorisation rules for third-party invites, including their tokens and signatures.
 @Suite("Authorization: third-party invites")
 struct ThirdPartyInviteTests {
     private let key = SigningKey(version: "0", seed: [UInt8](repeating: 7, count: 32))!

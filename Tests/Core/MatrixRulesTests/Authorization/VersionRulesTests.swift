@@ -76,7 +76,7 @@ struct VersionRulesTests {
     private static let knock = #"{"membership":"knock"}"#
 
     static let cases: [Case] = [
-        Case("a stranger's aliases", 3...5, "m.room.aliases", "example.org", by: carol),
+        Case("a non-member's aliases", 3...5, "m.room.aliases", "example.org", by: carol),
         Case("aliases without power", 3...5, "m.room.aliases", "example.org", by: dave),
         Case("another server's aliases", 6...12, "m.room.aliases", "elsewhere.org", by: alice),
         .carol("a knock", 7...12, "knock", knock),

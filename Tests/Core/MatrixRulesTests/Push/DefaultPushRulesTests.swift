@@ -2,6 +2,7 @@ import MatrixModel
 import MatrixRules
 import Testing
 
+/// Tests the content, order and outcomes of the default push rules.
 @Suite("Default push rules")
 struct DefaultPushRulesTests {
     @Test("The default push rules match the specification and its order")
@@ -165,7 +166,7 @@ struct DefaultPushRulesTests {
             notifies: true
         ),
         Case(
-            name: "a mention of the room by somebody who may",
+            name: "a mention of the room by a user with permission",
             content: #"{"m.mentions":{"room":true}}"#,
             levels: #"{"users":{"\#(bob)":50}}"#,
             rule: "is_room_mention",
@@ -173,13 +174,13 @@ struct DefaultPushRulesTests {
             highlights: true
         ),
         Case(
-            name: "a mention of the room by somebody who may not",
+            name: "a mention of the room by a user without permission",
             content: #"{"m.mentions":{"room":true}}"#,
             rule: "message",
             notifies: true
         ),
         Case(
-            name: "a mention of the room where everybody may",
+            name: "a mention of the room where all users have permission",
             content: #"{"m.mentions":{"room":true}}"#,
             levels: #"{"notifications":{"room":0}}"#,
             rule: "is_room_mention",

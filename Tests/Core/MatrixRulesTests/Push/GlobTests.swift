@@ -1,6 +1,7 @@
 import MatrixRules
 import Testing
 
+/// Tests glob matching of whole values and words, and its linear running time.
 @Suite("Glob patterns")
 struct GlobTests {
     struct Case: Sendable, CustomTestStringConvertible {

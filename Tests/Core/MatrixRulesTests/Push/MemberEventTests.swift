@@ -2,6 +2,7 @@ import MatrixModel
 import MatrixRules
 import Testing
 
+/// Tests that push evaluation skips member events unless a rule could notify for them.
 @Suite("Push rules and member events")
 struct MemberEventTests {
     /// Returns whether any member event of another user notifies Alice, who is in the room.

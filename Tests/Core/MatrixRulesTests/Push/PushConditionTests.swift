@@ -2,6 +2,7 @@ import MatrixModel
 import MatrixRules
 import Testing
 
+/// Tests the matching of push conditions, the order of rule evaluation and the resulting outcome.
 @Suite("Push conditions")
 struct PushConditionTests {
     struct Case: Sendable, CustomTestStringConvertible {

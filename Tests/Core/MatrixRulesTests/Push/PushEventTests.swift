@@ -2,6 +2,7 @@ import MatrixModel
 import MatrixRules
 import Testing
 
+/// Tests that push evaluation ignores mentions that are too long to be user IDs.
 @Suite("Events prepared for push rules")
 struct PushEventTests {
     @Test("Mentions that are too long to be user IDs are ignored")

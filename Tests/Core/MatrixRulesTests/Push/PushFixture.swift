@@ -1,6 +1,7 @@
 import MatrixModel
 import MatrixRules
 
+/// The room in which the push rule tests send their events.
 let room = RoomID(trusted: "!room:example.org")
 
 func text(_ value: JSONValue) -> String { String(decoding: value.serialized(), as: UTF8.self) }

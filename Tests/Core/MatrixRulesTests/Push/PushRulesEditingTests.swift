@@ -2,6 +2,7 @@ import MatrixModel
 import MatrixRules
 import Testing
 
+/// Tests the addition, ordering, replacement and removal of push rules, and their limits.
 @Suite("Editing push rules")
 struct PushRulesEditingTests {
     private let silent = #"{"actions":[]}"#

@@ -1,6 +1,7 @@
 import MatrixRules
 import Testing
 
+/// Tests event visibility for each history visibility setting and membership.
 @Suite("History visibility")
 struct HistoryVisibilityTests {
     struct Row: Sendable, CustomTestStringConvertible {

@@ -1,6 +1,7 @@
 import MatrixRules
 import Testing
 
+/// Tests the events that a user can read as membership and history visibility change over time.
 @Suite("Visibility timeline")
 struct VisibilityTimelineTests {
     typealias Setting = VisibilityTimeline.Change<HistoryVisibility>

@@ -26,7 +26,7 @@ struct ForgedInputTests {
             #expect(!token.positions.isEmpty)
             for index: UInt64 in [0, 1, 5] {
                 let forged = StreamToken(
-                    incarnation: token.incarnation,
+                    timelineNumber: token.timelineNumber,
                     account: token.account,
                     positions: token.positions.map { .init($0.partition, LogIndex(index)) },
                     typing: token.typing

@@ -73,7 +73,7 @@ struct HostileTextTests {
 
     @Test("A provider name or an erasure subject of more than 255 bytes is rejected as too large")
     func adminArguments() async throws {
-        try await TestServer.run({ $0.secondFactorFor = .nobody }) { server in
+        try await TestServer.run({ $0.secondFactorFor = .noUsers }) { server in
             let owner = try await server.user("olga", as: .owner)
             _ = try await server.user("alice")
             let roles = RoleAdministration(server.accounts, by: UserID(trusted: owner.id))

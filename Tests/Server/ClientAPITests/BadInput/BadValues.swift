@@ -28,7 +28,7 @@ struct BadValue: Sendable {
         ),
     ]
 
-    /// Too large for some fields, too large for all bodies.
+    /// Large values that exceed the size limit of a field or of the request body.
     static let mebibyte = BadValue(
         name: "1 MiB",
         json: "\"" + String(repeating: "x", count: (1 << 20) - 100) + "\"",
@@ -39,7 +39,7 @@ struct BadValue: Sendable {
         String(repeating: "[", count: 200) + String(repeating: "]", count: 200)
 }
 
-/// Whole bodies that no endpoint expects.
+/// Complete request bodies that are invalid for every endpoint.
 let badBodies: [[UInt8]] = [
     [], Array("{".utf8), Array("null".utf8), Array("[]".utf8), Array("\"x\"".utf8),
     Array("7".utf8), Array("{}{}".utf8), Array(#"{"a":1,"a":2}"#.utf8), Array("{'a':1}".utf8),

@@ -102,14 +102,14 @@ struct DeviceListTests {
         "A sync token from before a restore reports every user in shared encrypted rooms as changed"
     )
     func returning() async throws {
-        try await TestServer.run(reading: { $0.incarnation = 2 }) { server in
+        try await TestServer.run(reading: { $0.timelineNumber = 2 }) { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
             let room = try await alice.createRoom(#"{"preset":"public_chat",\#(encrypted)}"#)
             try await bob.post("/join/\(room)")
             _ = try await start(alice)
             let now = try #require(StreamToken(try await start(bob)))
             let before = StreamToken(
-                incarnation: 1,
+                timelineNumber: 1,
                 account: now.account,
                 positions: now.positions
             )

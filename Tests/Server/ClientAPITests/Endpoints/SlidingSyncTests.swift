@@ -86,7 +86,7 @@ struct SlidingSyncTests {
                 Issue.record("it is good")
                 return
             }
-            old.stream = StreamToken(incarnation: 7, account: old.stream.account, positions: [])
+            old.stream = StreamToken(timelineNumber: 7, account: old.stream.account, positions: [])
             #expect(changed(try await sync(old.text)).contains(alice.id))
             try await server.ask("POST", path + "?pos=\(position)", body, token: alice.token)
                 .expect(400, "M_UNKNOWN_POS")

@@ -28,7 +28,7 @@ struct UserDirectoryEndpointTests {
             #expect(try await found(alice, #"{"search_term":"@anna:"}"#) == [anna.id])
             #expect(
                 try await found(alice, #"{"search_term":"alice"}"#) == [],
-                "nobody looks for themselves"
+                "the results exclude the searching user"
             )
             let page = try await alice.post(
                 "/user_directory/search",

@@ -90,7 +90,7 @@ enum ReadyRequests {
     /// The endpoints that write nothing to the log, each with the reason why it may still return
     /// 200.
     static let unlogged: [String: String] = [
-        "PUT /rooms/{roomId}/typing/{userId}": "typing lives in the feed and is promised to nobody",
+        "PUT /rooms/{roomId}/typing/{userId}": "typing is held in the feed and is not durable",
         "PUT /presence/{userId}/status": "presence is in no log",
         "POST /publicRooms": "a search: it reads",
         "POST /refresh": "what it gives out is recorded when it is used",

@@ -64,7 +64,7 @@ struct LDAPOutageTests {
         #expect(await cause(directory) == .unreachable)
         #expect(silence.hasNewConnection())
         for _ in 0..<100 { #expect(await cause(directory) == .unreachable) }
-        #expect(!silence.hasNewConnection(), "somebody else was made to wait")
+        #expect(!silence.hasNewConnection(), "another request was made to wait")
     }
 
     @Test("No password is sent if the CA certificates cannot be loaded")

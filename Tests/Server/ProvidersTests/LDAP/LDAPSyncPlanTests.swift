@@ -5,6 +5,7 @@ import Testing
 
 import Providers
 
+/// Tests the users that an LDAP sync locks and unlocks, and the detection of suspicious syncs.
 @Suite("LDAP sync planning")
 struct LDAPSyncPlanTests {
     /// Returns `count` users numbered from 0, of whom the first `locked` are already locked.

@@ -2,6 +2,7 @@ import Testing
 
 import Providers
 
+/// Tests the escaping of LDAP filters and the formatting of directory identifiers.
 @Suite("LDAP filters and identifiers")
 struct LDAPTextTests {
     @Test(

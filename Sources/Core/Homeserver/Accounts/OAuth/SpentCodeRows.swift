@@ -2,6 +2,7 @@ import Keyspace
 package import MatrixModel
 import Projections
 
+/// The state store rows that record used OAuth authorisation codes.
 extension StateKeys {
     func spentCodes(_ user: UserID) -> RowKey<ExpiringNamesRow> {
         RowKey(key(.spentCodes).last(user))

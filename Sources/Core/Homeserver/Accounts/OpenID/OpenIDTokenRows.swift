@@ -3,6 +3,7 @@ package import MatrixModel
 import Primitives
 import Projections
 
+/// The state store rows that hold users' OpenID tokens.
 extension StateKeys {
     func openIDTokens(_ user: UserID) -> RowKey<ExpiringNamesRow> {
         RowKey(key(.openIDTokens).last(user))

@@ -5,6 +5,7 @@ import Projections
 // The audit data of all commands is defined in this one file, so that the contents of the audit log
 // are easy to review.
 
+/// The audit events of commands, and the details that each kind of command records.
 extension Command.Action {
     /// The audit event for this command when no administrator performs it, or nil if the command is
     /// not audited in that case.

@@ -2,6 +2,7 @@ import AuditLog
 import MatrixModel
 import Primitives
 
+/// Creates the audit entries of commands and encrypts their personal data.
 extension Decider {
     /// Returns whether this node knows the state of every key that the audit entry needs.
     func canEncrypt(_ draft: AuditEntryDraft) -> Bool {

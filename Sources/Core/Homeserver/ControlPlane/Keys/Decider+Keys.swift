@@ -3,6 +3,7 @@ import MatrixModel
 import Primitives
 import Projections
 
+/// Looks up content keys and allocates key IDs while a command is decided.
 extension Decider {
     func userKey(_ id: UInt64) -> Lookup<UserKey> {
         keys.key(id).flatMap { .found(UserKey(id: KeyID(id), secret: $0)) }

@@ -3,6 +3,7 @@ package import MatrixModel
 package import Primitives
 import Projections
 
+/// The rows, fact and commands that store users' remote CLI logins.
 extension StateKeys {
     func cliLogins(_ user: UserID) -> RowKey<ExpiringNamesRow> {
         RowKey(key(.cliLogins).last(user))

@@ -47,7 +47,7 @@ package struct ConfirmRefresh: CommandPayload {
         guard RefreshGeneration.isLater(generation, than: token.refreshGeneration) else {
             return .repeated(.done, after: .zero)
         }
-        let fact = TokensRenewed(
+        let fact = TokensRefreshed(
             tokenMAC: tokenMAC,
             generation: generation,
             confirmedAt: context.now

@@ -4,6 +4,7 @@ import MatrixRules
 import Primitives
 import Projections
 
+/// Loads room heads from the state store and caches them for the decider.
 extension StateReader {
     /// Builds a room's head from the state store, with its authorisation state and `slots` loaded.
     package func roomHead(_ roomID: RoomID, loading slots: [StateSlot] = []) throws -> RoomHead? {

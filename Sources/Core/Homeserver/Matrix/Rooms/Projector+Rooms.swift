@@ -2,6 +2,7 @@ import MatrixModel
 import Primitives
 import Projections
 
+/// Caches room rows and room heads while the projector applies a batch.
 extension Projector {
     /// Returns a room's row. The row is cached, because a room's number, version and key never
     /// change.

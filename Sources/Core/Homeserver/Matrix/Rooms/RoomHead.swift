@@ -118,7 +118,10 @@ package struct RoomHead: AuthorizationState, Sendable {
 
     private func lookUp(_ slot: StateSlot) -> CachedSlot? {
         let found = known[slot]
-        precondition(found != nil || isFullyLoaded, "nobody looked up what a decision asks for")
+        precondition(
+            found != nil || isFullyLoaded,
+            "state must be loaded before a decision reads it"
+        )
         return found
     }
 

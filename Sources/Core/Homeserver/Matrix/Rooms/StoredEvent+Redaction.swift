@@ -1,6 +1,7 @@
 package import MatrixModel
 import Primitives
 
+/// The redaction of a stored event.
 extension StoredEvent {
     /// Returns the redacted form of the event: its envelope and the unencrypted content keys that
     /// the room version preserves.

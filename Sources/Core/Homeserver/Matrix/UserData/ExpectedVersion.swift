@@ -1,6 +1,8 @@
 package import MatrixModel
 import Primitives
 
+/// Support for optimistic concurrency: the conflict error and the encoding of the row version that
+/// a command expects.
 extension MatrixError {
     /// The error for an optimistic concurrency conflict: the data on which a command was based has
     /// changed. The caller can safely read the data again and retry.

@@ -58,8 +58,8 @@ package struct SetAccountData: CommandPayload {
     /// exceed the limit.
     package var scopes: [ByteString] { [] }
 
-    /// The item's key in `Decider.busy`. Only a conditional write waits for an in-flight entry that
-    /// sets the item.
+    /// The item's key in `Decider.busyScopes`. Only a conditional write waits for an in-flight
+    /// entry that sets the item.
     private var item: ByteString { "\(userID)\u{0}\(roomID?.raw ?? "")\u{0}\(type)" }
 
     package func decide(

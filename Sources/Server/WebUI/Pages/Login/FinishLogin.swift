@@ -9,6 +9,8 @@ import MatrixModel
 import Platform
 import Primitives
 
+/// The last step of a web login, which completes or cancels it. This file also applies changes to
+/// authentication factors.
 extension AccountCall {
     /// Completes a login according to its purpose, such as by sending an authorization code to the
     /// client. The browser stays logged in.

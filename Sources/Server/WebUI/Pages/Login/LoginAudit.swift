@@ -7,6 +7,7 @@ import Identity
 import MatrixModel
 import Primitives
 
+/// Records web logins in the audit log.
 extension AccountCall {
     /// Writes a web login to the audit log, unless the browser already had this session.
     func recordLogin(of authenticatedUser: AuthenticatedUser) async throws(MatrixError) {

@@ -104,7 +104,7 @@ struct LoginStrings: Sendable {
         wrongToken: "The registration token is not valid. Check it, or contact your administrator.",
         nameTaken: "This username is already taken. Choose a different one.",
         nameInvalid:
-            "A username can contain only the letters a to z, digits and these characters: . _ - / =",
+            "A username can contain only the letters a to z, digits and these characters: . _ - / = +",
         weakPassword:
             "This password is too short or too common. Choose a longer one, such as four unrelated words.",
         wrongCode: "The code is incorrect or has already been used. Try again with a new code.",
@@ -168,7 +168,7 @@ struct LoginStrings: Sendable {
             "Das Registrierungstoken ist ungültig. Prüfen Sie Ihre Eingabe oder wenden Sie sich an Ihren Administrator.",
         nameTaken: "Dieser Benutzername ist bereits vergeben. Wählen Sie einen anderen.",
         nameInvalid:
-            "Ein Benutzername darf nur die Buchstaben a bis z, Ziffern und diese Zeichen enthalten: . _ - / =",
+            "Ein Benutzername darf nur die Buchstaben a bis z, Ziffern und diese Zeichen enthalten: . _ - / = +",
         weakPassword:
             "Dieses Passwort ist zu kurz oder zu leicht zu erraten. Wählen Sie ein längeres, zum Beispiel aus vier zufälligen Wörtern.",
         wrongCode:
@@ -225,7 +225,7 @@ struct LoginStrings: Sendable {
         token: "注册令牌",
         wrongToken: "注册令牌无效，请检查输入或联系管理员。",
         nameTaken: "此用户名已被使用，请换一个。",
-        nameInvalid: "用户名只能包含字母 a 至 z、数字和以下字符：. _ - / =",
+        nameInvalid: "用户名只能包含字母 a 至 z、数字和以下字符：. _ - / = +",
         weakPassword: "此密码太短或过于常见。请设置更长的密码，例如四个互不相关的单词。",
         wrongCode: "您输入的代码不正确或已被使用，请换一个重试。",
         confirmQuestion: "确认此操作",

@@ -4,6 +4,7 @@ import Homeserver
 import Identity
 import Providers
 
+/// The page elements for external identity providers: login links, error pages and account linking.
 extension LoginForm {
     /// A login link for each provider. These cannot be forms, because the Content Security Policy
     /// restricts where forms may lead.

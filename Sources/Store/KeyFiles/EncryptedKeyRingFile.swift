@@ -1,15 +1,15 @@
 package import Encryption
 internal import Glibc
 
-package typealias KeyRingFile = RingFile<KeyRing>
-package typealias ClusterRingFile = RingFile<ClusterRing>
+package typealias KeyRingFile = EncryptedKeyRingFile<KeyRing>
+package typealias ClusterKeyRingFile = EncryptedKeyRingFile<ClusterKeyRing>
 
 /// The files of a key ring: `KEYRING` and its previous generation `KEYRING.prev`, or their
 /// equivalents for the cluster key ring.
 ///
 /// Each change writes and syncs a new file, renames it over the old one and syncs the directory. At
 /// least one intact generation exists at all times.
-package struct RingFile<Ring: SealedRing>: Sendable {
+package struct EncryptedKeyRingFile<Ring: SealedKeyRing>: Sendable {
     package let directory: String
     private var name: String { Ring.kind.fileName }
     private var current: String { "\(directory)/\(name)" }
@@ -99,7 +99,7 @@ package struct RingFile<Ring: SealedRing>: Sendable {
     }
 
     /// Returns the part of the file that is readable without a root key, for `warbler keys show`.
-    package func preamble() throws(KeyError) -> RingPreamble {
+    package func preamble() throws(KeyError) -> KeyRingPreamble {
         for path in [current, previous] {
             if let bytes = try read(path) { return try Ring.preamble(of: bytes) }
         }

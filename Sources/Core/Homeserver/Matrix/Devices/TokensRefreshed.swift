@@ -2,7 +2,7 @@ package import Primitives
 
 /// A fact that records that a client uses the tokens from a refresh. Of the earlier refresh tokens,
 /// only the most recent stays valid.
-package struct TokensRenewed: FactPayload {
+package struct TokensRefreshed: FactPayload {
     package static var kind: UInt8 { 53 }
     package static var version: UInt8 { 2 }
     package static var retention: Retention { .compactable }

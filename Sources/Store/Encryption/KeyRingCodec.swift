@@ -2,7 +2,7 @@ internal import Primitives
 
 /// The part of a key ring file that can be read without a key. It identifies the key ring in error
 /// messages.
-package struct RingPreamble: Sendable, Equatable {
+package struct KeyRingPreamble: Sendable, Equatable {
     package let ringID: [UInt8]
     package let generation: UInt64
     package let slots: [RootSlot]
@@ -17,7 +17,7 @@ package struct RingPreamble: Sendable, Equatable {
     }
 }
 
-private enum RingFormat {
+private enum KeyRingFormat {
     static let magic = Array("WBLRING1".utf8)
     static let version: UInt16 = 2
     /// AES-256-GCM and HKDF-SHA-256.
@@ -26,15 +26,15 @@ private enum RingFormat {
 }
 
 /// The key ring file format (`Specs/Reference/Formats/Keyring.md`).
-extension SealedRing {
+extension SealedKeyRing {
     /// Returns the contents of the key ring file. `nonce` must be 12 fresh random bytes.
     package func encoded(nonce: [UInt8]) -> [UInt8] {
         var body = body
         defer { Cipher.wipe(&body) }
         var file = ByteWriter(reserving: 256 + body.count)
-        file.raw(RingFormat.magic)
-        file.u16(RingFormat.version)
-        file.u16(RingFormat.suite)
+        file.raw(KeyRingFormat.magic)
+        file.u16(KeyRingFormat.version)
+        file.u16(KeyRingFormat.suite)
         file.u8(Self.kind.rawValue)
         file.raw(ringID)
         file.u64(generation)
@@ -60,9 +60,9 @@ extension SealedRing {
     /// Validates and parses the file as far as possible without a key.
     ///
     /// - Throws: `E-KEYRING-CORRUPT` if the file is not intact.
-    package static func preamble(of bytes: [UInt8]) throws(KeyError) -> RingPreamble {
-        guard bytes.count > RingFormat.magic.count + Digest.count,
-            bytes.starts(with: RingFormat.magic)
+    package static func preamble(of bytes: [UInt8]) throws(KeyError) -> KeyRingPreamble {
+        guard bytes.count > KeyRingFormat.magic.count + Digest.count,
+            bytes.starts(with: KeyRingFormat.magic)
         else {
             throw corruptionError("the file has no key ring header")
         }
@@ -106,7 +106,7 @@ extension SealedRing {
             throw Self.corruptionError("the encrypted keys failed authentication")
         }
         defer { Cipher.wipe(&body) }
-        let envelope = RingEnvelope(
+        let envelope = KeyRingEnvelope(
             ringID: preamble.ringID,
             generation: preamble.generation,
             slots: preamble.slots,
@@ -119,20 +119,20 @@ extension SealedRing {
         }
     }
 
-    private static func parse(_ bytes: ArraySlice<UInt8>) throws(DecodeError) -> RingPreamble {
+    private static func parse(_ bytes: ArraySlice<UInt8>) throws(DecodeError) -> KeyRingPreamble {
         var reader = ByteReader(bytes)
-        _ = try reader.raw(RingFormat.magic.count)
+        _ = try reader.raw(KeyRingFormat.magic.count)
         let version = try reader.u16()
-        guard version == RingFormat.version else { throw .unknownVersion(UInt64(version)) }
+        guard version == KeyRingFormat.version else { throw .unknownVersion(UInt64(version)) }
         let suite = try reader.u16()
-        guard suite == RingFormat.suite else { throw .invalid("unknown cipher suite \(suite)") }
+        guard suite == KeyRingFormat.suite else { throw .invalid("unknown cipher suite \(suite)") }
         let rawKind = try reader.u8()
-        guard let kind = RingKind(rawValue: rawKind) else { throw .unknownKind(UInt64(rawKind)) }
+        guard let kind = KeyRingKind(rawValue: rawKind) else { throw .unknownKind(UInt64(rawKind)) }
         guard kind == Self.kind else { throw .invalid("the file has the type \(kind.fileName)") }
         let ringID = Array(try reader.raw(16))
         let generation = try reader.u64()
         let slotCount = Int(try reader.u8())
-        guard slotCount <= RingFormat.slotsMax else {
+        guard slotCount <= KeyRingFormat.slotsMax else {
             throw .invalid("too many key slots (\(slotCount))")
         }
         var slots: [RootSlot] = []
@@ -155,7 +155,7 @@ extension SealedRing {
         let bodyCount = Int(try reader.u32())
         let body = Array(try reader.raw(bodyCount))
         try reader.expectEnd()
-        return RingPreamble(
+        return KeyRingPreamble(
             ringID: ringID,
             generation: generation,
             slots: slots,

@@ -6,7 +6,7 @@ import Synchronization
 
 /// A client that fetches log entries from the surviving nodes during quorum loss recovery, one
 /// range at a time.
-package final class Survivors: Sendable {
+package final class QuorumLossRecoveryClient: Sendable {
     struct NoResponse: Error, CustomStringConvertible {
         let node: NodeID
         var description: String {

@@ -10,8 +10,8 @@ import Platform
 /// Every key that was ever used is in both files, and a file older than the key ring in use is
 /// never accepted. No key is therefore lost if one file fails while the node runs. Read `ring` each
 /// time you need it, because a retained copy keeps keys that are dropped later.
-package final class KeyRingKeeper<Ring: SealedRing>: Sendable {
-    private let file: RingFile<Ring>
+package final class KeyRingService<Ring: SealedKeyRing>: Sendable {
+    private let file: EncryptedKeyRingFile<Ring>
     private let root: SecretKey
     private let inUse: Mutex<Ring>
     /// Problems found in the files at startup, although one of them was intact.
@@ -19,7 +19,7 @@ package final class KeyRingKeeper<Ring: SealedRing>: Sendable {
 
     /// Opens the key ring, or creates it if the data directory is new.
     init(_ directory: String, root: SecretKey, isNew: Bool) throws(KeyError) {
-        file = RingFile(directory: directory)
+        file = EncryptedKeyRingFile(directory: directory)
         self.root = root
         guard file.exists else {
             guard isNew else {

@@ -2,16 +2,16 @@ import Encryption
 import Primitives
 import Testing
 
-/// Tests of `ClusterRing`, the key ring that holds the cluster's wrap keys.
+/// Tests of `ClusterKeyRing`, the key ring that holds the cluster's wrap keys.
 @Suite("The cluster key ring")
-struct ClusterRingTests {
+struct ClusterKeyRingTests {
     private let root = SecretKey(counting(from: 1, 32))
     private let other = SecretKey(counting(from: 2, 32))
     private let nonce = counting(from: 50, 12)
-    private let ring: ClusterRing
+    private let ring: ClusterKeyRing
 
     init() {
-        ring = ClusterRing.create(root: root, milliseconds: 1000, random: Seeded(seed: 1).bytes)
+        ring = ClusterKeyRing.create(root: root, milliseconds: 1000, random: Seeded(seed: 1).bytes)
     }
 
     private func code(_ body: () throws -> Void) -> KeyError.Code? {
@@ -19,21 +19,21 @@ struct ClusterRingTests {
         return nil
     }
 
-    private func begun(_ ring: ClusterRing, seed: UInt64) -> ClusterRing {
+    private func begun(_ ring: ClusterKeyRing, seed: UInt64) -> ClusterKeyRing {
         ring.beginning(above: 0, milliseconds: 2000, random: Seeded(seed: seed).bytes)
     }
 
     @Test("An encoded cluster key ring decrypts with the root key and keeps its epochs and states")
     func roundTrip() throws {
         let written = try begun(ring, seed: 2).dropping(before: 1)
-        let opened = try ClusterRing(opening: written.encoded(nonce: nonce), root: root)
+        let opened = try ClusterKeyRing(opening: written.encoded(nonce: nonce), root: root)
         #expect(opened.clusterID == ring.clusterID && opened.generation == 2)
         #expect(opened.hasSameKeys(of: written) && !opened.hasSameKeys(of: ring))
         #expect(opened.currentWrapKey.key.isSame(as: ring.currentWrapKey.key))
         #expect(opened.epochs.map(\.state) == [.inUse, .begun])
         #expect(opened.epochs.map(\.createdMilliseconds) == [1000, 2000])
         #expect(
-            code { _ = try ClusterRing(opening: written.encoded(nonce: nonce), root: other) }
+            code { _ = try ClusterKeyRing(opening: written.encoded(nonce: nonce), root: other) }
                 == .wrongRoot
         )
     }
@@ -42,11 +42,11 @@ struct ClusterRingTests {
     func flipped() {
         let file = begun(ring, seed: 2).encoded(nonce: nonce)
         for changed in flips(of: file) {
-            #expect(code { _ = try ClusterRing(opening: changed, root: root) } == .ringCorrupt)
+            #expect(code { _ = try ClusterKeyRing(opening: changed, root: root) } == .ringCorrupt)
         }
         for changed in flips(of: Array(file.dropLast(32))) {
             let forged = changed + Cipher.sha256(changed)
-            #expect(code { _ = try ClusterRing(opening: forged, root: root) } != nil)
+            #expect(code { _ = try ClusterKeyRing(opening: forged, root: root) } != nil)
         }
     }
 
@@ -54,7 +54,7 @@ struct ClusterRingTests {
     func kinds() {
         let node = KeyRing.create(root: root, milliseconds: 1, random: Seeded(seed: 3).bytes)
         #expect(
-            code { _ = try ClusterRing(opening: node.encoded(nonce: nonce), root: root) }
+            code { _ = try ClusterKeyRing(opening: node.encoded(nonce: nonce), root: root) }
                 == .ringCorrupt
         )
         #expect(
@@ -111,12 +111,12 @@ struct ClusterRingTests {
     @Test("A joining node stores the cluster key ring under its own root key")
     func joining() throws {
         let member = begun(ring, seed: 2)
-        let handover = try RingHandover(member.handover.encoded)
-        let joined = ClusterRing(joining: handover, root: other, random: Seeded(seed: 4).bytes)
-        let opened = try ClusterRing(opening: joined.encoded(nonce: nonce), root: other)
+        let handover = try KeyRingHandover(member.handover.encoded)
+        let joined = ClusterKeyRing(joining: handover, root: other, random: Seeded(seed: 4).bytes)
+        let opened = try ClusterKeyRing(opening: joined.encoded(nonce: nonce), root: other)
         #expect(opened.clusterID == ring.clusterID && opened.hasSameKeys(of: member))
         #expect(
-            code { _ = try ClusterRing(opening: joined.encoded(nonce: nonce), root: root) }
+            code { _ = try ClusterKeyRing(opening: joined.encoded(nonce: nonce), root: root) }
                 == .wrongRoot
         )
     }
@@ -153,7 +153,7 @@ struct ClusterRingTests {
 
     @Test("A key ring from another cluster is rejected")
     func otherCluster() {
-        let otherClusterRing = ClusterRing.create(
+        let otherClusterRing = ClusterKeyRing.create(
             root: root,
             milliseconds: 1,
             random: Seeded(seed: 9).bytes
@@ -166,16 +166,16 @@ struct ClusterRingTests {
         let handover = begun(ring, seed: 2).handover.encoded
         let report = begun(ring, seed: 2).report().encoded
         for count in 0..<handover.count {
-            #expect(throws: DecodeError.self) { try RingHandover(Array(handover.prefix(count))) }
+            #expect(throws: DecodeError.self) { try KeyRingHandover(Array(handover.prefix(count))) }
         }
         for count in 0..<report.count {
-            #expect(throws: DecodeError.self) { try RingReport(Array(report.prefix(count))) }
+            #expect(throws: DecodeError.self) { try KeyRingReport(Array(report.prefix(count))) }
         }
-        #expect(throws: DecodeError.self) { try RingHandover([2] + handover.dropFirst()) }
-        #expect(throws: DecodeError.self) { try RingReport([2] + report.dropFirst()) }
+        #expect(throws: DecodeError.self) { try KeyRingHandover([2] + handover.dropFirst()) }
+        #expect(throws: DecodeError.self) { try KeyRingReport([2] + report.dropFirst()) }
         // The only epoch is marked as not yet active, so no key could be wrapped.
         var unused = ring.handover.encoded
         unused[26] = 1
-        #expect(throws: DecodeError.self) { try RingHandover(unused) }
+        #expect(throws: DecodeError.self) { try KeyRingHandover(unused) }
     }
 }

@@ -40,7 +40,7 @@ struct Disks {
 
 /// A Raft scheduler with its disks, run in one thread. Each external effect is one step, and the
 /// power can fail before any step.
-struct TestHost {
+struct TestScheduler {
     typealias Store = MemoryKeyValueStore
 
     struct PowerCut: Error {}
@@ -72,7 +72,7 @@ struct TestHost {
     private(set) var proposedAt: [PartitionID: [LogIndex: UInt64]] = [:]
     private var proposed: [PartitionID: LogIndex] = [:]
     /// Returns a simulated voter's response to a message, if any.
-    var peers: (Message) -> Message? = TestHost.agree
+    var peers: (Message) -> Message? = TestScheduler.agree
 
     /// Recovers from the disks and becomes the leader of all partitions.
     ///
@@ -101,7 +101,7 @@ struct TestHost {
         self.milliseconds = milliseconds
         generator = SeededGenerator(seed: seed)
         let root = SecretKey([UInt8](repeating: 7, count: 32))
-        let ring = ClusterRing.create(root: root, milliseconds: 1) { count in
+        let ring = ClusterKeyRing.create(root: root, milliseconds: 1) { count in
             [UInt8](repeating: 9, count: count)
         }
         let factory = ReplicaFactory(

@@ -1,10 +1,10 @@
 package import Primitives
 
 /// The kinds of key ring. The raw values are stored on disk; never reuse one.
-package enum RingKind: UInt8, Sendable, CaseIterable {
+package enum KeyRingKind: UInt8, Sendable, CaseIterable {
     /// A node's own keys (`KeyRing`).
     case node = 1
-    /// The wrap keys, which are the same on every node (`ClusterRing`).
+    /// The wrap keys, which are the same on every node (`ClusterKeyRing`).
     case cluster = 2
 
     /// The file name. The previous generation has the additional suffix `.prev`.
@@ -17,7 +17,7 @@ package enum RingKind: UInt8, Sendable, CaseIterable {
 }
 
 /// The metadata that all key ring files share: ID, generation, key slots and ring key.
-package struct RingEnvelope: Sendable {
+package struct KeyRingEnvelope: Sendable {
     /// The 16 random bytes that permanently identify the key ring.
     package let ringID: [UInt8]
     /// The version of this node's file, counted from 1.
@@ -51,14 +51,14 @@ package struct RingEnvelope: Sendable {
 ///
 /// A key ring is a value. Each change returns the next generation, which takes effect once the
 /// caller has written it to disk.
-package protocol SealedRing: Sendable {
-    static var kind: RingKind { get }
-    var envelope: RingEnvelope { get set }
+package protocol SealedKeyRing: Sendable {
+    static var kind: KeyRingKind { get }
+    var envelope: KeyRingEnvelope { get set }
     /// The plaintext of the file's encrypted part. It contains keys, so wipe it after use.
     var body: [UInt8] { get }
 
     /// Decodes the bytes that `body` returned.
-    init(envelope: RingEnvelope, body: [UInt8]) throws(DecodeError)
+    init(envelope: KeyRingEnvelope, body: [UInt8]) throws(DecodeError)
 
     /// Creates a key ring that `root` decrypts. `random` must return the given number of
     /// cryptographically secure bytes.
@@ -72,7 +72,7 @@ package protocol SealedRing: Sendable {
     func hasSameKeys(of other: Self) -> Bool
 }
 
-extension SealedRing {
+extension SealedKeyRing {
     package var ringID: [UInt8] { envelope.ringID }
     package var generation: UInt64 { envelope.generation }
     package var slots: [RootSlot] { envelope.slots }

@@ -6,9 +6,9 @@ package import Primitives
 /// All nodes of the key partition hold the same epochs, and each node encrypts its file with its
 /// own root key. One node begins an epoch, which comes into use only after a majority has stored it
 /// (see `KeyEpochTracker`). The next leader can therefore always unwrap the keys.
-package struct ClusterRing: SealedRing {
-    package static var kind: RingKind { .cluster }
-    package var envelope: RingEnvelope
+package struct ClusterKeyRing: SealedKeyRing {
+    package static var kind: KeyRingKind { .cluster }
+    package var envelope: KeyRingEnvelope
     /// The lowest epoch number that this key ring accepts. Lower epochs were deleted and are never
     /// added again.
     package private(set) var floor: UInt32
@@ -27,7 +27,7 @@ package struct ClusterRing: SealedRing {
         root: SecretKey,
         milliseconds: UInt64,
         random: (Int) -> [UInt8]
-    ) -> ClusterRing {
+    ) -> ClusterKeyRing {
         create(nil, epoch: 1, root: root, milliseconds: milliseconds, random: random)
     }
 
@@ -41,15 +41,15 @@ package struct ClusterRing: SealedRing {
         root: SecretKey,
         milliseconds: UInt64,
         random: (Int) -> [UInt8]
-    ) -> ClusterRing {
+    ) -> ClusterKeyRing {
         let first = HeldEpoch(
             number: epoch,
             state: .inUse,
             createdMilliseconds: milliseconds,
             secret: SecretKey(drawnBy: random)
         )
-        return ClusterRing(
-            envelope: RingEnvelope(ringID: clusterID ?? random(16), root: root, random: random),
+        return ClusterKeyRing(
+            envelope: KeyRingEnvelope(ringID: clusterID ?? random(16), root: root, random: random),
             floor: epoch,
             epochs: [first]
         )
@@ -57,15 +57,15 @@ package struct ClusterRing: SealedRing {
 
     /// Creates the key ring of a joining node from the keys that a member sent, encrypted with the
     /// new node's root key.
-    package init(joining handover: RingHandover, root: SecretKey, random: (Int) -> [UInt8]) {
+    package init(joining handover: KeyRingHandover, root: SecretKey, random: (Int) -> [UInt8]) {
         self.init(
-            envelope: RingEnvelope(ringID: handover.clusterID, root: root, random: random),
+            envelope: KeyRingEnvelope(ringID: handover.clusterID, root: root, random: random),
             floor: handover.floor,
             epochs: handover.epochs
         )
     }
 
-    private init(envelope: RingEnvelope, floor: UInt32, epochs: [HeldEpoch]) {
+    private init(envelope: KeyRingEnvelope, floor: UInt32, epochs: [HeldEpoch]) {
         self.envelope = envelope
         self.floor = floor
         self.epochs = epochs
@@ -91,7 +91,7 @@ package struct ClusterRing: SealedRing {
         epochs.filter { $0.state == .begun && $0.epoch.number >= number }.map(\.epoch)
     }
 
-    package func hasSameKeys(of other: ClusterRing) -> Bool {
+    package func hasSameKeys(of other: ClusterKeyRing) -> Bool {
         floor == other.floor && epochs.map(\.epoch) == other.epochs.map(\.epoch)
             && epochs.map(\.state) == other.epochs.map(\.state)
     }
@@ -104,7 +104,7 @@ package struct ClusterRing: SealedRing {
         above number: UInt32,
         milliseconds: UInt64,
         random: (Int) -> [UInt8]
-    ) -> ClusterRing {
+    ) -> ClusterKeyRing {
         var next = self
         next.envelope.generation += 1
         next.epochs.append(
@@ -120,7 +120,7 @@ package struct ClusterRing: SealedRing {
 
     /// Returns the next generation with `epoch` in use, or `self` if it already is. A majority of
     /// the key partition's voters must have stored the epoch.
-    package func using(_ epoch: WrapEpoch) throws(KeyError) -> ClusterRing {
+    package func using(_ epoch: WrapEpoch) throws(KeyError) -> ClusterKeyRing {
         guard let index = epochs.firstIndex(where: { $0.epoch == epoch }) else {
             throw KeyError(
                 .ringRefused,
@@ -137,7 +137,7 @@ package struct ClusterRing: SealedRing {
 
     /// Returns the next generation without the epochs below `number`, or `self` if they are already
     /// deleted. Keys wrapped with them can no longer be decrypted.
-    package func dropping(before number: UInt32) throws(KeyError) -> ClusterRing {
+    package func dropping(before number: UInt32) throws(KeyError) -> ClusterKeyRing {
         guard number <= currentWrapKey.epoch.number else {
             throw KeyError(
                 .ringRefused,
@@ -159,7 +159,7 @@ package struct ClusterRing: SealedRing {
     ///
     /// Epochs deleted here are not accepted from a node that missed the deletion. Epochs that the
     /// other node deleted remain until this node's state store no longer needs them.
-    package func merging(_ handover: RingHandover) throws(KeyError) -> ClusterRing {
+    package func merging(_ handover: KeyRingHandover) throws(KeyError) -> ClusterKeyRing {
         guard handover.clusterID == clusterID else {
             throw KeyError(
                 .ringRefused,
@@ -187,7 +187,7 @@ package struct ClusterRing: SealedRing {
     ///
     /// This is needed when the files are an older copy and peers know a higher generation, because
     /// peers keep only the report with the highest generation.
-    package func advancingGeneration(_ number: UInt64) -> ClusterRing {
+    package func advancingGeneration(_ number: UInt64) -> ClusterKeyRing {
         var next = self
         next.envelope.generation = max(generation, number) + 1
         return next
@@ -201,7 +201,7 @@ package struct ClusterRing: SealedRing {
         return writer.bytes
     }
 
-    package init(envelope: RingEnvelope, body: [UInt8]) throws(DecodeError) {
+    package init(envelope: KeyRingEnvelope, body: [UInt8]) throws(DecodeError) {
         var reader = ByteReader(body)
         let (floor, epochs) = try EpochList.read(from: &reader)
         try reader.expectEnd()
@@ -209,7 +209,7 @@ package struct ClusterRing: SealedRing {
     }
 }
 
-/// The encoding of a list of epochs and their keys, shared by the key ring file and `RingHandover`.
+/// The encoding of a list of epochs and their keys, shared by the key ring file and `KeyRingHandover`.
 enum EpochList {
     private static let epochsMax = 65_536
 

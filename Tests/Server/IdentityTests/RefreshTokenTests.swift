@@ -6,7 +6,7 @@ import Testing
 
 /// Tests of the format of refresh tokens and expiring access tokens.
 @Suite("Refreshable tokens")
-struct RenewableTokenTests {
+struct RefreshTokenTests {
     private let tokens = RefreshTokens(key: SecretKey([UInt8](repeating: 1, count: 32)))
     private let secret = [UInt8](repeating: 9, count: 32)
 

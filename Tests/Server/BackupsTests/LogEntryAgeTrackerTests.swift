@@ -2,8 +2,9 @@ import Backups
 import Primitives
 import Testing
 
+/// Tests the calculation of backup lag from the age of the oldest entry that is not backed up.
 @Suite("Backup lag")
-struct RecordAgesTests {
+struct LogEntryAgeTrackerTests {
     private func ends(_ last: UInt64) -> [PartitionID: LogIndex] {
         [.control: LogIndex(3), PartitionID(1): LogIndex(last)]
     }

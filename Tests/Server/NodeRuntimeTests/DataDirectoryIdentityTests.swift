@@ -1,8 +1,10 @@
 import NodeRuntime
 import Testing
 
+/// Tests the creation of a data directory's identity file and the refusal of mismatched
+/// directories.
 @Suite("The identity file of a data directory")
-struct FolderIdentityTests {
+struct DataDirectoryIdentityTests {
     private let identity = DataDirectoryIdentity(
         serverName: "a.example",
         partitions: 8,

@@ -1,0 +1,109 @@
+import Dispatch
+import Encryption
+import GatewayCore
+import Homeserver
+import Keyspace
+import Logging
+import MatrixModel
+import MultiRaft
+import Observability
+import Partitions
+import PeerLinks
+import Platform
+import Primitives
+import Synchronization
+
+extension ClusterLinks {
+    /// Handles a join request. Called on an event loop.
+    func admit(
+        _ request: JoinRequest,
+        _ machine: PeerKey,
+        _ reply: @escaping @Sendable (JoinReply) -> Void
+    ) {
+        guard let node = state.withLock({ $0.node }) else {
+            return reply(.retryLater("the node is still starting"))
+        }
+        let (token, address) = (Cipher.sha256(request.secret), request.address)
+        queue.async { [self] in
+            let tokens = try? node.view().reader(.control).joinTokens()
+            // A caller without a valid token must not cause an outbound connection. The admission
+            // command rejects it.
+            guard tokens?.contains(where: { $0.token.hash == token }) == true else {
+                return admit(token, machine, at: address, node, reply)
+            }
+            Task { [self] in
+                guard let failure = await JoinClient.probe(at: address, of: machine, with: key)
+                else { return admit(token, machine, at: address, node, reply) }
+                reply(
+                    .rejected(
+                        "The cluster cannot connect to this machine at \(address) "
+                            + "(\(failure)). Open that port in the firewall, or specify a "
+                            + "reachable address with `Deploy/run --join TOKEN --address HOST`."
+                    )
+                )
+            }
+        }
+    }
+
+    private func admit(
+        _ token: [UInt8],
+        _ machine: PeerKey,
+        at address: PeerAddress,
+        _ node: RocksNode,
+        _ reply: @escaping @Sendable (JoinReply) -> Void
+    ) {
+        let admission = AdmitNode(
+            tokenHash: token,
+            key: machine.bytes,
+            address: address.description
+        )
+        guard let recorder = recorder.withLock({ $0 }) else {
+            return reply(.retryLater("the node is still starting"))
+        }
+        let auditEvent = AuditEvent("cluster.join", address: address.description)
+        recorder.submit(.admitNode(admission), as: auditEvent) { [self] outcome in
+            switch outcome {
+            case .answered(.text(let number), _):
+                node.readBarrier([.control]) { [self] barrierError in
+                    queue.async { [self] in
+                        reply(
+                            barrierError == nil
+                                ? joinReply(number, node) : .retryLater("\(barrierError!)")
+                        )
+                    }
+                }
+            case .rejected(let error): reply(.rejected(error.message))
+            case .unavailable(let reason): reply(.retryLater(reason))
+            case .outcomeUnknown, .answered: reply(.retryLater("the cluster is electing a leader"))
+            }
+        }
+    }
+
+    private func joinReply(_ number: String, _ node: RocksNode) -> JoinReply {
+        guard let id = UInt32(number), let peers = try? Self.registeredPeers(of: node),
+            let history = try? node.historyID()
+        else {
+            return .retryLater("the node cannot read its state store")
+        }
+        // A joining node with no known peers would bootstrap a cluster of its own.
+        let members = peers.filter { $0.peer.membership == .member }.map(\.peer)
+        guard members.contains(where: { $0.node == NodeID(id) }),
+            members.contains(where: { $0.key == key.peerKey && $0.address != nil })
+        else {
+            return .retryLater(
+                "the member list is incomplete; if this persists, run `warbler cluster add NAME` again"
+            )
+        }
+        logger.log(.notice, "node joined the cluster", [.node: LogValue(id)])
+        return .admitted(
+            JoinAcceptance(
+                node: NodeID(id),
+                serverName: serverName,
+                partitions: UInt16(node.map.count),
+                history: history,
+                peers: peers,
+                keyRing: clusterRing.ring.handover
+            )
+        )
+    }
+}

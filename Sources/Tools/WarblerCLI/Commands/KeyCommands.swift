@@ -1,0 +1,87 @@
+import AdminDefinitions
+import AdminProtocol
+import ArgumentParser
+
+/// The `warbler keys` command group.
+struct KeysCommands: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "keys",
+        abstract: "Show, rotate and destroy the keys that encrypt data at rest.",
+        discussion: """
+            Warbler encrypts stored data twice. A data key, which is separate for each node, \
+            encrypts the database files. In addition, each room and each user has a content key \
+            that encrypts their data. Content keys are stored encrypted with the cluster's wrap \
+            key, which changes after every erasure. Data keys and wrap keys are stored in key ring \
+            files, which the node's root key encrypts. Each version of the data key or the wrap \
+            key has a number, which is called its epoch.
+
+            These keys are unrelated to the end-to-end encryption keys of Matrix clients.
+            """,
+        subcommands: [KeysStatus.self, KeysRotate.self, KeysShredRoom.self]
+    )
+}
+
+struct KeysStatus: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "status",
+        abstract: "Show the epochs of the data key and the wrap key.",
+        discussion: """
+            The output shows when each epoch was created, how many files each data key encrypts, \
+            and when the next automatic rotation is due. "Erasure" is in progress while some node \
+            can still recover a destroyed content key from its disk; the output lists the IDs of \
+            those nodes. The command never prints a key.
+            """
+    )
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.keysStatus)) }
+}
+
+struct KeysRotate: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "rotate",
+        abstract: "Rotate this node's data key without downtime.",
+        discussion: """
+            New database files are encrypted with the new key. Existing files keep their old key \
+            until the database rewrites them in the background (compaction). Each node also \
+            rotates its data key automatically, at the interval set by `keys.rotation_days`.
+            """
+    )
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.keysRotate)) }
+}
+
+struct KeysShredRoom: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "shred-room",
+        abstract: "Permanently erase a room's messages by destroying its content key.",
+        discussion: """
+            This operation, also called crypto-shredding, cannot be undone on this server. The \
+            server can no longer decrypt the room's messages. Backup targets keep the key for 7 \
+            days. Existing snapshots, stopped backups and copies that clients have already \
+            downloaded are not affected.
+
+            The command waits for up to 60 seconds. The result "unrecoverable" means that the key \
+            cannot be recovered from any node's disk. The result "destroyed" means that the key is \
+            no longer in use, but the listed nodes still have to erase it from their disks. Follow \
+            their progress with `warbler keys status`.
+            """
+    )
+
+    @Argument(help: "The ID of the room, which begins with an exclamation mark.") var room: String
+    @Flag(help: "Do not ask for confirmation.") var yes = false
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        if !yes {
+            Terminal.note("Permanently erase all messages in \(room)? [yes/no] ")
+            guard readLine() == "yes" else {
+                throw Outcome.fail("Cancelled. The room was not erased.", Outcome.refused)
+            }
+        }
+        node.show(try node.call(\.keysShredRoom, .init(roomID: room)))
+    }
+}
