@@ -122,7 +122,8 @@ package struct EventHeaderView {
             guard let count = cursor.number(), count <= 20 else { return nil }
             cursor.skipTexts(count)
         }
-        cursor.skipTexts(5)  // content hash, signature, signing key ID, clear content, sender's content
+        // content hash, signature, signing key ID, clear content, sender's content
+        cursor.skipTexts(5)
         cursor.skipNumbers(1)
         cursor.skipTexts(1)  // content encrypted with the subject's key
         cursor.skipNumbers(1)
