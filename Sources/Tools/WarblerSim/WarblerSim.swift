@@ -56,8 +56,9 @@ struct WarblerSim: ParsableCommand {
     var plant: String?
 
     func validate() throws {
-        if let plant, !PlantedBugs.bugs.contains(plant) {
-            let bugs = PlantedBugs.bugs.isEmpty ? "none" : PlantedBugs.bugs.joined(separator: ", ")
+        if let plant, !BugInjection.bugs.contains(plant) {
+            let bugs =
+                BugInjection.bugs.isEmpty ? "none" : BugInjection.bugs.joined(separator: ", ")
             throw ValidationError("Unknown planted bug \(plant). Available in this build: \(bugs).")
         }
         guard seeds > 0 else { throw ValidationError("--seeds must be 1 or more") }
@@ -70,7 +71,7 @@ struct WarblerSim: ParsableCommand {
     }
 
     func run() throws {
-        if let plant { PlantedBugs.plant(plant) }
+        if let plant { BugInjection.plant(plant) }
         var total = SimulationReport()
         let began = processorTime()
         for seed in seed..<seed + seeds {

@@ -4,7 +4,7 @@ import Primitives
 
 /// The switch for bugs that are deliberately planted in test builds, to prove that the simulator
 /// detects them.
-package enum PlantedBugs {
+package enum BugInjection {
     /// The names of the available bugs. The list is empty unless `PLANTED_BUGS` is defined.
     package static var bugs: [String] {
         var names: [String] = []
