@@ -127,7 +127,7 @@ let package = Package(
         .target(name: "CSemaphore", path: "Sources/System/CSemaphore"),
         effectful("Platform", in: "System", ["Primitives", "CSemaphore"]),
         effectful("Configuration", in: "System", ["Primitives", yams]),
-        effectful("AdminProtocol", in: "System", ["Primitives"]),
+        effectful("AdminProtocol", in: "System", ["MatrixModel"]),
         effectful("AdminDefinitions", in: "System", ["AdminProtocol", "Homeserver"]),
         .target(name: "CBuildInfo", path: "Sources/System/CBuildInfo"),
         effectful("Observability", in: "System", ["CBuildInfo", logging]),

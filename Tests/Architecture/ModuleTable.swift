@@ -57,7 +57,7 @@ enum ModuleTable {
         Module("System/CSemaphore", .foreign),
         Module("System/Platform", .effectful, ["Primitives", "CSemaphore"]),
         Module("System/Configuration", .effectful, ["Primitives", "Yams"]),
-        Module("System/AdminProtocol", .effectful, ["Primitives"]),
+        Module("System/AdminProtocol", .effectful, ["MatrixModel"]),
         Module("System/AdminDefinitions", .effectful, ["AdminProtocol", "Homeserver"]),
         Module("System/CBuildInfo", .foreign),
         Module("System/Observability", .effectful, ["CBuildInfo", "Logging"]),

@@ -107,7 +107,7 @@ def test_valid_cache_is_not_downloaded_again(script, server):
     assert server.requests == [ARCHIVE_PATH]
 
 
-def test_damaged_cache_is_replaced(script, server, cached):
+def test_corrupt_cache_is_replaced(script, server, cached):
     assert script.main([]) == 0
     (cached / "data/a.txt").write_bytes(b"edited\n")
     (cached / "data/extra.txt").write_bytes(b"added\n")
@@ -115,7 +115,7 @@ def test_damaged_cache_is_replaced(script, server, cached):
     assert script.read_tree(cached) == FILES
 
 
-def test_damaged_cache_is_removed_if_the_download_fails(script, server, cached, assert_fails):
+def test_corrupt_cache_is_removed_if_the_download_fails(script, server, cached, assert_fails):
     assert script.main([]) == 0
     (cached / "data/a.txt").unlink()
     server.archive = None

@@ -57,7 +57,9 @@ package struct IPAddress: Hashable, Sendable, CustomStringConvertible {
             return "\(low >> 24 & 255).\(low >> 16 & 255).\(low >> 8 & 255).\(low & 255)"
         }
         // The first of the longest runs of two or more zero groups becomes "::".
-        let groups = groups
+        let groups = stride(from: 112, through: 0, by: -16).map {
+            UInt16(truncatingIfNeeded: number >> $0)
+        }
         var longest = 0..<0
         var start = 0
         while start < groups.count {
@@ -65,20 +67,10 @@ package struct IPAddress: Hashable, Sendable, CustomStringConvertible {
             if end - start > max(1, longest.count) { longest = start..<end }
             start = end + 1
         }
-        return ipv6Text(omitting: longest)
-    }
-
-    /// The eight 16-bit groups of the IPv6 form.
-    var groups: [UInt16] {
-        stride(from: 112, through: 0, by: -16).map { UInt16(truncatingIfNeeded: number >> $0) }
-    }
-
-    /// Returns the IPv6 form with `::` in place of the groups at `zeros`, unless `zeros` is empty.
-    func ipv6Text(omitting zeros: Range<Int>) -> String {
-        let groups = groups.map { String($0, radix: 16) }
-        guard !zeros.isEmpty else { return groups.joined(separator: ":") }
-        return groups[..<zeros.lowerBound].joined(separator: ":") + "::"
-            + groups[zeros.upperBound...].joined(separator: ":")
+        let texts = groups.map { String($0, radix: 16) }
+        guard !longest.isEmpty else { return texts.joined(separator: ":") }
+        return texts[..<longest.lowerBound].joined(separator: ":") + "::"
+            + texts[longest.upperBound...].joined(separator: ":")
     }
 }
 

@@ -66,17 +66,9 @@ package struct IPNetwork: Hashable, Comparable, Sendable, CustomStringConvertibl
         return (one.first.number, one.prefixBits) < (other.first.number, other.prefixBits)
     }
 
-    /// The form that IP rules display. It always includes the prefix length, and `::` replaces
-    /// only trailing zero groups.
+    /// The address as in RFC 5952, followed by the prefix length unless the network is a single
+    /// address. The audit log stores settings in this form and compares them at each start.
     package var description: String {
-        if first.isIPv4 { return "\(first)/\(prefixBits)" }
-        let end = first.groups.lastIndex { $0 != 0 }.map { $0 + 1 } ?? 0
-        return "\(first.ipv6Text(omitting: end..<8))/\(prefixBits)"
-    }
-
-    /// The form that the configuration displays: the address as in RFC 5952, followed by the
-    /// prefix length unless the network is a single address.
-    package var compactDescription: String {
         hostMask == 0 ? first.description : "\(first)/\(prefixBits)"
     }
 }

@@ -93,48 +93,41 @@ package struct AdminCommands: Sendable {
     // MARK: Status
 
     /// Returns the status of the node and its backups. A backup error does not fail the command.
-    func status() throws(AdminFailure) -> AdminValue {
-        let members = try reading { try nodeStatus.value() }.object ?? []
-        let backup: AdminValue
-        do { backup = try backupStatus() } catch { backup = ["error": .string(error.message)] }
-        return .object(members + [.init("backup", backup)])
+    func status() throws(AdminFailure) -> StatusResponse {
+        var status = try reading { try nodeStatus.value() }
+        do { status.backup = .init(status: try backupStatus()) } catch {
+            status.backup = .init(error: error.message)
+        }
+        return status
     }
 
     // MARK: Keys and state
 
-    func keysStatus() throws(AdminFailure) -> AdminValue {
-        try reading {
-            guard case .object(var members) = try rotation.status() else { return .null }
-            let erasure = try keyRings.erasure()
-            members += [
-                .init("erasure", erasure.isFinal ? "complete" : "in_progress"),
-                .init("erasure_pending_nodes", erasure.nodes),
-            ]
-            return .object(members)
-        }
+    func keysStatus() throws(AdminFailure) -> KeysStatusResponse {
+        try reading { try rotation.status(erasure: keyRings.erasure()) }
     }
 
-    func rotate() throws(AdminFailure) -> AdminValue {
+    func rotate() throws(AdminFailure) -> KeyRotationResponse {
         try reading {
-            [
-                "epoch": .integer(Int64(try rotation.rotate())),
-                "wrap_epoch": .integer(Int64(node.keys.ring.currentWrapKey.epoch.number)),
-            ]
+            KeyRotationResponse(
+                epoch: Int64(try rotation.rotate()),
+                wrapEpoch: Int64(node.keys.ring.currentWrapKey.epoch.number)
+            )
         }
     }
 
     func shredRoom(
         _ request: RoomRequest,
         _ progress: (AdminValue) -> Void
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> ShredRoomResponse {
         let room = try request.room()
         let (_, erasure) = try trackingErasure(progress) { () throws(AdminFailure) in
             try waiting { [gateway] in try await RoomAdministration(gateway).shred(room) }
         }
-        return .object([.init("room_id", .string(room.raw))] + erasure.members)
+        return .init(roomID: room.raw, erasure: erasure.state, pendingNodes: erasure.pendingNodes)
     }
 
-    func rebuild(_ progress: (AdminValue) -> Void) throws(AdminFailure) -> AdminValue {
+    func rebuild(_ progress: (AdminValue) -> Void) throws(AdminFailure) -> RebuildResponse {
         try reading { try RebuildCheck(files).run(configuration, progress) }
     }
 }

@@ -36,9 +36,10 @@ package struct AdminDispatcher: Sendable {
     /// Authorizes a request, records it in the audit log as its rule requires, and runs its
     /// handler.
     package func dispatch(
-        _ request: AdminRequest,
+        _ received: AdminRequest,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
+        let (request, call) = CommandHandlers.shared.bind(received)
         guard let caller = request.caller else {
             throw .denied("The request is not authenticated.")
         }
@@ -55,7 +56,9 @@ package struct AdminDispatcher: Sendable {
                     caller: caller,
                     progress: progress
                 )
-                return CommandHandlers.shared.run(request, in: context)
+                return Result { try call(context) }.mapError {
+                    $0 as? AdminFailure ?? AdminFailure(code: "E-ADMIN-UNKNOWN", message: "\($0)")
+                }
             }.get()
         }
         guard rule.audit != .unaudited else { return try work() }
@@ -72,7 +75,9 @@ package struct AdminDispatcher: Sendable {
             if permit.needsApproval { auditEvent.action = "approval.request" }
             value = try ready.audited(auditEvent, onlyReads: rule.audit == .read) {
                 () throws(AdminFailure) in
-                if permit.needsApproval { return try ready.requestApproval(request, rule) }
+                if permit.needsApproval {
+                    return AdminValue(encoding: try ready.requestApproval(request, rule))
+                }
                 try ready.recordProvisioner(request, rule)
                 return try work()
             }

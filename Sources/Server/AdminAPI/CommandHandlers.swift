@@ -1,5 +1,5 @@
 import AdminDefinitions
-import AdminProtocol
+package import AdminProtocol
 import BackupService
 import NodeRuntime
 
@@ -10,8 +10,10 @@ package struct CommandHandlers: Sendable {
     /// The names of the commands that have a handler.
     package var names: Set<String> { Set(byName.keys) }
 
-    private(set) var byName: [String: @Sendable (CommandContext, AdminValue) throws -> AdminValue] =
-        [:]
+    /// A handler that is bound to its decoded request.
+    package typealias Call = (CommandContext) throws -> AdminValue
+
+    private var byName: [String: @Sendable (inout AdminValue) throws -> Call] = [:]
 
     private init() {
         // These commands also work while the node is starting or has no quorum.
@@ -32,7 +34,7 @@ package struct CommandHandlers: Sendable {
         add(\.userList) { try $0.server.listUsers($1) }
         add(\.userShow) { try $0.server.showUser($1) }
         add(\.userResetPassword) { try $0.server.resetPassword($1) }
-        add(\.userDeactivate) { try $0.server.deactivate($1, $0.progress) }
+        add(\.userDeactivate) { .completed(try $0.server.deactivate($1, $0.progress)) }
         add(\.roleAssign) { try $0.server.assignRole($1, by: $0.caller) }
         add(\.roleList) { try $0.server.listRoles() }
         add(\.accessExplain) { try $0.server.explainAccess($1, by: $0.caller) }
@@ -57,7 +59,7 @@ package struct CommandHandlers: Sendable {
         add(\.auditStatus) { try $0.server.reading($0.server.audit.status) }
         add(\.keysStatus) { try $0.server.keysStatus() }
         add(\.keysRotate) { try $0.server.rotate() }
-        add(\.keysShredRoom) { try $0.server.shredRoom($1, $0.progress) }
+        add(\.keysShredRoom) { try .completed($0.server.shredRoom($1, $0.progress)) }
         add(\.logVerify) { try $0.server.logTools.verify($1, $0.progress) }
         add(\.logDigest) { try $0.server.digestState() }
         add(\.logInspect) { try $0.server.logTools.inspect($1) }
@@ -86,17 +88,20 @@ package struct CommandHandlers: Sendable {
         }
     }
 
-    /// Validates the arguments of an authorized request and runs its handler.
-    func run(
-        _ request: AdminRequest,
-        in context: CommandContext
-    ) -> Result<AdminValue, AdminFailure> {
-        guard let handler = byName[request.command] else {
-            return .failure(.unknownCommand(request.command))
-        }
-        return Result { try handler(context, request.arguments) }.mapError {
-            $0 as? AdminFailure ?? AdminFailure(code: "E-ADMIN-UNKNOWN", message: "\($0)")
-        }
+    /// Decodes a request and binds it to its handler.
+    ///
+    /// The returned request contains the re-encoded arguments, so that authorization and auditing
+    /// read exactly the values that the handler receives. An invalid request is returned unchanged,
+    /// because it must still be authorized and audited, and its call only throws the error.
+    package func bind(_ request: AdminRequest) -> (AdminRequest, Call) {
+        var request = request
+        do {
+            guard let decode = byName[request.command] else {
+                throw AdminFailure.unknownCommand(request.command)
+            }
+            let call = try decode(&request.arguments)
+            return (request, call)
+        } catch { return (request, { _ in throw error }) }
     }
 
     private mutating func add<Request: SendableMetatype, Response: SendableMetatype>(
@@ -104,7 +109,10 @@ package struct CommandHandlers: Sendable {
         _ handler: @escaping @Sendable (CommandContext, Request) throws -> Response
     ) {
         byName[CommandCatalogue.shared[keyPath: key].rule.name] = {
-            AdminValue(encoding: try handler($0, $1.decode()))
+            arguments in
+            let request = try arguments.decode(Request.self)
+            arguments = AdminValue(encoding: request)
+            return { AdminValue(encoding: try handler($0, request)) }
         }
     }
 
@@ -119,7 +127,7 @@ package struct CommandHandlers: Sendable {
 /// The caller of a command and the services that its handler can use.
 ///
 /// Access to a service that has not started yet throws `AdminDispatcher.notReady`.
-struct CommandContext {
+package struct CommandContext {
     let dispatcher: AdminDispatcher
     let ready: AdminCommands?
     let caller: AdminCaller
@@ -136,15 +144,15 @@ struct CommandContext {
         return service
     }
 
-    func status() throws -> AdminValue {
-        let status = try ready?.status() ?? dispatcher.health.report
-        guard let cluster = try? dispatcher.view.withLock({ $0 })?.summary() else { return status }
-        return .object((status.object ?? []) + [.init("cluster", cluster)])
+    func status() throws -> StatusResponse {
+        var status = try ready?.status() ?? dispatcher.health.report
+        status.cluster = try? dispatcher.view.withLock { $0 }?.summary()
+        return status
     }
 
-    func clusterStatus() throws -> AdminValue {
-        let status = try view.status()
-        guard let members = status.object, let ldapSync = ready?.ldapSync else { return status }
-        return .object(ldapSync.statusFields + members)
+    func clusterStatus() throws -> ClusterStatusResponse {
+        var status = try view.status()
+        status.ldap = ready?.ldapSync?.statusText
+        return status
     }
 }

@@ -50,7 +50,7 @@ package struct OfflineCommand {
         let request = AdminRequest(command: name, arguments: arguments)
         let progress: (AdminValue) -> Void = { print(AdminReply.progress($0).line) }
         do {
-            let result: AdminValue =
+            let result: any Encodable =
                 if request.matches(\.logVerify) {
                     try verify(files, arguments.decode(), progress)
                 } else if request.matches(\.logInspect) {
@@ -65,7 +65,7 @@ package struct OfflineCommand {
                 } else {
                     throw AdminFailure.unknownCommand(name)
                 }
-            print(AdminReply.result(result).line)
+            print(AdminReply.result(AdminValue(encoding: result)).line)
             return true
         } catch let failure as AdminFailure {
             print(AdminReply.failure(failure).line)
@@ -105,15 +105,14 @@ package struct OfflineCommand {
         _ files: NodeFiles,
         _ request: LogVerifyRequest,
         _ progress: (AdminValue) -> Void
-    ) throws(AdminFailure) -> AdminValue {
-        if let found = try? tools(files, files.log).verify(request, progress),
-            found["corrupt"]?.array?.isEmpty == true
+    ) throws(AdminFailure) -> LogVerifyResponse {
+        if let found = try? tools(files, files.log).verify(request, progress), found.corrupt.isEmpty
         {
             return found
         }
         let copy = try files.salvagedLog()
         // Releasing the copy deletes its files, and the code below holds only its store.
         defer { withExtendedLifetime(copy) {} }
-        return try tools(files, copy.store).verify(request, progress, corruption: copy.damage)
+        return try tools(files, copy.store).verify(request, progress, corruption: copy.corruptFiles)
     }
 }

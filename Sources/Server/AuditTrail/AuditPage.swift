@@ -1,3 +1,4 @@
+package import AdminDefinitions
 package import AdminProtocol
 package import AuditLog
 import Primitives
@@ -21,21 +22,23 @@ package struct AuditPage: Sendable {
         self.key = key
     }
 
-    package var value: AdminValue {
-        [
-            "key": .string(key.description), "checkpoint": .string(checkpoint.note),
-            "items": .string(Base64.encode(Tiles.bundle(items))),
-            "entry_keys": .string(Base64.encode(Tiles.bundle(entryKeys))),
-        ]
+    package var response: AuditPageResponse {
+        AuditPageResponse(
+            key: key.description,
+            checkpoint: checkpoint.note,
+            items: Base64.encode(Tiles.bundle(items)),
+            entryKeys: Base64.encode(Tiles.bundle(entryKeys))
+        )
     }
 
-    package init(_ value: AdminValue) throws(AdminFailure) {
-        func list(_ name: String) -> [[UInt8]] {
-            let entries = Tiles.entries(of: Base64.decode(value[name]?.string ?? "") ?? [])
+    /// Verifies the signature of a response. Pass nil for a response that could not be decoded.
+    package init(_ response: AuditPageResponse?) throws(AdminFailure) {
+        func list(_ text: String) -> [[UInt8]] {
+            let entries = Tiles.entries(of: Base64.decode(text) ?? [])
             return entries.map { Array($0.prefix(Int(UInt16.max))) }
         }
-        guard let key = CheckpointKey(value["key"]?.string ?? ""),
-            let checkpoint = Checkpoint(note: value["checkpoint"]?.string ?? ""),
+        guard let response, let key = CheckpointKey(response.key),
+            let checkpoint = Checkpoint(note: response.checkpoint),
             key.hasSigned(checkpoint)
         else {
             throw .inconsistentAuditLog(
@@ -43,8 +46,8 @@ package struct AuditPage: Sendable {
             )
         }
         self.init(checkpoint, by: key)
-        items = list("items")
-        entryKeys = list("entry_keys")
+        items = list(response.items)
+        entryKeys = list(response.entryKeys)
     }
 }
 

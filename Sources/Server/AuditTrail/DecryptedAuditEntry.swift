@@ -24,13 +24,13 @@ package struct DecryptedAuditEntry: Sendable {
 
     package subscript(name: String) -> String? { details.first { $0.name == name }?.value }
 
-    package var value: AdminValue {
-        .object(
-            [
-                .init("number", .integer(Int64(number))),
-                .init("time", .string(utc(entry.time))),
-                .init("action", .string(entry.action)), .init("outcome", .string(entry.outcome)),
-            ] + details.map { .init($0.name, .string($0.value)) }
+    package var response: AuditEntryResponse {
+        AuditEntryResponse(
+            number: Int64(number),
+            time: utc(entry.time),
+            action: entry.action,
+            outcome: entry.outcome,
+            details: .object(details.map { .init($0.name, .string($0.value)) })
         )
     }
 }
@@ -83,7 +83,7 @@ package struct AuditQuery: Sendable {
     package func run(
         in size: UInt64,
         read: (Range<UInt64>) throws -> [DecryptedAuditEntry]
-    ) rethrows -> AdminValue {
+    ) rethrows -> AuditListResponse {
         let top = before.map { min($0 - 1, size) } ?? size
         var end = top
         var found: [DecryptedAuditEntry] = []
@@ -92,10 +92,10 @@ package struct AuditQuery: Sendable {
             found += try read(range).reversed().filter(matches).prefix(count - found.count)
             end = found.count == count ? found[count - 1].number - 1 : range.lowerBound
         }
-        return [
-            "entries": .array(found.reversed().map(\.value)),
-            "next_before": end > 0 ? .integer(Int64(end + 1)) : .null,
-        ]
+        return AuditListResponse(
+            entries: found.reversed().map(\.response),
+            nextBefore: end > 0 ? Int64(end + 1) : nil
+        )
     }
 
     private func matches(_ decrypted: DecryptedAuditEntry) -> Bool {
@@ -112,7 +112,7 @@ package struct AuditQuery: Sendable {
         _ number: Int64,
         in size: UInt64,
         read: (Range<UInt64>) throws -> [DecryptedAuditEntry]
-    ) throws -> AdminValue {
+    ) throws -> AuditEntryResponse {
         guard number > 0, number <= size,
             let entry = try read(UInt64(number - 1)..<UInt64(number)).first
         else {
@@ -120,6 +120,6 @@ package struct AuditQuery: Sendable {
                 "Audit entry \(number) does not exist. The entries are numbered 1 to \(size)."
             )
         }
-        return entry.value
+        return entry.response
     }
 }

@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 package import AuditLog
 package import Primitives
@@ -18,7 +19,7 @@ package struct SyslogFormat: Sendable {
         // wrap.
         let sequence = (decrypted.number - 1) % UInt64(Int32.max) + 1
         return frame(
-            decrypted.value,
+            AdminValue(encoding: decrypted.response),
             as: entry.action,
             at: entry.time,
             isWarning: entry.outcome == "failed" || entry.outcome == "denied",

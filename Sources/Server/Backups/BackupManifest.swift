@@ -124,12 +124,12 @@ package struct BackupManifest: Hashable, Sendable {
     /// A restore, with its random history ID and the point up to which data was restored.
     package struct RestorePoint: Hashable, Sendable {
         package var history: UInt64
-        package var moment: WallTime
+        package var pointInTime: WallTime
         /// The index of each partition's last restored entry.
         package var ends: [PartitionID: LogIndex]
-        package init(history: UInt64, moment: WallTime, ends: [PartitionID: LogIndex]) {
+        package init(history: UInt64, pointInTime: WallTime, ends: [PartitionID: LogIndex]) {
             self.history = history
-            self.moment = moment
+            self.pointInTime = pointInTime
             self.ends = ends
         }
     }
@@ -141,7 +141,7 @@ package struct BackupManifest: Hashable, Sendable {
         package var term: UInt64
         package var at: WallTime
         /// The time up to which the old and new histories are identical.
-        package var moment: WallTime
+        package var pointInTime: WallTime
         /// The last object in `merged` that the cluster wrote before the restore.
         var object: UInt64
         /// The last shared entry of each partition. Later entries in the objects up to `object`
@@ -163,7 +163,7 @@ package struct BackupManifest: Hashable, Sendable {
             Branch(
                 term: Self.firstTerm(of: era),
                 at: restoredAt,
-                moment: cut.moment,
+                pointInTime: cut.pointInTime,
                 object: merged.last,
                 ends: cut.ends
             )
@@ -189,7 +189,7 @@ package struct BackupManifest: Hashable, Sendable {
 
     /// The history that two clusters share after restores caused them to diverge.
     package struct CommonHistory: Hashable, Sendable {
-        package var moment = WallTime.distantFuture
+        package var pointInTime = WallTime.distantFuture
         /// The last shared entry of each partition. A partition that is not listed is shared
         /// completely.
         package var ends: [PartitionID: LogIndex] = [:]
@@ -202,7 +202,7 @@ package struct BackupManifest: Hashable, Sendable {
         guard shared < own.count || own.count == other.count else { return nil }
         var common = CommonHistory()
         for restored in own[shared...] + other[shared...] {
-            common.moment = min(common.moment, restored.moment)
+            common.pointInTime = min(common.pointInTime, restored.pointInTime)
             for (partition, last) in restored.ends {
                 common.ends[partition] = min(common.ends[partition] ?? last, last)
             }
@@ -270,7 +270,7 @@ package struct BackupManifest: Hashable, Sendable {
         writer.varint(lineage.count)
         for restored in lineage {
             writer.u64(restored.history)
-            writer.varint(restored.moment)
+            writer.varint(restored.pointInTime)
             Self.write(restored.ends, into: &writer)
         }
         writer.varint(term)
@@ -288,7 +288,7 @@ package struct BackupManifest: Hashable, Sendable {
         for branch in branches {
             writer.varint(branch.term)
             writer.varint(branch.at)
-            writer.varint(branch.moment)
+            writer.varint(branch.pointInTime)
             writer.varint(branch.object)
             Self.write(branch.ends, into: &writer)
         }
@@ -337,7 +337,7 @@ package struct BackupManifest: Hashable, Sendable {
             lineage.append(
                 RestorePoint(
                     history: try reader.u64(),
-                    moment: try reader.wallTime(),
+                    pointInTime: try reader.wallTime(),
                     ends: try Self.ends(from: &reader)
                 )
             )
@@ -356,7 +356,7 @@ package struct BackupManifest: Hashable, Sendable {
                 Branch(
                     term: try reader.varint(),
                     at: try reader.wallTime(),
-                    moment: try reader.wallTime(),
+                    pointInTime: try reader.wallTime(),
                     object: try reader.varint(),
                     ends: try Self.ends(from: &reader)
                 )

@@ -27,7 +27,7 @@ package struct BackupReader: RestoreSource {
     private var read: BackupManifest.Chain
     private var objects: UInt64 = 0
     /// The point in time to restore, or nil to restore everything.
-    private let moment: HybridTimestamp?
+    private let pointInTime: HybridTimestamp?
     /// Whether this history was ended by a restore, so that nothing follows its last entry.
     package let isSuperseded: Bool
     /// The objects that were written after that restore. They are read only to find users who have
@@ -46,23 +46,26 @@ package struct BackupReader: RestoreSource {
 
     /// Opens the backup in `target`.
     ///
-    /// - Parameter moment: The point in time whose state to restore. If the cluster was restored
+    /// - Parameter pointInTime: The time whose state to restore. If the cluster was restored
     ///   after that time, the history from before that restore is read.
     /// - Parameter keysTime: Restores the keys that were destroyed after this time, if the backup
     ///   still contains them.
     package init(
         _ target: BackupTarget,
         with credentials: ArchiveCredentials,
-        at moment: WallTime? = nil,
+        at pointInTime: WallTime? = nil,
         keysOf keysTime: WallTime? = nil
     ) throws {
-        let found = try target.newestManifest(signedBy: credentials.signer, isStrict: moment == nil)
+        let found = try target.newestManifest(
+            signedBy: credentials.signer,
+            isStrict: pointInTime == nil
+        )
         guard let last = found else {
             throw ArchiveError.unrecognized("the target contains no backup")
         }
         var newest = last
         if let branch = last.branches.first(where: {
-            $0.moment < moment ?? .zero && moment ?? .zero < $0.at
+            $0.pointInTime < pointInTime ?? .zero && pointInTime ?? .zero < $0.at
         }) {
             let earlier = try target.newestManifest(
                 signedBy: credentials.signer,
@@ -88,7 +91,7 @@ package struct BackupReader: RestoreSource {
         }
         self.newest = newest
         isSuperseded = newest.term != last.term
-        self.moment = moment.map { HybridTimestamp($0, counter: .max) }
+        self.pointInTime = pointInTime.map { HybridTimestamp($0, counter: .max) }
         self.target = target
         self.credentials = credentials
         order = ItemOrderValidator(partitions: newest.state.partitions)
@@ -125,10 +128,10 @@ package struct BackupReader: RestoreSource {
         }
     }
 
-    /// Reads all key chains that were replaced after `moment`, because a key may have been created
-    /// and destroyed between two replacements.
-    private mutating func readOldKeys(of moment: WallTime, _ last: BackupManifest) throws {
-        let old = last.replacedKeys.filter { $0.at > moment && $0.chain.count > 0 }
+    /// Reads all key chains that were replaced after `pointInTime`, because a key may have been
+    /// created and destroyed between two replacements.
+    private mutating func readOldKeys(of pointInTime: WallTime, _ last: BackupManifest) throws {
+        let old = last.replacedKeys.filter { $0.at > pointInTime && $0.chain.count > 0 }
         guard !old.isEmpty else {
             throw ArchiveError.unrecognized(
                 "the backup contains no keys that were destroyed after the time given "
@@ -232,7 +235,7 @@ package struct BackupReader: RestoreSource {
             return true
         } catch ArchiveError.corrupt(let reason) where completeUntil > .zero {
             let known = utc(completeUntil.wallTime)
-            guard let moment, moment <= completeUntil else {
+            guard let pointInTime, pointInTime <= completeUntil else {
                 throw ArchiveError.corrupt(
                     "\(reason). The backup is intact up to \(known). To restore the "
                         + "intact part, specify an earlier time with --to."

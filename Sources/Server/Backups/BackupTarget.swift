@@ -14,7 +14,7 @@ import Platform
 package struct BackupTarget: Sendable {
     package let storage: any BackupStorage
 
-    private static let manifestsKept = 16
+    private static let retainedManifests = 16
     private static let identity = "backup-id"
 
     package init(_ storage: any BackupStorage) { self.storage = storage }
@@ -136,13 +136,13 @@ package struct BackupTarget: Sendable {
     package func write(_ manifest: BackupManifest, signedBy signer: BackupSigner) throws {
         try storage.write(try manifest.signed(by: signer), as: Self.name(of: manifest))
         // Prune only occasionally, because remote targets are slow.
-        guard manifest.number.isMultiple(of: UInt64(Self.manifestsKept)) else { return }
+        guard manifest.number.isMultiple(of: UInt64(Self.retainedManifests)) else { return }
         let names = try storage.files(in: Kind.manifests.rawValue).map(\.name)
         for (era, names) in Dictionary(grouping: names, by: { Self.term(of: $0) >> 32 }) {
             // Keep the last manifest of each earlier era, so that the history from before a restore
             // remains available.
             let isOwn = era == manifest.era
-            for name in names.dropLast(isOwn ? Self.manifestsKept : 1) {
+            for name in names.dropLast(isOwn ? Self.retainedManifests : 1) {
                 try storage.remove("\(Kind.manifests)/\(name)")
             }
         }

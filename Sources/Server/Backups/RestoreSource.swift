@@ -61,10 +61,10 @@ extension RestoreSource where Self: ~Copyable {
 /// The time up to which a source is complete, and the last entry of each partition for which no
 /// node has a conflicting entry.
 package struct AgreedEnd: Sendable {
-    package var moment: HybridTimestamp
+    package var pointInTime: HybridTimestamp
     package var ends: [PartitionID: LogIndex]
-    package init(moment: HybridTimestamp, ends: [PartitionID: LogIndex]) {
-        self.moment = moment
+    package init(pointInTime: HybridTimestamp, ends: [PartitionID: LogIndex]) {
+        self.pointInTime = pointInTime
         self.ends = ends
     }
 }

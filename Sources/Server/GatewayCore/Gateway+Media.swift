@@ -51,7 +51,7 @@ extension Gateway {
             } else if let cutoff {
                 let view = try await reading.latest([user])
                 guard try view.hasMedia(of: user, before: cutoff) else { continue }
-                let avatar = try view.picture(of: user)
+                let avatar = try view.avatarMediaIDs(of: user)
                 try await removeMedia(of: user) { file in
                     let id = ByteString(file.id.text)
                     return file.row.createdAt < cutoff && !spared.contains(id)

@@ -164,17 +164,17 @@ package struct LogDatabase<Rows: KeyValueReader>: Sendable {
         recovery.settings.recoveryEntries =
             includingTables ? .max : MessageLogSettings().recoveryEntries + copy.operations
         let findings = try recovery.findings()
-        if findings.isEmpty, copy.damage.isEmpty, includingTables { return nil }
+        if findings.isEmpty, copy.corruptFiles.isEmpty, includingTables { return nil }
         if !findings.isEmpty {
             // Use the default settings, which read only the end of each log.
             let ends = LogRecovery(log: copy.store, rows: rows, watermark: watermark)
             guard try isReplicated || ends.isReplicatedElsewhere() else {
                 // If nothing was acknowledged after the last write, any data beyond it is
                 // irrelevant.
-                let isEndNamed = copy.damage.isEmpty && watermark != nil
+                let isEndNamed = copy.corruptFiles.isEmpty && watermark != nil
                 throw LogCorruption(
                     findings: findings,
-                    files: isEndNamed ? copy.unread : copy.damage
+                    files: isEndNamed ? copy.unread : copy.corruptFiles
                 )
             }
             betweenSteps()
@@ -183,7 +183,7 @@ package struct LogDatabase<Rows: KeyValueReader>: Sendable {
         betweenSteps()
         let kept = quarantinePath
         try copy.replaceOriginal(keepingItAt: kept, betweenSteps: betweenSteps)
-        return RepairedLog(damage: copy.damage, findings: findings, original: kept)
+        return RepairedLog(corruptFiles: copy.corruptFiles, findings: findings, original: kept)
     }
 
     private func tableBytes() throws(StoreError) -> Int {
@@ -206,7 +206,7 @@ package struct LogDatabase<Rows: KeyValueReader>: Sendable {
     private func setAside() throws(StoreError) -> RepairedLog {
         let kept = quarantinePath
         let isMoved = try DatabaseCopy.setAside(options.path, at: kept)
-        return RepairedLog(damage: [], findings: [], original: isMoved ? kept : nil)
+        return RepairedLog(corruptFiles: [], findings: [], original: isMoved ? kept : nil)
     }
 
     private var quarantinePath: String {
@@ -236,7 +236,7 @@ extension LogFinding {
 /// The result of replacing a corrupt log.
 package struct RepairedLog: Sendable {
     /// The corruption that was found. It is empty if none of the log was readable.
-    package let damage: [DatabaseCopy.CorruptFile]
+    package let corruptFiles: [DatabaseCopy.CorruptFile]
     /// The missing data, which is fetched from other nodes.
     package let findings: [LogFinding]
     /// The path to which the original log was moved, or nil if there was no log.

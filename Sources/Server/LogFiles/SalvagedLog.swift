@@ -13,7 +13,7 @@ package final class SalvagedLog: Sendable {
     private let copy: DatabaseCopy
     private let original: String
 
-    package var damage: [DatabaseCopy.CorruptFile] { copy.corruptFiles }
+    package var corruptFiles: [DatabaseCopy.CorruptFile] { copy.corruptFiles }
     var unread: [DatabaseCopy.CorruptFile] { copy.unreadableEnds }
     /// An upper bound on the number of entries that any partition has in the WAL files.
     var operations: Int { copy.operations }

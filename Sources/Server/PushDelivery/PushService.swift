@@ -396,7 +396,7 @@ package final class PushService: @unchecked Sendable {
             position: notification.position.raw
         )
         Task { [self] in
-            _ = await perform(.notePushed(RecordPushProgress(pushed)), partition)
+            _ = await perform(.recordPushProgress(RecordPushProgress(pushed)), partition)
             queue.async { [self] in release(user, id, serial) }
         }
     }

@@ -51,7 +51,7 @@ extension ReadService {
                 let command = Command(
                     id: node.mintCommandID(),
                     resultLifetime: 0,
-                    action: .takeToDevice(taken)
+                    action: .acknowledgeToDevice(taken)
                 )
                 // The result is ignored, because the next sync finds any messages that remain.
                 node.submit(command, to: map.partition(of: taken.userID)) { _ in done() }

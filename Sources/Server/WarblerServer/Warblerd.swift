@@ -31,7 +31,13 @@ struct Warblerd: ParsableCommand {
         version: BuildInfo.versionLine(of: "warblerd")
     )
 
-    @Option(help: ArgumentHelp("Read the configuration from this YAML file.", valueName: "file"))
+    @Option(
+        help: ArgumentHelp(
+            "Read the configuration from this YAML file. Without this option, warblerd reads no "
+                + "file and uses the default values, the environment variables and --set.",
+            valueName: "file"
+        )
+    )
     var config: String?
 
     @Option(
@@ -74,7 +80,8 @@ struct Warblerd: ParsableCommand {
     @Option(
         help: ArgumentHelp(
             "With --join: the address at which other nodes connect to this node.",
-            discussion: "The default is the source address of the join request.",
+            discussion: "The default is the source address of the join request. The installation "
+                + "script Deploy/run passes its --address option to this option.",
             valueName: "host[:port]"
         )
     )
@@ -117,8 +124,10 @@ struct Warblerd: ParsableCommand {
     @Option(
         help: ArgumentHelp(
             "With --restore: also restore the encryption keys that were destroyed "
-                + "after this time (UTC), which makes erased users and rooms readable again. "
-                + "A backup target retains destroyed keys for 7 days.",
+                + "after this time (UTC), which makes all messages that were erased since then "
+                + "readable again. Set --to to a time before the erasure too. Deleted media "
+                + "files are not restored, and an erased user remains deactivated. A backup "
+                + "target retains destroyed keys for 7 days.",
             valueName: "time"
         )
     )

@@ -2,7 +2,7 @@
 struct MemoryFamily: Sendable {
     let id: UInt32
     private(set) var rows = SortedRows()
-    private var damage: [CorruptBlock] = []
+    private var corruptBlocks: [CorruptBlock] = []
 
     /// A block of a table file whose checksum does not match.
     private struct CorruptBlock {
@@ -24,7 +24,7 @@ struct MemoryFamily: Sendable {
     // MARK: reading
 
     func value(_ key: [UInt8]) throws(StoreError) -> [UInt8]? {
-        for block in damage where block.holds(key) && !block.rewritten.contains(key) {
+        for block in corruptBlocks where block.holds(key) && !block.rewritten.contains(key) {
             throw block.error
         }
         return rows.value(key)
@@ -36,7 +36,7 @@ struct MemoryFamily: Sendable {
         reverse: Bool,
         _ body: (UnsafeRawBufferPointer, UnsafeRawBufferPointer) -> Bool
     ) throws(StoreError) {
-        let overlapping = damage.filter { block in
+        let overlapping = corruptBlocks.filter { block in
             KeyOrder.precedes(lower, block.upper)
                 && (upper.isEmpty || KeyOrder.precedes(block.lower, upper))
         }
@@ -60,23 +60,23 @@ struct MemoryFamily: Sendable {
     }
 
     func verifyChecksums() throws(StoreError) {
-        if let block = damage.first { throw block.error }
+        if let block = corruptBlocks.first { throw block.error }
     }
 
     // MARK: writing
 
     mutating func put(_ key: ArraySlice<UInt8>, _ value: ArraySlice<UInt8>) {
-        if !damage.isEmpty { noteWritten(Array(key)) }
+        if !corruptBlocks.isEmpty { noteWritten(Array(key)) }
         key.withUnsafeBytes { rows.put($0, Array(value)) }
     }
 
     mutating func remove(_ key: ArraySlice<UInt8>) {
-        if !damage.isEmpty { noteWritten(Array(key)) }
+        if !corruptBlocks.isEmpty { noteWritten(Array(key)) }
         key.withUnsafeBytes { rows.remove($0) }
     }
 
     mutating func removeRange(from lower: ArraySlice<UInt8>, to upper: ArraySlice<UInt8>) {
-        if !damage.isEmpty {
+        if !corruptBlocks.isEmpty {
             rows.scan(from: Array(lower), to: Array(upper), reverse: false) { key, _ in
                 noteWritten(Array(key))
                 return true
@@ -88,37 +88,37 @@ struct MemoryFamily: Sendable {
     }
 
     private mutating func noteWritten(_ key: [UInt8]) {
-        for index in damage.indices where damage[index].holds(key) {
-            damage[index].rewritten.insert(key)
+        for index in corruptBlocks.indices where corruptBlocks[index].holds(key) {
+            corruptBlocks[index].rewritten.insert(key)
         }
     }
 
     /// Ingests all rows of a table file.
     mutating func merge(_ table: SortedRows) {
         table.scan(from: [], to: [], reverse: false) { key, value in
-            if !damage.isEmpty { noteWritten(Array(key)) }
+            if !corruptBlocks.isEmpty { noteWritten(Array(key)) }
             rows.put(key, Array(value))
             return true
         }
     }
 
-    // MARK: damage
+    // MARK: Corruption
 
-    mutating func damage(from lower: [UInt8], to upper: [UInt8]) {
-        damage.append(CorruptBlock(lower: lower, upper: upper))
+    mutating func corrupt(from lower: [UInt8], to upper: [UInt8]) {
+        corruptBlocks.append(CorruptBlock(lower: lower, upper: upper))
     }
 
     /// Removes the corrupt blocks and their unreadable rows. Returns the removed keys.
     mutating func dropCorruptBlocks() -> [[UInt8]] {
         var lost: [[UInt8]] = []
-        for block in damage {
+        for block in corruptBlocks {
             rows.scan(from: block.lower, to: block.upper, reverse: false) { key, _ in
                 let key = Array(key)
                 if !block.rewritten.contains(key) { lost.append(key) }
                 return true
             }
         }
-        damage = []
+        corruptBlocks = []
         for key in lost { key.withUnsafeBytes { rows.remove($0) } }
         return lost
     }

@@ -74,7 +74,7 @@ extension MemoryKeyValueStore {
     /// Makes all writes fail for lack of space.
     package func fillDisk() { fail(.writes, with: StoreError(.noSpace, "the disk is full")) }
 
-    // MARK: damage
+    // MARK: Corruption
 
     /// Corrupts the block that holds the rows with lower ≤ key < upper. Reading them throws
     /// `.corruption`, even after a restart.
@@ -88,7 +88,7 @@ extension MemoryKeyValueStore {
         in family: ColumnFamily
     ) throws(StoreError) {
         try withContents { contents throws(StoreError) in
-            try contents.live.change(family) { $0.damage(from: lower, to: upper) }
+            try contents.live.change(family) { $0.corrupt(from: lower, to: upper) }
             contents.flush()
         }
     }

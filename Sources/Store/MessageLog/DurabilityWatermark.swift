@@ -52,10 +52,6 @@ package struct DurabilityWatermark: Hashable, Sendable {
         }
     }
 
-    package mutating func remove(_ partition: PartitionID) {
-        if let found = position(of: partition).found { entries.remove(at: found) }
-    }
-
     private func position(of partition: PartitionID) -> (found: Int?, insertion: Int) {
         var low = 0
         var high = entries.count

@@ -2,8 +2,6 @@ package import AdminProtocol
 import Homeserver
 
 /// The definition of an admin command: its rule, and the types of its request and its response.
-///
-/// A response of type `AdminValue` has no declared fields.
 package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, RuleProviding {
     package let rule: CommandRule
 

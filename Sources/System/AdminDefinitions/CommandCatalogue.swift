@@ -1,4 +1,4 @@
-package import AdminProtocol
+import AdminProtocol
 import Homeserver
 
 // swift-format-ignore
@@ -8,26 +8,31 @@ import Homeserver
 package struct CommandCatalogue: Sendable {
     package static let shared = CommandCatalogue()
 
-    package let status = AdminCommand<NoArguments, AdminValue>("status", .readCluster, .unaudited)
+    package let status = AdminCommand<NoArguments, StatusResponse>(
+        "status", .readCluster, .unaudited)
 
-    package let userList = AdminCommand<UserListRequest, AdminValue>("user.list", .readUsers, .read)
-    package let userShow = AdminCommand<NameRequest, AdminValue>("user.show", .readUsers, .read)
-    package let userUnlock = AdminCommand<NameRequest, AdminValue>(
+    package let userList = AdminCommand<UserListRequest, UserListResponse>(
+        "user.list", .readUsers, .read)
+    package let userShow = AdminCommand<NameRequest, UserResponse>("user.show", .readUsers, .read)
+    package let userUnlock = AdminCommand<NameRequest, UserLockResponse>(
         "user.unlock", .supportUsers, .write)
     package let userResetPassword = AdminCommand<PasswordResetRequest, AccountResponse>(
         "user.reset-password", .supportUsers, .write, opens: .existing)
-    package let userRecover = AdminCommand<NameRequest, AdminValue>(
+    package let userRecover = AdminCommand<NameRequest, AccountRecoveryResponse>(
         "user.recover", .supportUsers, .write, opens: .existing)
     package let userCreate = AdminCommand<UserCreateRequest, AccountResponse>(
         "user.create", .manageUsers, .write, audited: ["admin"], opens: .new)
     package let userInvite = AdminCommand<UserInviteRequest, InvitationResponse>(
         "user.invite", .manageUsers, .write, audited: ["admin"], opens: .new)
-    package let userLink = AdminCommand<UserLinkRequest, AdminValue>(
+    package let userLink = AdminCommand<UserLinkRequest, UserLinkResponse>(
         "user.link", .manageUsers, .write, audited: ["provider", "subject"], opens: .existing)
-    package let userUnlink = AdminCommand<UserLinkRequest, AdminValue>(
+    package let userUnlink = AdminCommand<UserLinkRequest, UserLinkResponse>(
         "user.unlink", .manageUsers, .write, audited: ["provider", "subject"])
-    package let userLock = AdminCommand<NameRequest, AdminValue>("user.lock", .manageUsers, .write)
-    package let userDeactivate = AdminCommand<UserDeactivateRequest, AdminValue>(
+    package let userLock = AdminCommand<NameRequest, UserLockResponse>(
+        "user.lock", .manageUsers, .write)
+    package let userDeactivate = AdminCommand<
+        UserDeactivateRequest, Approvable<DeactivationResponse>
+    >(
         "user.deactivate", .manageUsers, .write, audited: ["erase"],
         variant: .init(flag: "erase", action: .eraseUsers, audit: .write))
 
@@ -35,114 +40,115 @@ package struct CommandCatalogue: Sendable {
     package let ldapConfirm = AdminCommand<NoArguments, LDAPResponse>(
         "ldap.confirm", .manageUsers, .write)
 
-    package let roleList = AdminCommand<NoArguments, AdminValue>("role.list", .readAccess, .read)
-    package let roleAssign = AdminCommand<RoleAssignRequest, AdminValue>(
+    package let roleList = AdminCommand<NoArguments, RoleListResponse>(
+        "role.list", .readAccess, .read)
+    package let roleAssign = AdminCommand<RoleAssignRequest, RoleResponse>(
         "role.assign", .assignRoles, .write, audited: ["role"])
 
-    package let accessExplain = AdminCommand<AccessExplainRequest, AdminValue>(
+    package let accessExplain = AdminCommand<AccessExplainRequest, AccessExplainResponse>(
         "access.explain", .ownAccess, .unaudited)
-    package let accessList = AdminCommand<NoArguments, AdminValue>(
+    package let accessList = AdminCommand<NoArguments, AccessListResponse>(
         "access.list", .readAccess, .unaudited)
-    package let accessChange = AdminCommand<AccessChangeRequest, AdminValue>(
+    package let accessChange = AdminCommand<AccessChangeRequest, AccessChangeResponse>(
         "access.change", .manageIPRules, .write, audited: ["role", "listener", "edit", "networks"])
-    package let accessConfirm = AdminCommand<NoArguments, AdminValue>(
+    package let accessConfirm = AdminCommand<NoArguments, AccessConfirmResponse>(
         "access.confirm", .manageIPRules, .write)
 
-    package let approvalList = AdminCommand<NoArguments, AdminValue>(
+    package let approvalList = AdminCommand<NoArguments, ApprovalListResponse>(
         "approval.list", .readApprovals, .read)
-    package let approvalShow = AdminCommand<IDRequest, AdminValue>(
+    package let approvalShow = AdminCommand<IDRequest, ApprovalResponse>(
         "approval.show", .readApprovals, .read)
-    package let approvalApprove = AdminCommand<ApproveRequest, AdminValue>(
+    package let approvalApprove = AdminCommand<ApproveRequest, ApproveResponse>(
         "approval.approve", .decideApprovals, .write)
-    package let approvalCancel = AdminCommand<IDRequest, AdminValue>(
+    package let approvalCancel = AdminCommand<IDRequest, IDResponse>(
         "approval.cancel", .decideApprovals, .write)
 
-    package let auditList = AdminCommand<AuditListRequest, AdminValue>(
+    package let auditList = AdminCommand<AuditListRequest, AuditListResponse>(
         "audit.list", .readAudit, .read)
-    package let auditShow = AdminCommand<AuditShowRequest, AdminValue>(
+    package let auditShow = AdminCommand<AuditShowRequest, AuditEntryResponse>(
         "audit.show", .readAudit, .read, audited: ["entry"])
-    package let auditExport = AdminCommand<AuditPageRequest, AdminValue>(
+    package let auditExport = AdminCommand<AuditPageRequest, AuditPageResponse>(
         "audit.export", .readAudit, .read, audited: ["from", "identities"])
-    package let auditStatus = AdminCommand<NoArguments, AdminValue>(
+    package let auditStatus = AdminCommand<NoArguments, AuditStatusResponse>(
         "audit.status", .readAudit, .unaudited)
-    package let auditWitness = AdminCommand<AuditPageRequest, AdminValue>(
+    package let auditWitness = AdminCommand<AuditPageRequest, AuditPageResponse>(
         "audit.witness", .ownAccess, .unaudited)
 
-    package let reportList = AdminCommand<NoArguments, AdminValue>(
+    package let reportList = AdminCommand<NoArguments, ReportListResponse>(
         "report.list", .moderateRooms, .read)
-    package let reportClose = AdminCommand<IDRequest, AdminValue>(
+    package let reportClose = AdminCommand<IDRequest, IDResponse>(
         "report.close", .moderateRooms, .write)
 
-    package let mediaList = AdminCommand<NameRequest, AdminValue>(
+    package let mediaList = AdminCommand<NameRequest, MediaListResponse>(
         "media.list", .moderateRooms, .read)
-    package let mediaQuarantine = AdminCommand<MediaQuarantineRequest, AdminValue>(
+    package let mediaQuarantine = AdminCommand<MediaQuarantineRequest, MediaQuarantineResponse>(
         "media.quarantine", .moderateRooms, .write, audited: ["release"])
-    package let mediaPurge = AdminCommand<MediaPurgeRequest, AdminValue>(
+    package let mediaPurge = AdminCommand<MediaPurgeRequest, MediaPurgeResponse>(
         "media.purge", .moderateRooms, .write)
 
-    package let keysStatus = AdminCommand<NoArguments, AdminValue>(
+    package let keysStatus = AdminCommand<NoArguments, KeysStatusResponse>(
         "keys.status", .readCluster, .unaudited)
-    package let keysRotate = AdminCommand<NoArguments, AdminValue>(
+    package let keysRotate = AdminCommand<NoArguments, KeyRotationResponse>(
         "keys.rotate", .manageCluster, .write)
-    package let keysShredRoom = AdminCommand<RoomRequest, AdminValue>(
+    package let keysShredRoom = AdminCommand<RoomRequest, Approvable<ShredRoomResponse>>(
         "keys.shred-room", .eraseRooms, .write)
 
-    package let logVerify = AdminCommand<LogVerifyRequest, AdminValue>(
+    package let logVerify = AdminCommand<LogVerifyRequest, LogVerifyResponse>(
         "log.verify", .manageCluster, .unaudited)
-    package let logDigest = AdminCommand<NoArguments, AdminValue>(
+    package let logDigest = AdminCommand<NoArguments, LogDigestResponse>(
         "log.digest", .manageCluster, .unaudited)
-    package let logInspect = AdminCommand<LogInspectRequest, AdminValue>(
+    package let logInspect = AdminCommand<LogInspectRequest, LogInspectResponse>(
         "log.inspect", .manageCluster, .unaudited)
-    package let logAcceptLoss = AdminCommand<AcceptLossRequest, AdminValue>(
+    package let logAcceptLoss = AdminCommand<AcceptLossRequest, AcceptLossResponse>(
         "log.accept-loss", .exportData, .write, audited: ["loss_ids"])
 
-    package let rebuild = AdminCommand<NoArguments, AdminValue>(
+    package let rebuild = AdminCommand<NoArguments, RebuildResponse>(
         "rebuild", .manageCluster, .unaudited)
 
-    package let backupStatus = AdminCommand<NoArguments, AdminValue>(
+    package let backupStatus = AdminCommand<NoArguments, BackupStatusResponse>(
         "backup.status", .readCluster, .unaudited)
     package let backupReport = AdminCommand<DrillRequest, DrillReportResponse>(
         "backup.report", .readCluster, .unaudited)
     package let backupSigner = AdminCommand<NoArguments, SignerResponse>(
         "backup.signer", .readCluster, .unaudited)
-    package let backupDrill = AdminCommand<DrillRequest, AdminValue>(
+    package let backupDrill = AdminCommand<DrillRequest, DrillResponse>(
         "backup.drill", .manageCluster, .write)
-    package let backupStop = AdminCommand<BackupStopRequest, AdminValue>(
+    package let backupStop = AdminCommand<BackupStopRequest, BackupStopResponse>(
         "backup.stop", .stopBackups, .write)
-    package let backupStart = AdminCommand<BackupStartRequest, AdminValue>(
+    package let backupStart = AdminCommand<BackupStartRequest, BackupStartResponse>(
         "backup.start", .exportData, .write)
-    package let backupNoteDrill = AdminCommand<DrillResultRequest, AdminValue>(
+    package let backupNoteDrill = AdminCommand<DrillResultRequest, DrillResponse>(
         "backup.note-drill", .exportData, .write)
 
     package let messagesSample = AdminCommand<NoArguments, SampleResponse>(
         "messages.sample", .exportData, .unaudited)
 
-    package let snapshotExport = AdminCommand<SnapshotRequest, AdminValue>(
+    package let snapshotExport = AdminCommand<SnapshotRequest, SnapshotResponse>(
         "snapshot.export", .exportData, .write, audited: ["to"])
 
-    package let clusterStatus = AdminCommand<NoArguments, AdminValue>(
+    package let clusterStatus = AdminCommand<NoArguments, ClusterStatusResponse>(
         "cluster.status", .readCluster, .unaudited)
-    package let clusterShow = AdminCommand<NameRequest, AdminValue>(
+    package let clusterShow = AdminCommand<NameRequest, NodeResponse>(
         "cluster.show", .readCluster, .unaudited)
-    package let clusterCanStop = AdminCommand<CanStopRequest, AdminValue>(
+    package let clusterCanStop = AdminCommand<CanStopRequest, CanStopResponse>(
         "cluster.can-stop", .readCluster, .unaudited)
-    package let clusterTokenList = AdminCommand<NoArguments, AdminValue>(
+    package let clusterTokenList = AdminCommand<NoArguments, JoinTokenListResponse>(
         "cluster.token.list", .readCluster, .unaudited)
-    package let clusterTokenRevoke = AdminCommand<NameRequest, AdminValue>(
+    package let clusterTokenRevoke = AdminCommand<NameRequest, NodeChangeResponse>(
         "cluster.token.revoke", .manageCluster, .write)
-    package let clusterAddress = AdminCommand<NodeAddressRequest, AdminValue>(
+    package let clusterAddress = AdminCommand<NodeAddressRequest, NodeChangeResponse>(
         "cluster.address", .manageCluster, .repair, audited: ["addresses"])
-    package let clusterDrain = AdminCommand<NameRequest, AdminValue>(
+    package let clusterDrain = AdminCommand<NameRequest, NodeChangeResponse>(
         "cluster.drain", .manageCluster, .write)
-    package let clusterUndrain = AdminCommand<NameRequest, AdminValue>(
+    package let clusterUndrain = AdminCommand<NameRequest, NodeChangeResponse>(
         "cluster.undrain", .manageCluster, .write)
-    package let clusterTransferLeadership = AdminCommand<NameRequest, AdminValue>(
+    package let clusterTransferLeadership = AdminCommand<NameRequest, NodeChangeResponse>(
         "cluster.transfer-leadership", .manageCluster, .write)
-    package let clusterRemove = AdminCommand<NodeRemoveRequest, AdminValue>(
+    package let clusterRemove = AdminCommand<NodeRemoveRequest, NodeChangeResponse>(
         "cluster.remove", .manageCluster, .write, audited: ["force"])
     package let clusterAdd = AdminCommand<NodeAddRequest, JoinTokenResponse>(
         "cluster.add", .exportData, .write, audited: ["address"])
-    package let clusterRecover = AdminCommand<RecoverRequest, AdminValue>(
+    package let clusterRecover = AdminCommand<RecoverRequest, ClusterRecoverResponse>(
         "cluster.recover", .exportData, .unaudited,
         variant: .init(flag: "confirm", action: .exportData, audit: .repair))
 }

@@ -5,7 +5,7 @@ package struct AdminRequest: Sendable, Equatable {
     /// The name of the command as a noun and a verb, such as `user.create`.
     package let command: String
     /// A JSON object, which is empty if the command takes no arguments.
-    package let arguments: AdminValue
+    package var arguments: AdminValue
     /// The authenticated sender. The receiver sets this property, and it is not part of the wire
     /// form.
     package var caller: AdminCaller?
@@ -24,11 +24,11 @@ package struct AdminRequest: Sendable, Equatable {
     package init(line: [UInt8]) throws(AdminParseError) {
         let value = try AdminValue(parsing: line)
         guard let command = value["command"]?.string else {
-            throw AdminParseError(message: "`command` is missing", offset: 0)
+            throw AdminParseError(description: "`command` is missing")
         }
         let arguments = value["arguments"] ?? .object([])
         guard arguments.object != nil else {
-            throw AdminParseError(message: "`arguments` must be an object", offset: 0)
+            throw AdminParseError(description: "`arguments` must be an object")
         }
         self.init(command: command, arguments: arguments)
     }
@@ -70,7 +70,7 @@ package enum AdminReply: Sendable, Equatable {
                 )
             )
         } else {
-            throw AdminParseError(message: "the reply has no result, error or progress", offset: 0)
+            throw AdminParseError(description: "the reply has no result, error or progress")
         }
     }
 }

@@ -1,24 +1,35 @@
 /// Converts between `AdminValue` and the `Codable` structs of admin commands.
 extension AdminValue: Codable {
-    /// Encodes a flat struct as an object with snake-case names, in declaration order.
+    /// Encodes a struct as an object with snake-case names, in declaration order.
     ///
-    /// A field can be a `String`, `Int64`, `Bool`, `[String]` or `AdminValue`. Nil is omitted.
+    /// A field can be a `String`, `Int64`, `Double`, `Bool`, `AdminValue`, array or struct. Nil is
+    /// omitted unless the field is `@Nullable`.
     package init(encoding value: some Encodable) {
-        let encoder = ObjectEncoder()
-        do { try value.encode(to: encoder) } catch { preconditionFailure("\(error)") }
-        self = encoder.value
+        switch value {
+        case let text as String: self = .string(text)
+        case let number as Int64: self = .integer(number)
+        case let number as Double: self = .number(number)
+        case let flag as Bool: self = .bool(flag)
+        case let list as [any Encodable]: self = .array(list.map { AdminValue(encoding: $0) })
+        default:
+            let encoder = ObjectEncoder()
+            do { try value.encode(to: encoder) } catch { preconditionFailure("\(error)") }
+            self = encoder.value
+        }
     }
 
-    /// Decodes a flat struct, and ignores unknown fields.
+    /// Decodes a struct, and ignores unknown fields.
     ///
-    /// A null field counts as absent. An absent `Bool` is false and an absent list is empty. A
-    /// required `String` must not be empty.
+    /// A null field counts as absent. An absent `Bool` is false and an absent `[String]` is empty.
     ///
+    /// - Parameter isReply: Whether the value is a response. In a request, a required `String` must
+    ///   not be empty.
     /// - Throws: `E-ADMIN-ARGUMENT` if a required field is missing or a field has the wrong type.
     package func decode<Value: Decodable>(
-        _ type: Value.Type = Value.self
+        _ type: Value.Type = Value.self,
+        isReply: Bool = false
     ) throws(AdminFailure) -> Value {
-        do { return try Value(from: ObjectDecoder(value: self)) } catch {
+        do { return try Value(from: ObjectDecoder(value: self, isReply: isReply)) } catch {
             throw error as? AdminFailure ?? .badArgument("\(error)")
         }
     }
@@ -34,8 +45,54 @@ extension AdminValue: Codable {
     }
 }
 
+/// An optional field of a response that is encoded as null, not omitted, when it is nil.
+@propertyWrapper
+package struct Nullable<Value: Codable & Sendable>: Codable, Sendable {
+    package var wrappedValue: Value?
+    package init(wrappedValue: Value?) { self.wrappedValue = wrappedValue }
+
+    package init(from decoder: any Decoder) throws {
+        wrappedValue = try (decoder as? ObjectDecoder)?.optionalField()
+    }
+
+    package func encode(to encoder: any Encoder) throws {
+        try (wrappedValue.map { AdminValue(encoding: $0) } ?? .null).encode(to: encoder)
+    }
+}
+
+/// A struct whose fields are encoded directly in the enclosing object, without a nested object.
+@propertyWrapper
+package struct Flattened<Value: Codable & Sendable>: Codable, Sendable, FlattenedField {
+    package var wrappedValue: Value
+    package init(wrappedValue: Value) { self.wrappedValue = wrappedValue }
+    package init(from decoder: any Decoder) throws { wrappedValue = try Value(from: decoder) }
+    package func encode(to encoder: any Encoder) throws { try wrappedValue.encode(to: encoder) }
+}
+
+/// An optional `@Flattened` struct. It is decoded as nil if a required field is missing or invalid.
+@propertyWrapper
+package struct FlattenedIfPresent<Value: Codable & Sendable>: Codable, Sendable, FlattenedField {
+    package var wrappedValue: Value?
+    package init(wrappedValue: Value?) { self.wrappedValue = wrappedValue }
+    package init(from decoder: any Decoder) { wrappedValue = try? Value(from: decoder) }
+    package func encode(to encoder: any Encoder) throws { try wrappedValue?.encode(to: encoder) }
+}
+
+private protocol FlattenedField {}
+private protocol NullableField {}
+extension Nullable: NullableField {}
+
+/// An array that can be decoded without static knowledge of its element type.
+private protocol ListField {
+    init(_ items: [ObjectDecoder]) throws
+}
+
+extension Array: ListField where Element: Decodable {
+    fileprivate init(_ items: [ObjectDecoder]) throws { self = try items.map { try $0.field() } }
+}
+
 private func unsupported<Value>() -> Value {
-    preconditionFailure("AdminValue encodes and decodes only flat structs")
+    preconditionFailure("AdminValue does not encode or decode this type")
 }
 
 extension CodingKey {
@@ -62,16 +119,9 @@ private final class ObjectEncoder: Encoder {
         let codingPath: [any CodingKey] = []
 
         func encode<Field: Encodable>(_ field: Field, forKey key: Key) {
-            let value: AdminValue =
-                switch field {
-                case let value as AdminValue: value
-                case let text as String: .string(text)
-                case let number as Int64: .integer(number)
-                case let flag as Bool: .bool(flag)
-                case let list as [String]: .array(list.map(AdminValue.string))
-                default: unsupported()
-                }
-            encoder.value = .object((encoder.value.object ?? []) + [.init(key.wireName, value)])
+            let value = AdminValue(encoding: field)
+            let members = field is any FlattenedField ? value.object : [.init(key.wireName, value)]
+            encoder.value = .object((encoder.value.object ?? []) + (members ?? []))
         }
 
         func encodeNil(forKey key: Key) { encode(AdminValue.null, forKey: key) }
@@ -87,17 +137,56 @@ private final class ObjectEncoder: Encoder {
 
 private struct ObjectDecoder: Decoder {
     let value: AdminValue
+    let isReply: Bool
+    /// The name of the field that contains `value`, for error messages.
+    var name = ""
     let codingPath: [any CodingKey] = []
     let userInfo: [CodingUserInfoKey: Any] = [:]
 
     func container<Key>(keyedBy type: Key.Type) -> KeyedDecodingContainer<Key> {
-        KeyedDecodingContainer(Fields(object: value))
+        KeyedDecodingContainer(Fields(parent: self))
     }
     func unkeyedContainer() -> any UnkeyedDecodingContainer { unsupported() }
     func singleValueContainer() -> any SingleValueDecodingContainer { unsupported() }
 
+    func optionalField<Field: Decodable>() throws -> Field? {
+        value == .null ? nil : try field() as Field
+    }
+
+    func field<Field: Decodable>() throws -> Field {
+        let type = Field.self
+        if type is any NullableField.Type { return try Field(from: self) }
+        let field: Any
+        switch value {
+        case .null where type == Bool.self: field = false
+        case .null where type == [String].self: field = [String]()
+        case .null: throw AdminFailure.missingArgument(name)
+        case _ where type == AdminValue.self: field = value
+        case .string("") where type == String.self && !isReply:
+            throw AdminFailure.missingArgument(name)
+        case .string(let text): field = text
+        case .integer(let number): field = number
+        case .number(let number): field = number
+        case .bool(let flag): field = flag
+        case .array(let items):
+            // An element of a list can be an empty string, even in a request.
+            let items = items.map { ObjectDecoder(value: $0, isReply: true, name: name) }
+            field = try (type as? any ListField.Type)?.init(items) ?? value
+        case .object:
+            // A scalar or an array would ask for a container that this decoder does not support.
+            let isStruct =
+                !(type is any LosslessStringConvertible.Type || type is any ListField.Type)
+            field = isStruct ? try Field(from: self) : value
+        }
+        guard let field = field as? Field else {
+            throw AdminFailure.badArgument("The argument `\(name)` has the wrong type.")
+        }
+        return field
+    }
+
     private struct Fields<Key: CodingKey>: KeyedDecodingContainerProtocol {
-        let object: AdminValue
+        let parent: ObjectDecoder
+        var object: AdminValue { parent.value }
         let codingPath: [any CodingKey] = []
         var allKeys: [Key] { unsupported() }
 
@@ -111,25 +200,10 @@ private struct ObjectDecoder: Decoder {
         }
 
         func decode<Field: Decodable>(_ type: Field.Type, forKey key: Key) throws -> Field {
-            let (name, value) = (key.wireName, object[key.wireName] ?? .null)
-            let field: Any
-            switch value {
-            case .null where type == Bool.self: field = false
-            case .null where type == [String].self: field = [String]()
-            case .null: throw AdminFailure.missingArgument(name)
-            case _ where type == AdminValue.self: field = value
-            case .string("") where type == String.self: throw AdminFailure.missingArgument(name)
-            case .string(let text): field = text
-            case .integer(let number): field = number
-            case .bool(let flag): field = flag
-            case .array(let items) where items.allSatisfy({ $0.string != nil }):
-                field = items.compactMap(\.string)
-            default: field = value
-            }
-            guard let field = field as? Field else {
-                throw AdminFailure.badArgument("The argument `\(name)` has the wrong type.")
-            }
-            return field
+            if type is any FlattenedField.Type { return try Field(from: parent) }
+            let value = object[key.wireName] ?? .null
+            return try ObjectDecoder(value: value, isReply: parent.isReply, name: key.wireName)
+                .field()
         }
 
         func nestedContainer<Inner>(

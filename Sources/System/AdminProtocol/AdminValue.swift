@@ -1,3 +1,5 @@
+import MatrixModel
+
 /// A JSON value of the admin protocol, intended for small documents that are read once and
 /// displayed.
 ///
@@ -66,18 +68,18 @@ extension AdminValue {
     /// Returns compact JSON on one line, or human-readable JSON on several lines if `indented` is
     /// true.
     package func json(indented: Bool = false) -> String {
-        var text = ""
+        var text: [UInt8] = []
         write(to: &text, indent: indented ? 0 : nil)
-        return text
+        return String(decoding: text, as: UTF8.self)
     }
 
-    private func write(to text: inout String, indent: Int?) {
+    private func write(to text: inout [UInt8], indent: Int?) {
         switch self {
-        case .null: text += "null"
-        case .bool(let flag): text += flag ? "true" : "false"
-        case .integer(let number): text += String(number)
-        case .number(let number): text += number.isFinite ? String(number) : "null"
-        case .string(let string): Self.write(string, to: &text)
+        case .null: text.append(ascii: "null")
+        case .bool(let flag): text.append(ascii: flag ? "true" : "false")
+        case .integer(let number): text.appendDecimal(number)
+        case .number(let number): text += (number.isFinite ? String(number) : "null").utf8
+        case .string(let string): text.appendJSONString(string)
         case .array(let items):
             Self.write(items, between: ("[", "]"), to: &text, indent: indent) { item, text, inner in
                 item.write(to: &text, indent: inner)
@@ -87,8 +89,8 @@ extension AdminValue {
                 member,
                 text,
                 inner in
-                Self.write(member.name, to: &text)
-                text += inner == nil ? ":" : ": "
+                text.appendJSONString(member.name)
+                text.append(ascii: inner == nil ? ":" : ": ")
                 member.value.write(to: &text, indent: inner)
             }
         }
@@ -96,37 +98,23 @@ extension AdminValue {
 
     private static func write<Item>(
         _ items: [Item],
-        between brackets: (String, String),
-        to text: inout String,
+        between brackets: (StaticString, StaticString),
+        to text: inout [UInt8],
         indent: Int?,
-        each: (Item, inout String, Int?) -> Void
+        each: (Item, inout [UInt8], Int?) -> Void
     ) {
-        text += brackets.0
+        func startLine(indent: Int) {
+            text.append(ascii: "\n")
+            text += repeatElement(UInt8(ascii: " "), count: indent)
+        }
+        text.append(ascii: brackets.0)
         let inner = indent.map { $0 + 2 }
         for (position, item) in items.enumerated() {
-            if position > 0 { text += "," }
-            if let inner { text += "\n" + String(repeating: " ", count: inner) }
+            if position > 0 { text.append(ascii: ",") }
+            if let inner { startLine(indent: inner) }
             each(item, &text, inner)
         }
-        if let indent, !items.isEmpty { text += "\n" + String(repeating: " ", count: indent) }
-        text += brackets.1
-    }
-
-    private static func write(_ string: String, to text: inout String) {
-        text += "\""
-        for scalar in string.unicodeScalars {
-            switch scalar {
-            case "\"": text += "\\\""
-            case "\\": text += "\\\\"
-            case "\n": text += "\\n"
-            case "\r": text += "\\r"
-            case "\t": text += "\\t"
-            case "\u{0}"..."\u{1F}", "\u{7F}":
-                let hex = String(scalar.value, radix: 16)
-                text += "\\u" + String(repeating: "0", count: 4 - hex.count) + hex
-            default: text.unicodeScalars.append(scalar)
-            }
-        }
-        text += "\""
+        if let indent, !items.isEmpty { startLine(indent: indent) }
+        text.append(ascii: brackets.1)
     }
 }

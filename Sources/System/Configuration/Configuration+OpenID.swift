@@ -130,7 +130,8 @@ extension ConfigurationSchema {
                 \.autoCreatesUsers,
                 """
                 Creates an account at a user's first login, named after the `preferred_username`
-                claim, if that name is available. With false, only users whose existing account is
+                claim. If an account with that name exists, the login is rejected; use `warbler
+                user link` to link that account. With false, only users whose existing account is
                 linked to the provider can log in through it.
                 """
             ),

@@ -105,7 +105,8 @@ extension ConfigurationSchema {
                 10...1_000_000,
                 """
                 The maximum number of open client connections on this node. The node closes
-                further connections.
+                further connections. The effective limit is at most three quarters of the open
+                file limit of the process.
                 """
             ),
             .integer(
@@ -204,8 +205,9 @@ extension ConfigurationSchema {
                 \.limits.devicesPerUser,
                 1...1_000_000,
                 """
-                The maximum number of devices (logged-in sessions) of one user. A login that
-                exceeds the limit logs out the least recently used device.
+                The number of devices (logged-in sessions) of one user above which a login logs
+                out the least recently used unverified device. Devices that the user has verified
+                (cross-signed) are logged out only above about ten times this number.
                 """
             ),
             .integer(

@@ -36,7 +36,8 @@ extension ConfigurationSchema {
                 \.keys.path,
                 """
                 The root key file, if `provider` is file. The file must be accessible only to its
-                owner (mode 0600).
+                owner (mode 0600). Deploy/run creates the file for a new server, but warblerd does
+                not. To create a key yourself, run `openssl rand -hex 32`.
                 """
             ),
             .texts(
@@ -44,7 +45,9 @@ extension ConfigurationSchema {
                 \.keys.command,
                 """
                 The program that prints the root key, followed by its arguments, if `provider` is
-                exec. The server runs the program directly, without a shell.
+                exec. The server runs the program directly, without a shell. The program receives
+                no environment variables except a standard PATH, and must finish within 10
+                seconds.
                 """
             ),
             .text(
@@ -71,7 +74,8 @@ extension ConfigurationSchema {
                 1...365,
                 """
                 The interval at which the node automatically creates a new data key for file
-                encryption. Rotation requires no restart and does not change the root key.
+                encryption. Rotation requires no restart and does not change the root key. The
+                value must be from 1 to 365. Rotation cannot be disabled.
                 """
             ),
         ]
@@ -89,8 +93,10 @@ extension ConfigurationSchema {
                 \.partitions.count,
                 1...4_095,
                 """
-                The number of partitions for users and rooms. You cannot change the number after
-                the data directory has been created.
+                The number of partitions for users and rooms, from 1 to 4095. Keep the default
+                unless a benchmark of your workload shows a benefit. More partitions add no
+                storage capacity, because every node stores every partition. You cannot change the
+                number after the data directory has been created.
                 """
             )
         ]
@@ -179,8 +185,8 @@ extension ConfigurationSchema {
                 When the file system of the data directory has less free space than this, the node
                 rejects most writes with HTTP 503. Reads continue to work, and so do writes that
                 remove content or revoke access, such as redactions and logouts. Writes resume
-                automatically when the free space is 20% above this value. 0 disables this
-                threshold.
+                automatically when the free space is 20% above this value. To disable this
+                threshold, set both this setting and `reserve_critical_bytes` to 0.
                 """
             ),
             .bytes(

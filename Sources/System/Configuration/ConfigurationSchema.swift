@@ -185,7 +185,9 @@ package enum ConfigurationSchema {
                 """
                 Selects the new rooms in which the server enables end-to-end encryption even if
                 the client does not request it. Existing rooms are not affected. Stored data is
-                always encrypted at rest, regardless of this setting.
+                always encrypted at rest, regardless of this setting. The server does not change a
+                room that has a room type, such as a space, or for which the client supplies its
+                own m.room.encryption event.
                   off: The client decides. Most clients encrypt rooms that are not public.
                   dm: Direct messages.
                   private: Direct messages and all other rooms that are not public.

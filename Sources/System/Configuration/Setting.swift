@@ -214,7 +214,7 @@ package struct Setting<Root: Sendable>: Sendable {
             }
             root[keyPath: field] = ranges
         } show: {
-            let ranges = $0[keyPath: field].map { quoted($0.compactDescription) }
+            let ranges = $0[keyPath: field].map { quoted($0.description) }
             return "[" + ranges.joined(separator: ", ") + "]"
         }
     }

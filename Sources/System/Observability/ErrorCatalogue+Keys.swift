@@ -14,9 +14,9 @@ extension ErrorCatalogue {
             """
             Run `warbler config show` and check `keys.provider` together with `keys.path`, \
             `keys.command` or `keys.variable`. Correct the setting, or restore the root key from \
-            your copy, and start the node. Do not generate a new key, because it cannot decrypt \
-            the existing data. If the key is lost, replace the node \
-            (Specs/HowTo/ReplaceFailedNode.md) or restore a backup \
+            your copy, and start the node. Generate a new key (`openssl rand -hex 32`) only for a \
+            new, empty data directory, because a new key cannot decrypt existing data. If the key \
+            is lost, replace the node (Specs/HowTo/ReplaceFailedNode.md) or restore a backup \
             (Specs/HowTo/DisasterRecovery.md).
             """
         ),
@@ -32,7 +32,8 @@ extension ErrorCatalogue {
             """
             Run `chmod 600 FILE` and `chown USER FILE`, where FILE is the value of `keys.path` and \
             USER runs the server. Then start the node. If another user may have read the key, \
-            replace it as described in Specs/HowTo/RotateKeys.md.
+            follow Specs/HowTo/RotateKeys.md to create a new data directory with a new root key. \
+            Do not overwrite the key file, because a new key cannot decrypt the existing data.
             """
         ),
         Entry(
@@ -62,8 +63,11 @@ extension ErrorCatalogue {
             """,
             """
             Configure the root key with which this data directory was created (`keys.path`, \
-            `keys.command` or `keys.variable`), and start the node. If that key is lost, replace \
-            the node (Specs/HowTo/ReplaceFailedNode.md) or restore a backup \
+            `keys.command` or `keys.variable`), and start the node. If the message names a file in \
+            the `state` directory, move that directory out of the data directory and start the \
+            node, which rebuilds the state store from the log. If the root key is lost, or the \
+            message names a file in the `log` directory, replace the node \
+            (Specs/HowTo/ReplaceFailedNode.md) or restore a backup \
             (Specs/HowTo/DisasterRecovery.md).
             """
         ),
@@ -77,8 +81,9 @@ extension ErrorCatalogue {
             """,
             """
             Run the command manually as the user that runs the server, and correct the error that \
-            it reports. The command prints the root key, so redirect its output to /dev/null. \
-            Then start the node with `Deploy/run`.
+            it reports. The server passes no environment variables except a standard PATH and \
+            waits only 10 seconds, so test the command with `env -i`. The command prints the root \
+            key, so redirect its output to /dev/null. Then start the node with `Deploy/run`.
             """
         ),
         Entry(
@@ -168,7 +173,9 @@ extension ErrorCatalogue {
             copied.
             """,
             """
-            Restore `keys/KEYRING` and `keys/CLUSTER-KEYRING` from a copy of this node's data \
+            If the message reports that a key ring already exists, do not delete it. Start the \
+            node with that key ring, or use an empty data directory. If a key ring is missing, \
+            restore `keys/KEYRING` and `keys/CLUSTER-KEYRING` from a copy of this node's data \
             directory. A new key ring cannot decrypt existing data. If you have no copy, replace \
             the node (Specs/HowTo/ReplaceFailedNode.md) or restore a backup \
             (Specs/HowTo/DisasterRecovery.md).
@@ -185,8 +192,11 @@ extension ErrorCatalogue {
             """
             Run `warbler keys status` to see which keys are in use. If the key ring is full, look \
             in the data directory for `*-damaged*` and `*-before-loss-*`, which are copies that \
-            repairs left behind. Delete them when you no longer need them, and run \
-            `warbler keys rotate`. See Specs/HowTo/RotateKeys.md.
+            repairs left behind. Delete them when you no longer need them, and run `warbler keys \
+            rotate`. If there are no such copies, the node keeps using its current key, and a \
+            rotation succeeds after the database has rewritten all files of an old key. For any \
+            other reason, follow the instruction at the end of the message. See \
+            Specs/HowTo/RotateKeys.md.
             """
         ),
         Entry(

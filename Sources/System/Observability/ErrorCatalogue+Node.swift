@@ -7,14 +7,14 @@ extension ErrorCatalogue {
             "The data directory is in use",
             exit: 75,
             """
-            Another process has locked the data directory, or the lock file cannot be opened. \
-            Only one `warblerd` can use a data directory at a time. `warbler log accept-loss` \
-            also reports this code while the node is running.
+            Another process has locked the data directory. Only one `warblerd` can use a data \
+            directory at a time. `warbler log accept-loss` also reports this code while the node \
+            is running.
             """,
             """
             Stop the running node with `Deploy/run --stop` and try again. If no node is running, \
-            check that the current user can write to the data directory. To run a second node on \
-            this machine, give it its own data directory.
+            wait for any restore, join or offline command, such as `warbler log verify`, to \
+            finish. To run a second node on this machine, give it its own data directory.
             """
         ),
         Entry(
@@ -88,8 +88,10 @@ extension ErrorCatalogue {
             """,
             """
             Check the installed release with `warblerd --version`. Install the release that last \
-            ran on this data directory, and start the node. To create a new server instead, use an \
-            empty data directory. See Specs/HowTo/Upgrade.md.
+            ran on this data directory, and start the node. No tool converts data or backups to \
+            another format, so a server that must keep its data must stay on a release that \
+            supports its format. To create a new server instead, use an empty data directory. See \
+            Specs/HowTo/Upgrade.md.
             """
         ),
         Entry(

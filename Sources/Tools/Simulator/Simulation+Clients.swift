@@ -88,7 +88,7 @@ extension Simulation {
         let client = population.clients[number]
         guard let operation = client.operation, operation.attempt == outcome.attempt else { return }
         switch outcome.outcome {
-        case .answered(let answer, let index):
+        case .completed(let answer, let index):
             guard index <= histories[slots[operation.partition]].lastCommitted else {
                 throw Violation(
                     "acknowledged writes are committed",

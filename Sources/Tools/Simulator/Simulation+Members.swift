@@ -130,7 +130,7 @@ extension Simulation {
             return
         }
         switch outcome.outcome {
-        case .answered:
+        case .completed:
             let request = clusterOperator.finish()
             note("node \(nodes[request.node].id): \(request.change) was committed")
             if request.change == .remove {

@@ -19,7 +19,8 @@ struct NodeOptions: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "The configuration file of a local node. Overrides $WARBLER_CONFIG.",
+            "The configuration file of a local node. Overrides $WARBLER_CONFIG. If --socket or "
+                + "$WARBLER_SOCKET is set, the command connects to that socket instead.",
             valueName: "file"
         )
     )
@@ -97,7 +98,7 @@ struct NodeOptions: ParsableArguments {
     }
 
     private static func decode<Response: Decodable>(_ result: AdminValue) throws -> Response {
-        guard let response = try? result.decode(Response.self) else {
+        guard let response = try? result.decode(Response.self, isReply: true) else {
             throw Outcome.incompleteResponse("the node sent a malformed response")
         }
         return response
@@ -150,13 +151,14 @@ struct NodeOptions: ParsableArguments {
             do throws(AdminClient.Problem) {
                 let request = AdminRequest(\.status, NoArguments())
                 let response = try AdminClient(socketPath: path).call(request)
+                let status = try? response.decode(StatusResponse.self, isReply: true)
                 silentSince = WallTime.now
-                if response["ready"]?.bool == true {
+                if status?.ready == true {
                     if isGone { return }
                     continue
                 }
                 isGone = true
-                if let replay = response["replay"] { progress.show(replay) }
+                if let replay = status?.replay { progress.show(AdminValue(encoding: replay)) }
             } catch { isGone = true }
         }
         throw Outcome.fail(
@@ -220,6 +222,11 @@ struct NodeOptions: ParsableArguments {
     }
 
     func show(_ response: some Encodable) { show(AdminValue(encoding: response)) }
+
+    /// Prints the whole response as JSON, or only `part` as human-readable text.
+    func show(_ response: some Encodable, asText part: some Encodable) {
+        if json { show(response) } else { show(part) }
+    }
 }
 
 /// A progress display: one line that is overwritten on a terminal, or one line per second elsewhere.

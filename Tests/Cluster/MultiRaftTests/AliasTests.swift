@@ -49,7 +49,7 @@ struct AliasTests {
             number,
             in: &world
         )
-        guard case .answered = outcome else {
+        guard case .completed = outcome else {
             Issue.record("\(user) got no reservation: \(outcome)")
             return
         }
@@ -76,7 +76,7 @@ struct AliasTests {
             number,
             in: &world
         )
-        guard case .answered = outcome else {
+        guard case .completed = outcome else {
             Issue.record("a message of an outbox must not be refused: \(outcome)")
             return
         }

@@ -72,7 +72,7 @@ struct FaultTests {
             for (partition, room) in fixture.rooms {
                 let outcome = await node.send("hello", by: fixture.alice, in: room)
                 switch outcome {
-                case .answered: #expect(partition != corrupt)
+                case .completed: #expect(partition != corrupt)
                 case .rejected(let error):
                     #expect(partition == corrupt)
                     #expect(error.status == 503)

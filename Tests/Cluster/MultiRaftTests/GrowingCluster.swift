@@ -234,7 +234,7 @@ final class GrowingCluster {
         up[0].value.node?.node.submit(command, to: partition) { result.put($0) }
         try run("\(action)") { _ in
             switch result.take() {
-            case .answered?: return true
+            case .completed?: return true
             case .rejected(let error)?: throw error
             case .unavailable?, .outcomeUnknown?:
                 attempts += 1

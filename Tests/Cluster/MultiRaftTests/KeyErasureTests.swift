@@ -162,7 +162,7 @@ extension Node where Store == MemoryKeyValueStore {
     }
 
     func destroy(_ ids: [UInt64]) async {
-        guard case .answered = await run(.destroyKeys(DestroyKeys(ids)), in: .keys) else {
+        guard case .completed = await run(.destroyKeys(DestroyKeys(ids)), in: .keys) else {
             Issue.record("keys were not destroyed")
             return
         }
@@ -224,7 +224,7 @@ struct KeyErasureTests {
         #expect(world.ring.state.previous?.numbers == [2])
         #expect(try [1, 2, 3, keptID, alice.keyID].map(node.secret) == secrets)
         #expect(try !world.copies(of: keptID).isEmpty)
-        guard case .answered = await node.send("still", by: alice, in: kept) else {
+        guard case .completed = await node.send("still", by: alice, in: kept) else {
             Issue.record("the other room is dead")
             return
         }
@@ -290,7 +290,7 @@ struct KeyErasureTests {
         let next = try await rebuilt.createAccount("@carol:test.example")
         #expect(![alice.keyID, gone, later].contains(next.keyID))
         guard
-            case .answered(.text(let first), _) = await rebuilt.run(
+            case .completed(.text(let first), _) = await rebuilt.run(
                 .createKeys(CreateKeys(partition: .keys, count: 1)),
                 in: .keys
             )
@@ -319,7 +319,7 @@ struct KeyErasureTests {
         #expect(try node.secret(alice.keyID) == secret)
         #expect(world.ring.state.epochsBegun == 1, "a round that was begun is continued")
         let room = try await node.createRoom(by: alice)
-        guard case .answered = await node.send("hello", by: alice, in: room) else {
+        guard case .completed = await node.send("hello", by: alice, in: room) else {
             Issue.record("no room can be made")
             return
         }
@@ -362,7 +362,7 @@ struct KeyErasureTests {
         // from the old block.
         let second = try node.roomKey(try await node.createRoom(by: alice))
         guard
-            case .answered(.text(let text), _) = await node.run(
+            case .completed(.text(let text), _) = await node.run(
                 .createKeys(CreateKeys(partition: .keys, count: 1)),
                 in: .keys
             ), let third = UInt64(text)
@@ -422,7 +422,7 @@ struct KeyErasureTests {
         #expect(throws: KeyErasureError.self) { try world.erasure(of: again).finish() }
         #expect(world.ring.state.current.numbers == [1, 2], "an epoch still in use went")
         let room = try await again.createRoom(by: alice)
-        guard case .answered = await again.send("on", by: alice, in: room) else {
+        guard case .completed = await again.send("on", by: alice, in: room) else {
             Issue.record("the node serves nothing")
             return
         }

@@ -163,7 +163,7 @@ final class KeyRingCluster {
             resultLifetime: Command.generatedIDLifetime,
             action: action
         )
-        guard case .answered(let result, _) = try cluster.perform(command, in: .keys) else {
+        guard case .completed(let result, _) = try cluster.perform(command, in: .keys) else {
             throw SteppedCluster.Stuck()
         }
         return result

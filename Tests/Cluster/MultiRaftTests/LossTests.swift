@@ -101,7 +101,7 @@ struct LossTests {
             while rooms.count < node.map.count {
                 let room = try await node.createRoom(by: member)
                 rooms.insert(node.map.partition(of: room))
-                guard case .answered = await node.send("after", by: member, in: room) else {
+                guard case .completed = await node.send("after", by: member, in: room) else {
                     Issue.record("\(scenario): a new room takes no message")
                     return
                 }
@@ -187,7 +187,7 @@ struct LossTests {
                 .setProfile(set),
                 in: node.map.partition(of: alice.userID)
             )
-            guard case .answered = outcome else {
+            guard case .completed = outcome else {
                 Issue.record("no new name: \(outcome)")
                 return
             }
@@ -257,7 +257,7 @@ struct LossTests {
         defer { again.stop() }
         #expect(try ids.map(again.secret) == secrets)
         guard
-            case .answered(.text(let first), _) = await again.run(
+            case .completed(.text(let first), _) = await again.run(
                 .createKeys(CreateKeys(partition: .keys, count: 64)),
                 in: .keys
             )
@@ -319,7 +319,7 @@ struct LossTests {
         let findings = try again.start(watermark: memory.watermark.found) { _ in }
         #expect(findings.map(\.partition) == [partition])
         #expect(try again.timeline(of: room).count == 6)
-        guard case .answered = await again.send("on", by: alice, in: room) else {
+        guard case .completed = await again.send("on", by: alice, in: room) else {
             Issue.record("the room takes no message")
             return
         }

@@ -151,7 +151,7 @@ extension Node {
             ),
             in: partition
         )
-        guard case .answered = outcome else {
+        guard case .completed = outcome else {
             Issue.record("no account: \(outcome)")
             throw NodeError.stopped
         }
@@ -203,7 +203,7 @@ extension Node {
             ),
             in: partition
         )
-        guard case .answered(.room(let id), _) = outcome else {
+        guard case .completed(.room(let id), _) = outcome else {
             Issue.record("no room: \(outcome)")
             throw NodeError.stopped
         }
@@ -265,7 +265,7 @@ struct NodeTests {
         var ids: [EventID] = []
         for number in 0..<20 {
             guard
-                case .answered(.event(let id), _) = await node.send(
+                case .completed(.event(let id), _) = await node.send(
                     "message \(number)",
                     by: alice,
                     in: room
@@ -299,9 +299,9 @@ struct NodeTests {
         let id = CommandID(high: 5, low: 6)
         async let first = node.send("once", by: alice, in: room, id: id)
         async let second = node.send("once", by: alice, in: room, id: id)
-        guard case .answered(.event(let one), _) = await first,
-            case .answered(.event(let two), _) = await second,
-            case .answered(.event(let three), _) = await node.send(
+        guard case .completed(.event(let one), _) = await first,
+            case .completed(.event(let two), _) = await second,
+            case .completed(.event(let three), _) = await node.send(
                 "once",
                 by: alice,
                 in: room,
@@ -331,7 +331,7 @@ struct NodeTests {
         node = try memory.start()
         defer { node.stop() }
         #expect(try node.timeline(of: room) == before)
-        guard case .answered = await node.send("after", by: alice, in: room) else {
+        guard case .completed = await node.send("after", by: alice, in: room) else {
             Issue.record("the room is dead after the crash")
             return
         }

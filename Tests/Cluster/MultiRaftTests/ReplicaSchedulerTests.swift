@@ -120,7 +120,7 @@ extension SchedulerOutput {
     /// The tokens of the commands that succeeded.
     var succeeded: [UInt64] {
         responses.compactMap { response in
-            guard case .command(let token, .answered) = response else { return nil }
+            guard case .command(let token, .completed) = response else { return nil }
             return token
         }
     }

@@ -176,7 +176,7 @@ final class SteppedCluster {
                 nodes[id]!.node.submit(command, to: partition) { box.keep($0) }
                 try run { box.outcome != nil }
                 switch box.outcome {
-                case .answered(let text, let index): outcome = .answered(text, index)
+                case .completed(let text, let index): outcome = .completed(text, index)
                 case .rejected(let error): outcome = .rejected(error)
                 case .unavailable, .outcomeUnknown, nil: break
                 }

@@ -22,7 +22,7 @@ struct SteppedNodeTests {
             action: .createKeys(CreateKeys(partition: .keys, count: 2))
         )
         let outcome = try cluster.perform(command, in: .keys)
-        guard case .answered(.text(let first), _) = outcome else { throw SteppedCluster.Stuck() }
+        guard case .completed(.text(let first), _) = outcome else { throw SteppedCluster.Stuck() }
         return try #require(UInt64(first))
     }
 

@@ -15,7 +15,7 @@ struct CommandRetryTests {
             Issue.record("the clock was read")
             return .zero
         }
-        let success = retry.step(after: .answered(.event("$e"), LogIndex(4)), now: clock())
+        let success = retry.step(after: .completed(.event("$e"), LogIndex(4)), now: clock())
         #expect(success == .result(.event("$e")))
         let rejection = retry.step(after: .rejected(.forbidden("no")), now: clock())
         #expect(rejection == .reject(.forbidden("no")))

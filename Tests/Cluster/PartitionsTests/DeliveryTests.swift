@@ -75,8 +75,8 @@ struct DeliveryTests {
         host.peers = TestScheduler.agree
         let outcome = try host.outcome(of: again)
         #expect(try host.home(of: alice.userID).memberships(alice.userID).count == 1)
-        guard case .answered(let result, _) = outcome,
-            case .answered(result, _) = try host.outcome(of: first)
+        guard case .completed(let result, _) = outcome,
+            case .completed(result, _) = try host.outcome(of: first)
         else {
             Issue.record("\(outcome)")
             return
@@ -155,7 +155,7 @@ struct DeliveryTests {
         on host: inout TestScheduler
     ) throws -> RoomID {
         let outcome = try host.perform(creation(number, by: creator), in: partition)
-        guard case .answered(.room(let room), _) = outcome else { throw TestScheduler.Stuck() }
+        guard case .completed(.room(let room), _) = outcome else { throw TestScheduler.Stuck() }
         return room
     }
 

@@ -50,7 +50,7 @@ struct ForwardingTests {
 
     private static let outcomes: [(CommandOutcome, String)] = [
         (
-            .answered(.event("$e"), LogIndex(5)),
+            .completed(.event("$e"), LogIndex(5)),
             "0100000000000000090100000000000000050401022465"
         ),
         (

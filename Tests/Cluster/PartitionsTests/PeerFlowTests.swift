@@ -45,7 +45,7 @@ struct PeerFlowTests {
         let before = cluster.requests
         let token = cluster.submit(account(user, 1), to: home, at: other)
         try cluster.run { $0.outcomes[token] != nil }
-        guard case .answered(_, let index) = cluster.outcomes[token]?.first else {
+        guard case .completed(_, let index) = cluster.outcomes[token]?.first else {
             Issue.record("\(String(describing: cluster.outcomes[token]))")
             return
         }
@@ -90,7 +90,7 @@ struct PeerFlowTests {
         #expect(1_500...2_500 ~= cluster.members[0].milliseconds - begin)
         cluster.network.lost = 0
         let again = try cluster.perform(account(user, 1), in: home, at: [other])
-        guard case .answered = again else {
+        guard case .completed = again else {
             Issue.record("\(again)")
             return
         }
@@ -103,14 +103,14 @@ struct PeerFlowTests {
         let partitions = cluster.partitions
         let read = cluster.put(at: Self.n1) { .read(partitions, token: $1) }
         try cluster.run { $0.outcomes[read] != nil }
-        #expect(cluster.outcomes[read] == [.answered(.done, .zero)])
+        #expect(cluster.outcomes[read] == [.completed(.done, .zero)])
 
         cluster.network.lost = 100
         let lost = cluster.put(at: Self.n1) { .read(partitions, token: $1) }
         for _ in 0..<20 { try cluster.round() }
         cluster.network.lost = 0
         try cluster.run { $0.outcomes[lost] != nil }
-        #expect(cluster.outcomes[lost] == [.answered(.done, .zero)])
+        #expect(cluster.outcomes[lost] == [.completed(.done, .zero)])
 
         cluster.network.lost = 100
         let alone = cluster.put(at: Self.n1) { .read(partitions, token: $1) }
@@ -203,7 +203,7 @@ private struct Clients {
         var left: [PendingRequest] = []
         for var request in open {
             switch cluster.outcomes[request.token]?.first {
-            case .answered(let result, _):
+            case .completed(let result, _):
                 succeeded += 1
                 if case .event(let id) = result, !events.insert(id).inserted {
                     flaws.append("\(id) answers two commands")

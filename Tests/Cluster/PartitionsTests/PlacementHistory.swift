@@ -22,7 +22,7 @@ struct PlacementHistory {
         var caughtUp: Set<ReplicaID> = [ReplicaID(1)]
     }
 
-    private static let awayAfter = 12
+    private static let downAfter = 12
 
     private let seed: UInt64
     private var generator: SeededGenerator
@@ -165,7 +165,7 @@ struct PlacementHistory {
                     replica: ReplicaID(of: NodeID(id), generation: node.generation),
                     isDraining: node.isDraining,
                     presence: node.isUp
-                        ? .present : node.silence < Self.awayAfter ? .missing : .down
+                        ? .present : node.silence < Self.downAfter ? .missing : .down
                 )
             },
             caughtUp: group.caughtUp.sorted()

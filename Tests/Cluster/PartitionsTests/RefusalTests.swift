@@ -64,7 +64,7 @@ struct RefusalTests {
         host.put(.acceptProposals(true))
         let again = host.submit(first, to: flow.partition)
         let third = host.submit(try message("third", 3, host), to: flow.partition)
-        guard case .answered(.event(let id), _) = try host.outcome(of: tokens[0]),
+        guard case .completed(.event(let id), _) = try host.outcome(of: tokens[0]),
             case .unavailable = try host.outcome(of: refused)
         else {
             Issue.record("the first is taken on, the second is not")
@@ -77,7 +77,7 @@ struct RefusalTests {
                 return
             }
         }
-        guard case .answered(.event(id), _) = try host.perform(first, in: flow.partition) else {
+        guard case .completed(.event(id), _) = try host.perform(first, in: flow.partition) else {
             Issue.record("another answer")
             return
         }
@@ -96,7 +96,7 @@ struct RefusalTests {
         // The room's entry is proposed, and then every partition refuses the resulting messages.
         try host.pass()
         host.put(.acceptProposals(false))
-        guard case .answered(.room(let room), _) = try host.outcome(of: token) else {
+        guard case .completed(.room(let room), _) = try host.outcome(of: token) else {
             Issue.record("no room")
             return
         }
@@ -111,7 +111,8 @@ struct RefusalTests {
     @Test("A command with more facts than an entry can hold is rejected without effect")
     func tooLarge() throws {
         var (host, flow) = try host()
-        guard case .answered(.room(let room), _) = try host.perform(flow.create, in: flow.partition)
+        guard
+            case .completed(.room(let room), _) = try host.perform(flow.create, in: flow.partition)
         else {
             Issue.record("no room")
             return
@@ -150,7 +151,7 @@ struct RefusalTests {
         #expect(error.code == .tooLarge)
         #expect(try host.recorded().count == before)
         guard
-            case .answered = try run(
+            case .completed = try run(
                 2,
                 .storeFilter(
                     StoreFilter(
@@ -184,7 +185,7 @@ struct RefusalTests {
         #expect(try host.recorded().count == before)
         #expect(try RoomCreation.observed(host) == RoomCreation.ObservedState())
         host.put(.acceptProposals(true))
-        guard case .answered = try host.perform(flow.create, in: flow.partition) else {
+        guard case .completed = try host.perform(flow.create, in: flow.partition) else {
             Issue.record("not taken on again")
             return
         }

@@ -100,7 +100,7 @@ struct RoomCreation {
             )
         )
         let outcome = try host.perform(command, in: host.map.partition(of: user))
-        guard case .answered = outcome else {
+        guard case .completed = outcome else {
             Issue.record("no account: \(outcome)")
             return
         }

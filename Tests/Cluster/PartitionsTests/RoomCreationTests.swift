@@ -35,14 +35,14 @@ struct RoomCreationTests {
                 flow.reserve,
                 in: host.map.partition(of: RoomCreation.alias)
             )
-            guard case .answered(.done, _) = outcome else {
+            guard case .completed(.done, _) = outcome else {
                 Issue.record("no alias: \(outcome)")
                 return
             }
             progress.isReserved = true
         }
         let outcome = try host.perform(flow.create, in: flow.partition)
-        guard case .answered(.room(let room), _) = outcome else {
+        guard case .completed(.room(let room), _) = outcome else {
             Issue.record("no room: \(outcome)")
             return
         }
@@ -132,7 +132,7 @@ struct RoomCreationTests {
         // The room's creation is acknowledged while its messages to other partitions are still in
         // flight.
         let token = host.submit(flow.create, to: flow.partition)
-        guard case .answered(.room(let room), _) = try host.outcome(of: token) else {
+        guard case .completed(.room(let room), _) = try host.outcome(of: token) else {
             Issue.record("no room")
             return
         }

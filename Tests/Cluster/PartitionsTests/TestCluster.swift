@@ -191,7 +191,7 @@ struct TestCluster {
             case .command(let token, let outcome): note(outcome, for: token, at: offset)
             case .read(let token, let index):
                 let outcome: CommandOutcome =
-                    index.map { .answered(.done, $0) } ?? .unavailable("nobody can say")
+                    index.map { .completed(.done, $0) } ?? .unavailable("nobody can say")
                 note(outcome, for: token, at: offset)
             }
         }

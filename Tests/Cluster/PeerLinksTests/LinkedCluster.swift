@@ -103,7 +103,7 @@ final class LinkedCluster: Sendable {
         // result.
         for attempt in first... {
             switch await up[attempt % up.count].submit(command, to: partition) {
-            case .answered: return
+            case .completed: return
             case .rejected(let error): throw error
             case .unavailable, .outcomeUnknown: try await Task.sleep(for: .milliseconds(20))
             }

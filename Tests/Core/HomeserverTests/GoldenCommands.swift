@@ -136,7 +136,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
                 RevokeCredentials(
                     userID: alice,
                     passwordHash: "$h$",
-                    keptDevice: "DEV",
+                    retainedDevice: "DEV",
                     resetsFactors: true
                 )
             ),
@@ -358,7 +358,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "24010440613a740440623a74036d2e74010144027b7d"
         ),
         GoldenCommand(
-            action: .takeToDevice(
+            action: .acknowledgeToDevice(
                 AcknowledgeToDevice(
                     userID: alice,
                     positions: [ToDevicePosition(deviceID: "D", position: StreamPosition(5))]
@@ -405,7 +405,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "2c010440613a740144" + "93a0fd0febe5b1bf4ae5108558eb282a" + "020102"
         ),
         GoldenCommand(
-            action: .notePushed(
+            action: .recordPushProgress(
                 RecordPushProgress(
                     EventsPushed(
                         userID: alice,

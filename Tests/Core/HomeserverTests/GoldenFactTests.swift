@@ -59,7 +59,7 @@ struct GoldenFactTests {
         case .deviceKeysUploaded: "deviceKeysUploaded"
         case .keysClaimed: "keysClaimed"
         case .toDeviceSent: "toDeviceSent"
-        case .toDeviceTaken: "toDeviceTaken"
+        case .toDeviceAcknowledged: "toDeviceAcknowledged"
         case .crossSigningSet: "crossSigningSet"
         case .signaturesAdded: "signaturesAdded"
         case .keyBackupSet: "keyBackupSet"

@@ -302,8 +302,8 @@ struct GoldenFact: Sendable, CustomStringConvertible {
                 + "0000000000000005"
         ),
         GoldenFact(
-            fact: .toDeviceTaken(
-                ToDeviceTaken(
+            fact: .toDeviceAcknowledged(
+                ToDeviceAcknowledged(
                     userID: alice,
                     positions: [ToDevicePosition(deviceID: "D", position: StreamPosition(5))]
                 )

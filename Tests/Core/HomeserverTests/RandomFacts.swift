@@ -332,7 +332,8 @@ struct RandomFacts {
                     dropped: below(4) == 0 ? positions : []
                 )
             )
-        case 4: return .toDeviceTaken(ToDeviceTaken(userID: user, positions: positions))
+        case 4:
+            return .toDeviceAcknowledged(ToDeviceAcknowledged(userID: user, positions: positions))
         default: return .deviceListChanged(DeviceListChanged(userID: user, roomID: room()))
         }
     }

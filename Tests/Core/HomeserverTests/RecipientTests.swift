@@ -134,14 +134,16 @@ struct RecipientTests {
         }
         let all = try positions()
         let some = [all[0], all[2], all[3], all[3]]
-        let acknowledge = Command.Action.takeToDevice(
+        let acknowledge = Command.Action.acknowledgeToDevice(
             AcknowledgeToDevice(userID: alice, positions: some)
         )
         let bytes = try leader.reader.deviceCounts(alice, "D").waitingBytes
         #expect(try leader.run(acknowledge).facts != nil)
         #expect(try leader.run(acknowledge).facts == nil)
         // A duplicate acknowledgement, decided before the first was known, changes nothing.
-        try leader.record([.toDeviceTaken(ToDeviceTaken(userID: alice, positions: some))])
+        try leader.record([
+            .toDeviceAcknowledged(ToDeviceAcknowledged(userID: alice, positions: some))
+        ])
         #expect(try positions() == [all[1], all[4], all[5]])
         let counts = try leader.reader.deviceCounts(alice, "D")
         #expect(counts.waiting == 3)

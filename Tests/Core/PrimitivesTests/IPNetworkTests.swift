@@ -45,18 +45,15 @@ struct IPNetworkTests {
     }
 
     @Test(
-        "A network has one form for IP rules and one for the configuration",
+        "A network is displayed as in RFC 5952, and a single address has no prefix length",
         arguments: [
-            ("10.0.0.1", "10.0.0.1/32", "10.0.0.1"), ("::/0", "::/0", "::/0"),
-            ("::ffff:10.0.0.0/8", "10.0.0.0/8", "10.0.0.0/8"),
-            ("[2001:DB8::]/32", "2001:db8::/32", "2001:db8::/32"),
-            ("::1", "0:0:0:0:0:0:0:1/128", "::1"),
+            ("10.0.0.1/32", "10.0.0.1"), ("::/0", "::/0"), ("::ffff:10.0.0.0/8", "10.0.0.0/8"),
+            ("[2001:DB8::]/32", "2001:db8::/32"), ("::1", "::1"),
         ]
     )
-    func descriptions(text: String, rule: String, compact: String) throws {
+    func descriptions(text: String, expected: String) throws {
         let network = try #require(IPNetwork(text))
-        #expect(network.description == rule)
-        #expect(network.compactDescription == compact)
+        #expect(network.description == expected)
     }
 
     @Test("An IPv4-mapped address cannot take an IPv6 prefix length")

@@ -2,7 +2,7 @@ import AdminProtocol
 import MatrixModel
 import Primitives
 
-/// Checks the Matrix JSON parser, the canonical encoder and the admin socket's JSON parser.
+/// Checks the JSON parser, the canonical encoder and the conversion to `AdminValue`.
 enum JSONTarget {
     static func check(_ input: [UInt8]) throws {
         let admin = try? AdminValue(parsing: input)
@@ -11,29 +11,15 @@ enum JSONTarget {
             try requireEqual(reparsed, admin, "An admin value survives a round trip")
         }
 
-        let document: JSONDocument
-        do {
-            document = try JSONDocument(parsing: input, limits: JSONLimits())
-        } catch .duplicateKey, .tooDeep {
-            // The admin parser allows duplicate keys, and it counts a scalar as one level.
-            return
-        } catch .invalidNumber(let start) where input[start...].prefix(while: isInNumber).count > 64
-        {
-            // Only the Matrix parser limits the length of a number.
-            return
-        } catch {
-            return try require(admin == nil, "Only the admin parser accepts the input: \(error)")
+        guard let document = try? JSONDocument(parsing: input, limits: JSONLimits()) else {
+            return try require(admin == nil, "Invalid JSON is not an admin value")
         }
         try checkEncoders(document.root)
-        if (try? JSONDocument(parsing: input, limits: JSONLimits(depth: 63))) != nil {
-            try require(
-                admin.map { isEqual($0, document.root) } == true,
-                "The two parsers read the same value"
-            )
-        }
+        try require(
+            admin.map { isEqual($0, document.root) } == true,
+            "The admin value equals the document"
+        )
     }
-
-    private static func isInNumber(_ byte: UInt8) -> Bool { "+-.eE0123456789".utf8.contains(byte) }
 
     private static func checkEncoders(_ root: JSONView) throws {
         let lenient = try root.canonical(strict: false)

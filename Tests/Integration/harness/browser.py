@@ -85,6 +85,6 @@ class Browser:
         return self.page.headers["location"]
 
 
-def answer(address):
+def redirect_parameters(address):
     """Returns the query parameters of a redirect URL."""
     return {name: values[0] for name, values in parse_qs(urlsplit(address).query).items()}

@@ -11,10 +11,9 @@ from .wire import hosts
 class Cluster:
     """A cluster that the first node creates and that the others join through `warbler cluster add`."""
 
-    def __init__(self, context, count, settings=None, network=None, disk=None, founder=None):
-        """`network` gives each node its own network namespace, and `disk` returns each node's data directory. `founder`
-        is an optional first node that is already running.
-        """
+    def __init__(self, context, count, settings=None, network=None, disk=None, first_node=None):
+        """`network` gives each node its own network namespace, and `disk` returns each node's data directory.
+        `first_node` is an optional first node that is already running."""
         self.context = context
         self.settings = settings or {}
         self.network = network
@@ -22,7 +21,7 @@ class Cluster:
         #: Whether nodes that exit by themselves are restarted while a test waits for the cluster status.
         self.has_service_manager = False
         self.nodes = {}
-        self.nodes["a"] = founder or self.make("a").start()
+        self.nodes["a"] = first_node or self.make("a").start()
         for name in "bcdefg"[: count - 1]:
             self.add(name)
         self.wait_until(lambda seen: seen["failure_tolerance"] == (count - 1) // 2)
@@ -45,7 +44,7 @@ class Cluster:
         return json.loads(member.cli(*words).stdout)["token"]
 
     @staticmethod
-    def join_words(node, *more, host=None):
+    def join_command(node, *more, host=None):
         """Returns the `warblerd --join` command for a node. The command reads the token from standard input."""
         # Other processes on this machine may look for a free port at the same time.
         host = f"{host or hosts.get(node.port, '127.0.0.1')}:{free_port()}"
@@ -55,7 +54,7 @@ class Cluster:
     def join(self, node, token, *more, host=None):
         """Joins `node` to the cluster and returns the completed process."""
         return subprocess.run(
-            self.join_words(node, *more, host=host),
+            self.join_command(node, *more, host=host),
             input=token + "\n", capture_output=True, text=True, timeout=90,
         )  # fmt: skip
 

@@ -69,7 +69,7 @@ class _Ring:
         if AES is None:
             raise not_installed("The Python package pycryptodome")
         data = Path(ring_file).read_bytes()
-        assert hashlib.sha256(data[:-32]).digest() == data[-32:], "the key ring is damaged"
+        assert hashlib.sha256(data[:-32]).digest() == data[-32:], "the key ring is corrupt"
         reader = _Reader(data[:-32])
         assert reader.take(8) == b"WBLRING1" and reader.take(4) == b"\0\2\0\1"
         self.kind = reader.number(1)

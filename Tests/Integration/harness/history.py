@@ -108,10 +108,10 @@ def page_to_start(client, room, limit=200, start=None):
         path = f"/_matrix/client/v3/rooms/{quote(room)}/messages?dir=b&limit={limit}"
         if token:
             path += f"&from={quote(token)}"
-        answer = client.get(path)
-        events += answer["chunk"]
+        response_body = client.get(path)
+        events += response_body["chunk"]
         pages += 1
         assert pages < 100_000, "paging does not end"
-        token = answer.get("end")
+        token = response_body.get("end")
         if not token:
             return events[::-1]

@@ -12,14 +12,14 @@ class Latest:
     """A value that one client overwrites repeatedly: the last acknowledged write and the attempts after it."""
 
     def __init__(self):
-        self.answered = None
+        self.acknowledged = None
         self.open = []
 
     def check(self, found, what):
-        allowed = [self.answered, *self.open]
+        allowed = [self.acknowledged, *self.open]
         assert found in allowed, f"{what} is {found!r}; acknowledged or attempted: {allowed}"
         # The value that was read must persist until the next write.
-        self.answered, self.open = found, []
+        self.acknowledged, self.open = found, []
 
 
 class Sender(threading.Thread):
@@ -55,14 +55,14 @@ class Sender(threading.Thread):
                 latest = load.data[self.number]
                 latest.open.append(value)
                 client.set_account_data("org.warbler.test", value)
-                latest.answered, latest.open = value, []
+                latest.acknowledged, latest.open = value, []
             if count % 9 == 4 and self.number < len(load.rooms):
                 # Each room's topic has one writer, so the last acknowledged value is the expected one.
                 value = {"topic": transaction}
                 latest = load.topics[self.number]
                 latest.open.append(value)
                 client.set_state(load.rooms[self.number], "m.room.topic", value)
-                latest.answered, latest.open = value, []
+                latest.acknowledged, latest.open = value, []
         except OSError:
             return False
         except Refused as refused:

@@ -10,11 +10,11 @@ from .wire import Connection
 class Refused(Exception):
     """A response with a status other than 200."""
 
-    def __init__(self, status, errcode, text, answer=None):
+    def __init__(self, status, errcode, text, response_body=None):
         super().__init__(f"{status} {errcode} {text}")
         self.status = status
         self.errcode = errcode
-        self.answer = answer or {}
+        self.response_body = response_body or {}
 
 
 class Client:
@@ -71,11 +71,11 @@ class Client:
     @classmethod
     def register(cls, port, name, password="a long password"):
         client = cls(port)
-        answer = client.post(
+        response_body = client.post(
             "/_matrix/client/v3/register",
             {"username": name, "password": password, "auth": {"type": "m.login.dummy"}},
         )
-        client._signed_in(answer)
+        client._signed_in(response_body)
         return client
 
     @classmethod
@@ -91,10 +91,10 @@ class Client:
         client._signed_in(client.post("/_matrix/client/v3/login", body))
         return client
 
-    def _signed_in(self, answer):
-        self.user = answer["user_id"]
-        self.device = answer["device_id"]
-        self.connection.token = answer["access_token"]
+    def _signed_in(self, response_body):
+        self.user = response_body["user_id"]
+        self.device = response_body["device_id"]
+        self.connection.token = response_body["access_token"]
 
     # Rooms
 

@@ -8,9 +8,9 @@ PATH = "/_matrix/push/v1/notify"
 
 
 class PushGateway:
-    """A push gateway. It calls `answer` with each notification to get the HTTP status of the response."""
+    """A push gateway. It calls `respond` with each notification to get the HTTP status of the response."""
 
-    def __init__(self, answer=lambda notification: 200):
+    def __init__(self, respond=lambda notification: 200):
         self.notifications = []
         self.changed = threading.Condition()
         gateway = self
@@ -19,7 +19,7 @@ class PushGateway:
             def do_POST(self):
                 body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
                 notification = body["notification"]
-                status = answer(notification) if self.path == PATH else 404
+                status = respond(notification) if self.path == PATH else 404
                 with gateway.changed:
                     if status == 200:
                         gateway.notifications.append(notification)

@@ -38,7 +38,7 @@ class Sites:
         #: Redirects, from URL to URL.
         self.moved = {}
         #: The received requests in order: method, URL and body.
-        self.asked = []
+        self.requests = []
         sites = self
 
         class Handler(BaseHTTPRequestHandler):
@@ -46,7 +46,7 @@ class Sites:
                 body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
                 address = f"https://{self.headers['Host']}{self.path}"
                 if self.path != "/favicon.ico":
-                    sites.asked.append((self.command, address, body.decode()))
+                    sites.requests.append((self.command, address, body.decode()))
                 place = address.partition("?")[0]
                 text = sites.pages.get(place, "<!doctype html><title>Somewhere</title>").encode()
                 self.send_response(302 if place in sites.moved else 200)

@@ -73,7 +73,7 @@ class Web:
 
     def look(self, window, name):
         """Takes a screenshot and checks the page for accessibility violations, browser errors and broken markup."""
-        window.picture(self.pictures / f"{name}.png")
+        window.save_screenshot(self.pictures / f"{name}.png")
         found = window.accessibility_violations()
         assert not found, "\n".join([f"{name}:", *found])
         assert not window.complaints, f"{name}: {window.complaints}"

@@ -184,7 +184,7 @@ class Window:
             for kind in ("violations", "incomplete") for each in found[kind] for node in each["nodes"]
         ]  # fmt: skip
 
-    def picture(self, path):
+    def save_screenshot(self, path):
         """Saves a screenshot of the whole page."""
         shot = self._screenshot(captureBeyondViewport=True)
         path.write_bytes(base64.b64decode(shot["data"]))

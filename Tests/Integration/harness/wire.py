@@ -13,7 +13,7 @@ import socket
 hosts = {}
 
 
-class BrokenAnswer(ConnectionError):
+class BrokenResponse(ConnectionError):
     """The connection closed before the response was complete. `begun` is true if part of it arrived."""
 
     def __init__(self, message, begun):
@@ -82,7 +82,7 @@ class Connection:
         """Sends one request and reads the complete response.
 
         `body` is omitted if None, sent verbatim if bytes, and otherwise encoded as JSON. If the response is incomplete,
-        closes the connection and raises OSError (which includes BrokenAnswer).
+        closes the connection and raises OSError (which includes BrokenResponse).
         """
         head = [f"{method} {path} HTTP/1.1", f"Host: {self.host}:{self.port}"]
         token = token or self.token
@@ -140,9 +140,9 @@ class Connection:
         try:
             data = self.socket.recv(65536)
         except ConnectionResetError as problem:
-            raise BrokenAnswer("the connection was reset", begun or bool(self.buffer)) from problem
+            raise BrokenResponse("the connection was reset", begun or bool(self.buffer)) from problem
         if not data:
-            raise BrokenAnswer("the connection was closed", begun or bool(self.buffer))
+            raise BrokenResponse("the connection was closed", begun or bool(self.buffer))
         self.buffer += data
 
     def _until(self, mark, begun):

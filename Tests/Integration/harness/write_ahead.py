@@ -94,11 +94,11 @@ def _records(batch):
             yield name, int.from_bytes(key[2:10], "big")
 
 
-def lost(damaged):
+def lost(corrupt):
     """Returns (partition, index) for every log entry in the list that `log verify` prints."""
     return {
         (row["partition"], index)
-        for row in damaged
+        for row in corrupt
         if row["first_index"] is not None
         for index in range(row["first_index"], row["last_index"] + 1)
     }

@@ -15,7 +15,7 @@ from harness.history import page_to_start
 from harness.matrix import Client
 from harness.node import NotReady
 
-DAMAGED_STATUS = 74
+CORRUPT_STATUS = 74
 SETTINGS = {"partitions": {"count": 4}}
 
 
@@ -25,7 +25,7 @@ def _assert_start_refused(node, code):
     try:
         node.start(seconds=30)
     except NotReady as refusal:
-        assert refusal.status == DAMAGED_STATUS, refusal
+        assert refusal.status == CORRUPT_STATUS, refusal
         text = node.log_text()
         assert code in text, f"the diagnostic log does not contain {code}\n{node.log_tail()}"
         assert "accept-loss" in text, f"the diagnostic log does not mention accept-loss\n{node.log_tail()}"
@@ -102,9 +102,9 @@ def test_truncated_log_is_refused_until_the_operator_accepts_the_loss(context):
 
     _assert_start_refused(node, "E-LOG-TRUNCATED")
     _assert_start_refused(node, "E-LOG-TRUNCATED")  # A second start must fail too.
-    damaged = _verify(node, status=2)["corrupt"]
-    loss_ids = [row["loss_id"] for row in damaged]
-    assert loss_ids, damaged
+    corrupt = _verify(node, status=2)["corrupt"]
+    loss_ids = [row["loss_id"] for row in corrupt]
+    assert loss_ids, corrupt
     assert all(re.fullmatch(r"(\d+|keys):(\d+-\d+|hard-state)", word) for word in loss_ids), loss_ids
 
     unconfirmed = _log(node, "accept-loss", status=1)
@@ -113,7 +113,7 @@ def test_truncated_log_is_refused_until_the_operator_accepts_the_loss(context):
     result = node.offline("log.accept-loss", {"loss_ids": []})
     assert result.returncode == 1 and "E-LOG-UNCONFIRMED" in result.stdout, result.stdout + result.stderr
     _assert_start_refused(node, "E-LOG-TRUNCATED")
-    assert _verify(node, status=2)["corrupt"] == damaged, "a refused acceptance changed something"
+    assert _verify(node, status=2)["corrupt"] == corrupt, "a refused acceptance changed something"
 
     result = _log(node, "accept-loss", "--confirm-loss", *loss_ids, status=0)
     assert "log loss accepted" in result.stderr, result.stderr
@@ -144,7 +144,7 @@ def _flip(path, byte):
 
 
 @pytest.mark.timeout(120)
-def test_bit_flip_loses_only_the_damaged_records_and_none_once_repaired(context):
+def test_bit_flip_loses_only_the_corrupt_entries_and_none_once_repaired(context):
     node = context.node(settings=SETTINGS).start()
     anna = Client.register(node.port, "anna")
     room = anna.create_room(name="Room")
@@ -172,10 +172,10 @@ def test_bit_flip_loses_only_the_damaged_records_and_none_once_repaired(context)
     assert set(sent) <= event_ids, f"{len(set(sent) - event_ids)} messages are missing after the repair"
     node.stop()
 
-    damaged = _verify(copy, status=2)["corrupt"]
-    lost = write_ahead.lost(damaged)
+    corrupt = _verify(copy, status=2)["corrupt"]
+    lost = write_ahead.lost(corrupt)
     assert lost and lost <= records_at_risk, f"{sorted(lost - records_at_risk)[:9]} lost but not corrupted"
-    loss_ids = [row["loss_id"] for row in damaged]
+    loss_ids = [row["loss_id"] for row in corrupt]
     unconfirmed = _log(copy, "accept-loss", status=1)
     assert all(word in unconfirmed.stderr for word in loss_ids), unconfirmed.stderr
     _log(copy, "accept-loss", "--confirm-loss", *loss_ids, status=0)
@@ -193,7 +193,7 @@ def test_bit_flip_loses_only_the_damaged_records_and_none_once_repaired(context)
 
 
 @pytest.mark.timeout(60)
-def test_log_without_its_mark_file_is_refused_until_the_operator_accepts_the_loss(context):
+def test_log_without_its_watermark_file_is_refused_until_the_operator_accepts_the_loss(context):
     node, clients, room, early, late = _prepare(context)
     node.stop()
     (node.data / "mark").unlink()

@@ -7,7 +7,7 @@ from base64 import b32decode
 
 import pytest
 
-from harness.browser import answer
+from harness.browser import redirect_parameters
 from harness.matrix import Refused
 from harness.web import SERVER, Web
 
@@ -76,7 +76,7 @@ def test_invited_user_enrols_totp_and_a_passkey_and_recovers_from_a_lost_phone(c
             log_in(anna, "anna", PASSWORD)
             web.look(anna, f"10-{device}")
             second_step()
-            token = app.exchange(answer(allow(anna, app))["code"])["access_token"]
+            token = app.exchange(redirect_parameters(allow(anna, app))["code"])["access_token"]
             assert device_of(port, token) == device
             # Otherwise, the app's page could load late and be mistaken for the next page.
             anna.wait("Page.frameNavigated", lambda event: event["frame"]["url"].startswith(app.redirect))

@@ -156,7 +156,7 @@ def _send_during_error(anna, room, name, node, error_text):
 
 
 @pytest.mark.timeout(120)
-def test_swapped_stale_foreign_or_forged_backup_objects_are_rejected(context):
+def test_backup_objects_that_are_swapped_stale_forged_or_from_another_server_are_rejected(context):
     key, target = context.scratch / "recovery", context.scratch / "target"
     node = context.node("one", settings=FEW).start()
     anna = Client.register(node.port, "anna")
@@ -172,7 +172,7 @@ def test_swapped_stale_foreign_or_forged_backup_objects_are_rejected(context):
         _shipped(node)
     messages = [read_messages(anna, room) for room in rooms]
     node.kill()
-    foreign = _create_foreign_backup(context, key)
+    foreign = _create_backup_of_another_server(context, key)
 
     keys, log = (sorted((target / kind).iterdir()) for kind in ("keys", "log"))
     forged = log[-1].read_bytes()
@@ -214,7 +214,7 @@ def test_swapped_stale_foreign_or_forged_backup_objects_are_rejected(context):
     assert not failures, "; ".join(failures)
 
 
-def _create_foreign_backup(context, key):
+def _create_backup_of_another_server(context, key):
     """Creates another server's backup that is encrypted for the same recovery key."""
     key_file = context.scratch / "paper"
     (recovery_key,) = (line for line in key.read_text().splitlines() if line.count("-") == 13)

@@ -10,7 +10,7 @@ import pytest
 
 from harness import mutations, routes
 from harness.matrix import Client, Refused
-from harness.wire import BrokenAnswer
+from harness.wire import BrokenResponse
 
 REQUESTS_MIN = 20_000
 #: Browsers open this route, so it reports errors as an HTML page.
@@ -57,12 +57,12 @@ class Walker(threading.Thread):
             if response is None:
                 continue
             if response.status == 401 and b"M_UNKNOWN_TOKEN" in response.body:
-                user.renew(self.walk.new_name())
+                user.reset(self.walk.new_name())
 
     def _send(self, user, request):
         try:
             response = user.client.connection.request(request.method, request.path, request.body)
-        except BrokenAnswer as error:
+        except BrokenResponse as error:
             self.walk.fault(f"{request}: {error}")
             return None
         self.walk.count(request, response)
@@ -76,9 +76,9 @@ class _TestUser:
         self.port = port
         self.client = None
         self.transactions = itertools.count()
-        self.renew(name)
+        self.reset(name)
 
-    def renew(self, name):
+    def reset(self, name):
         """Registers a new account, for use when the previous token or account is no longer valid."""
         if self.client:
             self.client.close()
@@ -92,7 +92,7 @@ class _TestUser:
         except Refused as refused:
             if refused.status != 401:
                 raise
-            return self.renew(f"{self.client.user[1:].split(':')[0]}x")
+            return self.reset(f"{self.client.user[1:].split(':')[0]}x")
         self.event = self.client.send(self.room, f"first{next(self.transactions)}", "first")
 
     def value(self, name):
@@ -295,7 +295,7 @@ def test_slow_half_closed_and_malformed_connections_do_not_affect_other_clients(
     for connection in (slow, body):
         try:
             assert connection.read_response().status in (400, 408)
-        except BrokenAnswer:
+        except BrokenResponse:
             pass  # Closing the connection without a response is also acceptable.
         connection.close()
 
@@ -317,7 +317,7 @@ def test_slow_half_closed_and_malformed_connections_do_not_affect_other_clients(
             try:
                 status = connection.exchange(message.encode("latin-1")).status
                 assert 400 <= status < 500, f"{what}: {status}"
-            except BrokenAnswer as error:
+            except BrokenResponse as error:
                 assert not error.begun, f"{what}: {error}"
     try:
         anna.send(room, "x" * 100_000, "too long a transaction ID")

@@ -34,7 +34,7 @@ SETTINGS = {"partitions": {"count": 4}, "logging": {"level": "info"}}
 #: A table block has 8 KiB, and a log record has at least 98 bytes
 #: (Specs/Reference/Formats/LogRecord.md).
 RECORDS_PER_TABLE_BLOCK = 8_192 // 98 + 1
-DAMAGED_STATUS = 2
+CORRUPT_STATUS = 2
 
 
 def kind_of(path, data):
@@ -196,7 +196,7 @@ class Trials:
         """Checks that only the entries that the flipped bit affects would be lost."""
         result = other.cli("log", "verify", "--json", "--config", str(other.config), check=False)
         output = result.stdout + result.stderr
-        if result.returncode != DAMAGED_STATUS:
+        if result.returncode != CORRUPT_STATUS:
             assert result.returncode != 0 and path.name in output, f"the output does not name the file\n{output}"
             return
         lost = write_ahead.lost(json.loads(result.stdout)["corrupt"])

@@ -20,7 +20,7 @@ CONFIGURATION_STATUS = 78
 PARTITIONS = 4
 
 
-def mark(name):
+def new_marker(name):
     """Returns a random marker string that cannot occur by chance."""
     letters = string.ascii_lowercase + string.digits
     return f"{name}-" + "".join(secrets.choice(letters) for _ in range(24))
@@ -84,7 +84,7 @@ def test_user_content_appears_in_no_file_log_or_metric(context):
         "password", "device name", "state content", "filter", "redaction reason", "leave reason",
         "wrong password", "token in a query", "unknown path",
     )  # fmt: skip
-    markers = {name: mark(name.replace(" ", "")) for name in names}
+    markers = {name: new_marker(name.replace(" ", "")) for name in names}
     # A positive control: the search finds what is there, in each form.
     for text in list(markers.values())[:3]:
         for form, pattern in traces.forms(text).items():
@@ -207,7 +207,7 @@ def _expect_refusal(node, code, change):
 
 @pytest.mark.ci
 @pytest.mark.timeout(60)
-def test_shredding_a_room_key_erases_the_room(context):
+def test_destroying_a_room_key_erases_the_room(context):
     node = context.node().start()
     anna = Client.register(node.port, "anna")
     ben = Client.register(node.port, "ben")

@@ -185,7 +185,7 @@ def _unavailable_reasons(node):
 
 @pytest.mark.ci
 @pytest.mark.timeout(180)
-def test_node_with_one_damaged_partition_keeps_running_and_refetches_it(context):
+def test_node_with_one_corrupt_partition_keeps_running_and_refetches_it(context):
     cluster = Cluster(context, 3, FEW)
     first, second, node = cluster.nodes.values()
     anna = Client.register(first.port, "anna")

@@ -8,7 +8,7 @@ import pytest
 
 from harness import file_encryption, content_encryption, traces
 from harness.matrix import Client
-from .test_canaries import mark
+from .test_canaries import new_marker
 
 CANDIDATES = 10_000
 
@@ -17,7 +17,7 @@ CANDIDATES = 10_000
 def test_content_stays_encrypted_when_the_outer_layer_is_decrypted(context):
     node = context.node(settings={"partitions": {"count": 4}}).start()
     names = ("body", "room name", "display name", "account data", "password", "device name")
-    markers = {name: mark(name.replace(" ", "")) for name in names}
+    markers = {name: new_marker(name.replace(" ", "")) for name in names}
     anna = Client.register(node.port, "anna", markers["password"])
     Client.login(node.port, anna.user, markers["password"], markers["device name"]).close()
     anna.put(

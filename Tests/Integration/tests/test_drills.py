@@ -40,7 +40,7 @@ def _check_operator_errors_are_ignored(context, node, arguments):
 
 @pytest.mark.ci
 @pytest.mark.timeout(180)
-def test_weekly_restore_drill_detects_a_damaged_backup_and_alerts(context):
+def test_weekly_restore_drill_detects_a_corrupt_backup_and_alerts(context):
     node = context.node("one", settings=FEW).start()
     anna = Client.register(node.port, "anna")
     rooms = [anna.create_room(name=f"room {number}") for number in range(5)]
@@ -57,19 +57,19 @@ def test_weekly_restore_drill_detects_a_damaged_backup_and_alerts(context):
     node.stop()
 
     # Eight days later, an object that has not been read since is corrupt in the target.
-    damaged = max(target.glob("[lm]*/*"), key=lambda path: path.stat().st_size)
-    good = damaged.read_bytes()
-    damaged.write_bytes(good[:-200] + bytes([good[-200] ^ 1]) + good[-199:])
+    corrupt = max(target.glob("[lm]*/*"), key=lambda path: path.stat().st_size)
+    good = corrupt.read_bytes()
+    corrupt.write_bytes(good[:-200] + bytes([good[-200] ^ 1]) + good[-199:])
     node.wrapper = clock.ahead(context, 8 * 24 * 3600)
     node.start()
     status = _await_drill(node, "failed")
-    assert damaged.name in status["targets"][0]["error"], status
+    assert corrupt.name in status["targets"][0]["error"], status
     assert node.cli("backup", "status", check=False).returncode == 2
     assert node.metric("warbler_backup_drill_success") == 0
     assert "E-BACKUP-DRILL" in node.log_text()
     page = node.cli("backup", "report").stdout
-    assert "FAILED. The automatic drill found an error" in page and damaged.name in page, page
-    damaged.write_bytes(good)
+    assert "FAILED. The automatic drill found an error" in page and corrupt.name in page, page
+    corrupt.write_bytes(good)
     assert json.loads(node.cli("backup", "drill", "--json").stdout)["messages_decrypted"] > 60
     assert _await_drill(node, "passed")["healthy"]
     node.stop()

@@ -40,7 +40,7 @@ class Attack:
         self.attacker = None
         self.statuses = Counter()
 
-    def renew(self):
+    def reset(self):
         if self.attacker:
             self.attacker.client.close()
         self.attacker = hostile.Attacker(next(self.ports), next(self.names), self.peer)
@@ -56,7 +56,7 @@ class Attack:
         self.statuses[response.status] += 1
         ends_account = ("/logout", "/logout/all", "/deactivate", "/password", "/leave", "/upgrade", "/{deviceId}")
         if response.status == 200 and method != "GET" and template.endswith(ends_account):
-            self.renew()
+            self.reset()
         return response
 
     def read_back(self):
@@ -90,9 +90,9 @@ class Bystander(threading.Thread):
             for client in itertools.cycle(self.clients):
                 began = time.monotonic()
                 event = client.send(self.room, f"t{self.rounds}", "still here")
-                answer = client.sync(since)
-                assert event in [one["event_id"] for one in answer["rooms"]["join"][self.room]["timeline"]["events"]]
-                since, self.rounds = answer["next_batch"], self.rounds + 1
+                synced = client.sync(since)
+                assert event in [one["event_id"] for one in synced["rooms"]["join"][self.room]["timeline"]["events"]]
+                since, self.rounds = synced["next_batch"], self.rounds + 1
                 self.longest = max(self.longest, time.monotonic() - began)
                 if self.stopping.wait(0.05):
                     return
@@ -114,7 +114,7 @@ def test_hostile_text_in_every_field_stalls_no_node_and_no_other_user(context, s
     for (method, template), group in cases.items():
         if not (group := [case for case in group if next(numbers) % stride == 0]):
             continue
-        attack.renew()
+        attack.reset()
         for case in group:
             for size in case.sizes:
                 response = attack.send(method, template, case, size)
@@ -175,7 +175,7 @@ def test_doubling_hostile_text_at_most_triples_the_cpu_time(context):
 
     results = []
     for (method, template), group in hostile.all_cases().items():
-        attack.renew()
+        attack.reset()
         for case in group:
             for size in (size for size in case.sizes if size > hostile.IDENTIFIER):
                 name = f"{method} {template} [{case.name}, {size} bytes]"

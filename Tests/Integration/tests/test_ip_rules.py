@@ -121,7 +121,7 @@ def test_access_list_that_locks_out_its_author_needs_confirmation(context):
         assert not olga.ask("access.confirm", source=OFFICE)[1]["ok"]
         olga.cli(*move)
     assert olga.ask("access.confirm", source=OFFICE)[1]["ok"]
-    assert {"scope": "role=owner listener=any", "rule": "allow", "network": f"{OFFICE}/32"} in access_rules(node)["rules"]
+    assert {"scope": "role=owner listener=any", "rule": "allow", "network": OFFICE} in access_rules(node)["rules"]
     assert olga.ask("status", source=OUTSIDE, headers=[f"X-Forwarded-For: {OFFICE}"])[0] == 403
     assert redeem(node, codes, confirmation_code=confirmation).status == 403
 

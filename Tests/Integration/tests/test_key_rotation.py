@@ -55,7 +55,7 @@ def test_data_keys_rotate_under_load_and_across_kills(context):
 
 
 @pytest.mark.timeout(60)
-def test_damaged_key_ring_file_loses_no_data_key(context):
+def test_corrupt_key_ring_file_loses_no_data_key(context):
     node = context.node().start()
     load = Load(node)
     directory = node.data / "keys"

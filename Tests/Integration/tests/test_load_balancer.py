@@ -33,7 +33,7 @@ class Balancer(HAProxy):
         super().__init__(context.scratch, _documented_configuration(list(nodes), port))
         self.port = port
 
-    def answers(self):
+    def responds(self):
         try:
             with Client(self.port) as client:
                 return client.get("/_matrix/client/versions")
@@ -46,7 +46,7 @@ def test_documented_haproxy_configuration_skips_a_node_that_is_down(context):
     cluster = Cluster(context, 3, {"partitions": {"count": 8}})
     port = free_port()
     with Balancer(context, cluster.nodes.values(), port) as balancer:
-        cluster.wait_until(lambda _: balancer.answers())
+        cluster.wait_until(lambda _: balancer.responds())
         history = History()
         room, accounts, senders = start_chat(cluster, history, ports=[port] * 3)
         for node in list(cluster.nodes.values())[:2]:

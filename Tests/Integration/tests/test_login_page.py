@@ -4,7 +4,7 @@ import html
 
 import pytest
 
-from harness.browser import answer
+from harness.browser import redirect_parameters
 from harness.matrix import Client
 from harness.web import NEIGHBOUR, SERVER, ATTACKER, Web
 
@@ -53,7 +53,7 @@ def test_login_page_works_in_three_languages_by_keyboard_without_scripts(context
             # The form keeps the username and focuses the password field.
             log_in(window, PASSWORD)
             web.look(window, f"login-{language}-question")
-            parameters = answer(allow(window, app))
+            parameters = redirect_parameters(allow(window, app))
             if redirect in web.sites.moved:
                 window.sent_to(web.sites.moved[redirect])
             assert device_of(web.node.port, app.exchange(parameters["code"])["access_token"]) == app.device
@@ -86,7 +86,7 @@ def test_login_page_works_with_a_screen_reader_and_can_be_cancelled(context):
         window.press("Tab", 3)
         window.events.clear()
         window.press("Enter")
-        assert answer(window.sent_to(app.redirect))["error"] == "access_denied"
+        assert redirect_parameters(window.sent_to(app.redirect))["error"] == "access_denied"
 
 
 class ImpostorApp(App):
@@ -147,7 +147,7 @@ def test_login_page_resists_cross_site_forms_frames_links_and_stolen_logins(cont
         assert tab.address.startswith(SERVER) and ImpostorApp.site in tab.text, tab.text
         tab.open(app.address(redirect_uri=ImpostorApp.site))
         assert tab.address.startswith(SERVER) and ImpostorApp.site not in tab.text, tab.text
-        assert not [request for request in web.sites.asked if request[1].startswith(ImpostorApp.site)], (
+        assert not [request for request in web.sites.requests if request[1].startswith(ImpostorApp.site)], (
             "the browser was redirected to the attacker's site"
         )
 
@@ -156,4 +156,4 @@ def test_login_page_resists_cross_site_forms_frames_links_and_stolen_logins(cont
         cookie = f"{name}={'A' * 43}; domain=example.org; path=/_matrix; secure"
         pages[f"{NEIGHBOUR}/cookie"] = f"<!doctype html><script>document.cookie = '{cookie}'</script>"
         tab.open(f"{NEIGHBOUR}/cookie")
-        assert "code" in answer(allow(anna, app))
+        assert "code" in redirect_parameters(allow(anna, app))

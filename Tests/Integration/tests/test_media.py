@@ -245,7 +245,7 @@ def test_backup_reports_pending_media_and_a_drill_detects_lost_media(context):
 
 
 @pytest.mark.timeout(120)
-def test_backup_replaces_a_damaged_file_with_a_copy_from_another_node(context):
+def test_backup_replaces_a_corrupt_file_with_a_copy_from_another_node(context):
     cluster = Cluster(context, 3, FEW)
     a, b, c = cluster.nodes.values()
     anna = Client.register(a.port, "anna")

@@ -17,7 +17,7 @@ from urllib.parse import urlencode, urlsplit
 import pytest
 
 from harness import clock
-from harness.browser import Browser, answer
+from harness.browser import Browser, redirect_parameters
 from harness.chromium import Chromium
 from harness.cluster import Cluster
 from harness.remote_cli import totp_code
@@ -93,7 +93,7 @@ class App:
         more = {"redirect_uri": self.redirect, "code_verifier": self.verifier}
         return self.post("token_endpoint", fields | more, status)
 
-    def renew(self, token, status=200):
+    def refresh(self, token, status=200):
         fields = {"grant_type": "refresh_token", "refresh_token": token, "client_id": self.id}
         return self.post("token_endpoint", fields, status)
 
@@ -118,7 +118,7 @@ def test_oauth_login_survives_a_node_kill_and_its_code_works_once(context):
     assert browser.fill(user="anna", password="wrong").status == 403
     assert browser.fill(user="anna", password=PASSWORD).status == 200, browser.page.body
     assert browser.fill().status == 303, browser.page.body
-    parameters = answer(browser.page.headers["location"])
+    parameters = redirect_parameters(browser.page.headers["location"])
     assert parameters["state"] == "a b", parameters
     issued = app.exchange(parameters["code"])
     for _ in alive:
@@ -135,11 +135,11 @@ def test_oauth_login_survives_a_node_kill_and_its_code_works_once(context):
     assert app.exchange(parameters["code"], 400)["error"] == "invalid_grant", (
         "a used code was accepted after the restart"
     )
-    refreshed = app.renew(issued["refresh_token"])
+    refreshed = app.refresh(issued["refresh_token"])
     assert device_of(app.ports[0], refreshed["access_token"]) == "PIGEON"
     app.post("revocation_endpoint", {"token": refreshed["refresh_token"]})
     for _ in app.ports:
-        assert app.renew(refreshed["refresh_token"], 400)["error"] == "invalid_grant"
+        assert app.refresh(refreshed["refresh_token"], 400)["error"] == "invalid_grant"
 
 
 @pytest.mark.ci
@@ -187,9 +187,9 @@ def test_oauth_login_works_on_a_node_whose_clock_is_an_hour_off(context):
             # Each step uses the next node, and each node is first once.
             rotated = ports[first:] + ports[:first]
             app, browser = App(rotated[:], f"DEVICE{hours}{first}"), Browser(rotated[1:] + rotated[:1])
-            issued = app.exchange(answer(browser.log_in(app.address(), "anna", PASSWORD))["code"])
+            issued = app.exchange(redirect_parameters(browser.log_in(app.address(), "anna", PASSWORD))["code"])
             for _ in ports:
-                issued = app.renew(issued["refresh_token"])
+                issued = app.refresh(issued["refresh_token"])
                 for node_port in ports:
                     assert device_of(node_port, issued["access_token"]) == app.device
 
@@ -202,7 +202,7 @@ def test_element_x_sdk_logs_in_by_oauth_and_refreshes_tokens_across_a_node_kill(
     cluster = Cluster(context, 3, {**FEW, "server": server, "limits": SHORT_POLLS})
     Client.register(cluster.nodes["a"].port, "anna", PASSWORD).close()
     with Balancer(context, cluster.nodes.values(), port) as balancer:
-        cluster.wait_until(lambda _: balancer.answers())
+        cluster.wait_until(lambda _: balancer.responds())
         with _run_sdk(context, port) as sdk, Chromium(context.scratch / "chromium", {}, "") as chromium:
             _stay_logged_in(cluster, balancer, sdk, _BrowserUser(chromium))
 
@@ -323,7 +323,7 @@ def test_element_x_sdk_stays_logged_in_after_an_account_lock_and_a_restore(conte
     one.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
     with ExitStack() as app:
         with Balancer(context, cluster.nodes.values(), port) as balancer:
-            cluster.wait_until(lambda _: balancer.answers())
+            cluster.wait_until(lambda _: balancer.responds())
             sdk = app.enter_context(_run_sdk(context, port))
             _log_in(sdk, Browser([port]))
             _expect_line(sdk, "renewed")

@@ -5,7 +5,7 @@ from urllib.parse import urlencode
 
 import pytest
 
-from harness.browser import Browser, answer
+from harness.browser import Browser, redirect_parameters
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.haproxy import HAProxy
@@ -61,7 +61,7 @@ def test_oidc_login_logout_and_provider_outage_work_with_lemonldap(context):
         page = _visit(browser, provider, "dwho")
         assert page.status == 200 and b"@dwho:" in page.body, page.body
         assert browser.fill().status == 303, browser.page.body
-        tokens = app.exchange(answer(browser.page.headers["location"])["code"])
+        tokens = app.exchange(redirect_parameters(browser.page.headers["location"])["code"])
         assert device_of(ports[0], tokens["access_token"]) == "PIGEON"
 
         # If the user name is taken, the account's owner can link the external identity.
@@ -96,7 +96,7 @@ def test_oidc_login_logout_and_provider_outage_work_with_lemonldap(context):
         assert browser.fill().status == 200
         assert browser.fill(user="rtyler", password=PASSWORD).status == 200, browser.page.body
         assert browser.fill().status == 303, browser.page.body
-        assert device_of(ports[0], app.renew(tokens["refresh_token"])["access_token"]) == "PIGEON"
+        assert device_of(ports[0], app.refresh(tokens["refresh_token"])["access_token"]) == "PIGEON"
 
 
 @pytest.mark.timeout(240)
@@ -143,5 +143,5 @@ def test_cross_site_oidc_callback_works_only_in_the_browser_that_started_it(cont
         # Ignore errors from the provider's pages.
         window.complaints.clear()
         web.look(window, "provider-back")
-        tokens = app.exchange(answer(allow(window, app))["code"])
+        tokens = app.exchange(redirect_parameters(allow(window, app))["code"])
         assert device_of(web.node.port, tokens["access_token"]) == "PIGEON"

@@ -71,7 +71,7 @@ def test_last_node_recovers_after_two_of_three_are_lost(context):
 
     # A node that was only offline is no longer a member and does not disrupt the recovered cluster.
     offline.launch()
-    one = Cluster(context, 1, FEW, founder=survivor)
+    one = Cluster(context, 1, FEW, first_node=survivor)
     for name in "ef":
         one.add(name)
     one.wait_until(lambda status: status["failure_tolerance"] == 1)
@@ -147,7 +147,7 @@ def test_two_node_voter_that_lost_its_last_write_refers_to_the_other_node(contex
 
 
 @pytest.mark.timeout(180)
-def test_last_node_recovers_despite_a_damaged_log(context):
+def test_last_node_recovers_despite_a_corrupt_log(context):
     three = Cluster(context, 3, FEW)
     node = three.nodes["b"]
     anna = Client.register(node.port, "anna")
@@ -178,8 +178,8 @@ def test_last_node_recovers_despite_a_damaged_log(context):
 
     # Nothing follows the last write that could show how much was lost.
     last = [one for one in writes if losses(one)][-1]
-    damage = {"keys": hit[-1], "its end": blocks[-1], "its last write": last.end - 99}
-    for name, byte in damage.items():
+    corrupt_offsets = {"keys": hit[-1], "its end": blocks[-1], "its last write": last.end - 99}
+    for name, byte in corrupt_offsets.items():
         shutil.rmtree(node.data)
         shutil.copytree(copy, node.data)
         with open(wal, "r+b") as file:

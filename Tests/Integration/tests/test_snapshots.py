@@ -166,7 +166,7 @@ def test_snapshot_of_a_busy_cluster_restores_to_one_node_that_grows_again(contex
         # Every send acknowledged before the export is present, and no send is partially present.
         check_room(events, acknowledged, complete=False)
         client.send(room, "after", "we are back")
-    one = Cluster(context, 1, FEW, founder=new)
+    one = Cluster(context, 1, FEW, first_node=new)
     for name in "ef":
         one.add(name)
     one.wait_until(lambda status: status["failure_tolerance"] == 1)
@@ -180,7 +180,7 @@ def test_snapshot_of_a_busy_cluster_restores_to_one_node_that_grows_again(contex
 
 def _interrupt_join(cluster, node, token, file, key):
     """Kills the join before the whole snapshot has been imported."""
-    words = cluster.join_words(node, "--from", str(file), "--recovery-file", str(key))
+    words = cluster.join_command(node, "--from", str(file), "--recovery-file", str(key))
     joining = subprocess.Popen(words, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
     joining.stdin.write(token + "\n")
     joining.stdin.close()
@@ -226,7 +226,7 @@ def test_node_seeded_from_a_snapshot_receives_only_the_missing_data(context):
     new.stop()
     restored = context.node("restored", settings=FEW)
     assert restore(restored, key, file).returncode == 0
-    again = Cluster(context, 1, FEW, founder=restored.start())
+    again = Cluster(context, 1, FEW, first_node=restored.start())
     late = again.make("c")
     done = again.join(late, again.token("c"), "--from", str(file), "--recovery-file", str(key))
     assert done.returncode == 0 and "predates a restore" in done.stderr, done.stderr

@@ -209,7 +209,7 @@ def test_administrator_without_mfa_cannot_log_in_by_password_and_is_listed(conte
 
 @pytest.mark.ci
 @pytest.mark.timeout(120)
-def test_user_is_notified_of_token_reuse_a_new_factor_and_a_rescue(context):
+def test_user_is_notified_of_token_reuse_a_new_factor_and_an_account_recovery(context):
     node = context.node(settings={**FEW, "server": {"public_base_url": BASE, "notices": True}}).start()
     with Client.register(node.port, "anna", PASSWORD) as anna:
         first = last = _log_in(node.port, "PHONE")

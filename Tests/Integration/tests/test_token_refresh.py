@@ -18,12 +18,12 @@ class Phone(Device):
     def __init__(self, user, ports):
         super().__init__(Client(ports[0], user, device="PHONE"), ports)
 
-    def use_tokens(self, answer):
+    def use_tokens(self, response_body):
         """Switches to the tokens in a login or refresh response."""
         for client in (self.account, *self.clients.values()):
-            client.connection.token = answer["access_token"]
-        self.refresh_token = answer.get("refresh_token")
-        return answer
+            client.connection.token = response_body["access_token"]
+        self.refresh_token = response_body.get("refresh_token")
+        return response_body
 
     def login(self, **more):
         identifier = {"type": "m.id.user", "user": self.user}
@@ -43,12 +43,12 @@ def refusal(request):
         request()
     except Refused as refused:
         assert (refused.status, refused.errcode) == (401, "M_UNKNOWN_TOKEN"), refused
-        return refused.answer
+        return refused.response_body
     return None
 
 
-def numbers(answer):
-    return [event["content"]["number"] for event in answer.get("to_device", {}).get("events", [])]
+def numbers(response_body):
+    return [event["content"]["number"] for event in response_body.get("to_device", {}).get("events", [])]
 
 
 @pytest.mark.ci
@@ -76,7 +76,7 @@ def test_tokens_refresh_on_every_node_despite_a_node_kill(context):
     lost = phone.refresh()
     phone.ports = [node.port for node in alive if node is not short_lived]
     second = phone.refresh()
-    assert len({answer["refresh_token"] for answer in (first, lost, second)}) == 3
+    assert len({response_body["refresh_token"] for response_body in (first, lost, second)}) == 3
     assert phone.refresh(first["refresh_token"]), "a refresh token must stay valid until its successor is used"
     phone.use_tokens(second)
     assert phone.call("GET", "/account/whoami")["device_id"] == "PHONE"
@@ -104,12 +104,12 @@ def test_tokens_refresh_on_every_node_despite_a_node_kill(context):
         messages = {"messages": {phone.user: {"PHONE": {"number": number}}}}
         ben.call("PUT", f"/sendToDevice/m.test/{number}", messages)
     phone.login(refresh_token=True)
-    answer = phone.sync(since)
-    assert numbers(answer) == [0, 1, 2], answer.get("to_device")
-    assert answer["device_one_time_keys_count"][USUAL] == 2
+    response_body = phone.sync(since)
+    assert numbers(response_body) == [0, 1, 2], response_body.get("to_device")
+    assert response_body["device_one_time_keys_count"][USUAL] == 2
     assert "soft_logout" not in phone.refusal(last["refresh_token"]), "a token from before the latest login caused a soft logout"
     phone.use_tokens(phone.refresh())
-    assert numbers(phone.sync(answer["next_batch"])) == []
+    assert numbers(phone.sync(response_body["next_batch"])) == []
     stale = phone.refresh_token
     for _ in range(2):
         phone.use_tokens(phone.refresh())

@@ -50,9 +50,13 @@ struct CommandDefinitionTests {
     @Test("An audit entry contains the listed arguments and no secret")
     func auditedArguments() {
         let request = UserCreateRequest(name: "alice", admin: true, password: "secret")
-        let act = AuditEvent(AdminRequest(\.userCreate, request), on: "example.org", role: "owner")
-        #expect(act.details == [AuditDetail("arg_admin", "true")])
-        #expect(act.personal.isEmpty)
+        let event = AuditEvent(
+            AdminRequest(\.userCreate, request),
+            on: "example.org",
+            role: "owner"
+        )
+        #expect(event.details == [AuditDetail("arg_admin", "true")])
+        #expect(event.personal.isEmpty)
         let audited = Set(CommandRule.all.values.flatMap(\.auditedArguments))
         #expect(audited.isDisjoint(with: ["password", "access"]))
     }

@@ -83,10 +83,10 @@ struct AuditEntryTests {
 
     @Test("A paginated search returns each audit entry exactly once")
     func search() throws {
-        var (before, found): (AdminValue, [Int64]) = (10_000, [])
-        while before != .null {
+        var (before, found): (Int64?, [Int64]) = (10_000, [])
+        while before != nil {
             let search = try AuditQuery(
-                AuditListRequest(action: "user", before: before.integer, count: 37)
+                AuditListRequest(action: "user", before: before, count: 37)
             )
             let page = search.run(in: 700) { range in
                 range.map { index in
@@ -95,8 +95,8 @@ struct AuditEntryTests {
                     return DecryptedAuditEntry(entry.encoded, at: index) { _ in nil }
                 }
             }
-            found = (page["entries"]?.array ?? []).compactMap { $0["number"]?.integer } + found
-            before = page["next_before"] ?? .null
+            found = page.entries.map(\.number) + found
+            before = page.nextBefore
         }
         #expect(found == Array(stride(from: 1, through: 700, by: 3)))
     }

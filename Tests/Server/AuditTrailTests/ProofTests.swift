@@ -27,7 +27,7 @@ final class ProofTests {
         return { index, _ in
             var page = AuditPage(signer.sign(tree), by: signer.key)
             page.items = Array(items.dropFirst(Int(index)).prefix(100))
-            return try AuditPage(page.value)
+            return try AuditPage(page.response)
         }
     }
 

@@ -8,7 +8,7 @@ struct LineageTests {
     private func restored(_ history: UInt64, at end: UInt64) -> BackupManifest.RestorePoint {
         .init(
             history: history,
-            moment: WallTime(milliseconds: end),
+            pointInTime: WallTime(milliseconds: end),
             ends: [PartitionID(1): LogIndex(end)]
         )
     }

@@ -45,7 +45,7 @@ struct SealedArchiveTests {
     @Test(
         "An archive decrypts with the recovery key, with the server key if included, and with no other key"
     )
-    func openers() throws {
+    func entryKeys() throws {
         let recovery = try RecoveryKey()
         try write(for: recovery, and: Self.servers) { path in
             try expect(path, .recovery(recovery), [[1, 2, 3], [4]])

@@ -61,7 +61,7 @@ struct CorruptFilesTests {
 
         var reported: [String] = []
         let store = try log.database.open { repaired in
-            reported = repaired.damage.map(\.file) + [repaired.original ?? ""]
+            reported = repaired.corruptFiles.map(\.file) + [repaired.original ?? ""]
         }
         #expect(reported.first == wal)
         #expect(reported.last?.hasPrefix(log.path + "-damaged-") == true)

@@ -262,7 +262,7 @@ final class RocksCluster {
             }
             for (number, outcome) in outcomes {
                 switch outcome {
-                case .answered: waiting[number] = nil
+                case .completed: waiting[number] = nil
                 case .rejected(let error): throw error
                 case .unavailable, .outcomeUnknown:
                     if let one = waiting[number] { submit(number, one, &attempts) }

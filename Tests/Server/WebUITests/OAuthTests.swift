@@ -34,7 +34,7 @@ struct OAuthTests {
             #expect(try await device.get("/account/whoami")["device_id"] == "NEST")
             #expect(try await device.get("/devices/NEST")["display_name"] == "Pigeon")
 
-            let next = try await app.renew(try #require(issued["refresh_token"]?.string)).expect(
+            let next = try await app.refresh(try #require(issued["refresh_token"]?.string)).expect(
                 200
             )
             let renewed = TestUser(
@@ -54,7 +54,7 @@ struct OAuthTests {
                 let refused = try await gone.ask("GET", "/account/whoami").expect(401)
                 #expect(refused["soft_logout"] == nil)
             }
-            let over = try await app.renew(next["refresh_token"]?.string ?? "").expect(400)
+            let over = try await app.refresh(next["refresh_token"]?.string ?? "").expect(400)
             #expect(over["error"] == "invalid_grant")
             try await alice.get("/account/whoami")
         }
@@ -110,7 +110,7 @@ struct OAuthTests {
                 #"{"type":"m.login.password","user":"alice","password":"secret-alice","refresh_token":true}"#
             ).expect(200)
             let token = try #require(issued["refresh_token"]?.string)
-            try await OAuthApp(at: server).renew(token).expect(200)
+            try await OAuthApp(at: server).refresh(token).expect(200)
         }
     }
 
@@ -134,7 +134,7 @@ struct OAuthTests {
                 try await app.tokens(for: code, at: server).expect(400)
             }
             let token = try #require(issued["refresh_token"]?.string)
-            try await app.renew(token, at: c).expect(200)
+            try await app.refresh(token, at: c).expect(200)
         }
     }
 
@@ -164,7 +164,7 @@ struct OAuthTests {
             let again = try await app.tokens(for: code).expect(400)
             #expect(again["error"] == "invalid_grant")
             // Reusing the code does not revoke the tokens of its first use.
-            try await app.renew(issued["refresh_token"]?.string ?? "").expect(200)
+            try await app.refresh(issued["refresh_token"]?.string ?? "").expect(200)
         }
     }
 
@@ -221,7 +221,7 @@ struct OAuthTests {
             let code = try await browser.authorize(app, "alice")
             let token = try await app.tokens(for: code).expect(200)["refresh_token"]?.string ?? ""
             var responses: [TestResponse] = []
-            for _ in 0..<4 { responses.append(try await app.renew(token)) }
+            for _ in 0..<4 { responses.append(try await app.refresh(token)) }
             #expect(responses.map(\.status) == [200, 200, 503, 503])
             #expect(responses[3].head.contains("Retry-After: "))
             // Some clients delete their keys on any JSON error response.

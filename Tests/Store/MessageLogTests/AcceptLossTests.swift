@@ -97,7 +97,7 @@ struct AcceptLossTests {
         fixture.overwrite(10, [0])
         var corrupt = fixture.reopened(watermark: watermark)
         guard case .durabilityViolation(.endCorrupt) = corrupt.checkResult else {
-            Issue.record("the damaged end went unnoticed")
+            Issue.record("the corrupt end was not detected")
             return
         }
         #expect(corrupt.log.lastIndex == 9)

@@ -235,7 +235,5 @@ struct WatermarkTests {
         #expect(WatermarkCodec.newest(in: old + zeros) == older)
         #expect(WatermarkCodec.newest(in: zeros + zeros) == nil)
         #expect(WatermarkCodec.newest(in: []) == nil)
-        watermark.remove(PartitionID(5))
-        #expect(watermark.entry(for: PartitionID(5)) == nil && watermark.entries.count == 3)
     }
 }

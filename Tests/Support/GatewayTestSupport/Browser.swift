@@ -56,7 +56,8 @@ package struct OAuthApp: Sendable {
         ]
     }
 
-    package func renew(_ token: String, at other: TestServer? = nil) async throws -> TestResponse {
+    package func refresh(_ token: String, at other: TestServer? = nil) async throws -> TestResponse
+    {
         try await (other ?? server).ask(
             "POST",
             "/_matrix/client/unstable/warbler/token",

@@ -43,6 +43,20 @@ struct AdminValueTests {
         #expect(throws: AdminParseError.self) { try AdminValue(parsing: text) }
     }
 
+    @Test("A duplicate key is rejected in a request and preserved in order in a reply")
+    func duplicateKeys() throws {
+        let value: AdminValue = ["b": 1, "a": 2, "b": 3]
+        let request = AdminRequest(command: "status", arguments: value)
+        #expect(throws: AdminParseError.self) { try AdminRequest(line: Array(request.line.utf8)) }
+        #expect(try AdminReply(line: Array(AdminReply.result(value).line.utf8)) == .result(value))
+    }
+
+    @Test("The size limits for Matrix requests do not apply to an admin value")
+    func largeValue() throws {
+        let value = AdminValue.array(Array(repeating: "abc", count: 250_001))
+        #expect(try AdminValue(parsing: value.json()).array?.count == 250_001)
+    }
+
     @Test("Requests and replies survive a round trip, and malformed requests are rejected")
     func messages() throws {
         let request = AdminRequest(command: "user.create", arguments: ["name": "alice"])

@@ -95,7 +95,7 @@ struct ConfigurationTests {
         )
         #expect(configuration.server.registration == .open)
         #expect(
-            configuration.network.trustedProxies.map(\.compactDescription) == ["10.0.0.0/8", "::1"]
+            configuration.network.trustedProxies.map(\.description) == ["10.0.0.0/8", "::1"]
         )
         #expect(!configuration.network.tokenInQuery)
         #expect(configuration.keys.command == ["/usr/bin/fetch", "root key"])

@@ -213,7 +213,7 @@ package final class KeyRingLoop<Store: KeyValueStore>: Sendable {
             return nil
         case .destructionRecorded(let node, let outcome):
             // The node stops being tracked once the state store shows the change.
-            if case .answered = outcome { return nil }
+            if case .completed = outcome { return nil }
             work.destructions.retryRecording(node, self.node.time.monotonic())
             return nil
         case .replicaStatus(let replicaStatus):
@@ -239,7 +239,7 @@ package final class KeyRingLoop<Store: KeyValueStore>: Sendable {
 
     private func rewrapped(_ outcome: CommandOutcome, _ work: inout Work) throws -> Step? {
         switch outcome {
-        case .answered:
+        case .completed:
             let rows = try node.keyErasure()
             return .rewrapped(through: rows.through, end: rows.end)
         case .rejected(let error): throw KeyErasureError(error.message)

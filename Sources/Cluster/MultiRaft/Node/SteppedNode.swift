@@ -98,13 +98,13 @@ package final class SteppedNode<Store: KeyValueStore> {
     ///   are durable.
     package func wrote(_ write: StorageWrite) -> [WatermarkEntry] {
         node.storage.count(write)
-        return act(on: storage.wrote(write))
+        return handle(storage.wrote(write))
     }
 
     /// Reports that the watermark is durable, and returns the entries to write next.
-    package func watermarkWritten() -> [WatermarkEntry] { act(on: storage.watermarkWritten()) }
+    package func watermarkWritten() -> [WatermarkEntry] { handle(storage.watermarkWritten()) }
 
-    private func act(on completion: StorageOrder.Completion?) -> [WatermarkEntry] {
+    private func handle(_ completion: StorageOrder.Completion?) -> [WatermarkEntry] {
         guard let completion else { return [] }
         node.scheduler.inbox.put(.input(.logSynced(batch: completion.synced)))
         node.liveness.diskSynced()

@@ -114,7 +114,7 @@ struct LivenessLoop {
         if output.diskIsDead { throw DiskStalled() }
         if output.schedulerIsDead {
             let action = effects.runningCommand()?.action
-            throw SchedulerStalled(command: action?.typeName, account: action?.account)
+            throw SchedulerStalled(command: action?.typeName, account: action?.payload.account)
         }
     }
 }

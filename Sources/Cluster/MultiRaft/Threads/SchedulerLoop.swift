@@ -69,7 +69,7 @@ struct SchedulerLoop {
     private let time: NodeTime
     private let make: ReplicaFactory
     private var scheduler: ReplicaScheduler
-    private var pace: TickCounter
+    private var tickCounter: TickCounter
     private var heartbeats = HeartbeatTimes()
     private var needsIteration = false
     /// The time at which deferred work must run.
@@ -90,11 +90,13 @@ struct SchedulerLoop {
         self.make = make
         self.effects = effects
         self.time = time
-        pace = TickCounter(startingAt: time.monotonic())
+        tickCounter = TickCounter(startingAt: time.monotonic())
     }
 
     /// The time of the next pass if no input arrives, or `.zero` if a pass is due immediately.
-    var due: MonotonicTime { needsIteration ? .zero : min(pace.next, pauseEnd ?? .distantFuture) }
+    var due: MonotonicTime {
+        needsIteration ? .zero : min(tickCounter.next, pauseEnd ?? .distantFuture)
+    }
 
     /// Whether passes are short and infrequent, so that a thread that submits an input may run the
     /// pass itself. Under load, it is better to let inputs accumulate into batches.
@@ -120,7 +122,7 @@ struct SchedulerLoop {
         // latest support update precedes them, backdated, because other nodes continued to grant
         // support while this thread was delayed.
         let now = time.monotonic()
-        let ticks = pace.ticks(until: now)
+        let ticks = tickCounter.ticks(until: now)
         if let support = Self.latestSupport(items) {
             let missed = UInt64(ticks) * TickCounter.tickNanoseconds
             let before = MonotonicTime(nanoseconds: now.nanoseconds - missed)

@@ -38,7 +38,7 @@ package struct CommandRetry: Sendable {
     ) -> Step {
         let reason: String
         switch outcome {
-        case .answered(let result, _): return .result(result)
+        case .completed(let result, _): return .result(result)
         case .rejected(let error): return .reject(error)
         case .unavailable(let text): reason = text
         case .outcomeUnknown: reason = ""

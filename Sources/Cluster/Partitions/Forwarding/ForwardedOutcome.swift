@@ -16,7 +16,7 @@ package struct ForwardedOutcome: Versioned {
     }
 
     private enum Kind {
-        static let answered: UInt8 = 1
+        static let completed: UInt8 = 1
         static let rejected: UInt8 = 2
         static let unavailable: UInt8 = 3
         static let outcomeUnknown: UInt8 = 4
@@ -25,10 +25,10 @@ package struct ForwardedOutcome: Versioned {
     package func encode(into writer: inout ByteWriter) {
         writer.u64(clock.raw)
         switch outcome {
-        case .answered(let answer, let index):
-            writer.u8(Kind.answered)
+        case .completed(let result, let index):
+            writer.u8(Kind.completed)
             writer.u64(index.raw)
-            writer.blob(answer.encoded)
+            writer.blob(result.encoded)
         case .rejected(let error):
             writer.u8(Kind.rejected)
             writer.error(error)
@@ -42,9 +42,9 @@ package struct ForwardedOutcome: Versioned {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         clock = HybridTimestamp(try reader.u64())
         switch try reader.u8() {
-        case Kind.answered:
+        case Kind.completed:
             let index = LogIndex(try reader.u64())
-            outcome = .answered(try CommandResult(Array(try reader.blob())), index)
+            outcome = .completed(try CommandResult(Array(try reader.blob())), index)
         case Kind.rejected: outcome = .rejected(try reader.error())
         case Kind.unavailable: outcome = .unavailable(try reader.string())
         case Kind.outcomeUnknown: outcome = .outcomeUnknown

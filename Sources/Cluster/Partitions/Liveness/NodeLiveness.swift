@@ -221,8 +221,8 @@ package struct NodeLiveness: Sendable {
             switch input {
             case .peers(let nodes): setPeers(nodes)
             case .ended(let peer): withdraw(from: peer)
-            case .message(.request(let request)): answer(request, now, &output)
-            case .message(.response(let answer)): take(answer, now, &output)
+            case .message(.request(let request)): respond(request, now, &output)
+            case .message(.response(let response)): take(response, now, &output)
             // The `syncs` count already reflects the completed sync.
             case .diskSynced: break
             }
@@ -283,7 +283,7 @@ package struct NodeLiveness: Sendable {
         grants[position].endsNanoseconds = nil
     }
 
-    private mutating func answer(
+    private mutating func respond(
         _ request: SupportRequest,
         _ now: MonotonicTime,
         _ output: inout LivenessOutput
@@ -304,14 +304,14 @@ package struct NodeLiveness: Sendable {
             known.endsNanoseconds ?? .zero,
             now.adding(nanoseconds: nanoseconds)
         )
-        let answer = SupportResponse(
+        let response = SupportResponse(
             from: node,
             bootEpoch: known.bootEpoch,
             sentNanoseconds: request.sentNanoseconds,
             nanoseconds: nanoseconds,
             epoch: grants[position].epoch
         )
-        output.messages.append((request.from, .response(answer)))
+        output.messages.append((request.from, .response(response)))
     }
 
     /// Returns the index of the grant to the requester, inserting one if necessary. A later boot of
@@ -335,14 +335,14 @@ package struct NodeLiveness: Sendable {
         _ bootEpoch: UInt64,
         _ output: inout LivenessOutput
     ) {
-        let answer = SupportResponse(
+        let response = SupportResponse(
             from: node,
             bootEpoch: bootEpoch,
             sentNanoseconds: request.sentNanoseconds,
             nanoseconds: 0,
             epoch: 0
         )
-        output.messages.append((request.from, .response(answer)))
+        output.messages.append((request.from, .response(response)))
     }
 
     /// Returns a support epoch that no other boot of this node issues.
@@ -394,30 +394,31 @@ package struct NodeLiveness: Sendable {
     }
 
     private mutating func take(
-        _ answer: SupportResponse,
+        _ response: SupportResponse,
         _ now: MonotonicTime,
         _ output: inout LivenessOutput
     ) {
-        guard let firstRequests, answer.sentNanoseconds >= firstRequests else { return }
-        if answer.bootEpoch > bootEpoch { output.laterBootEpoch = answer.bootEpoch }
+        guard let firstRequests, response.sentNanoseconds >= firstRequests else { return }
+        if response.bootEpoch > bootEpoch { output.laterBootEpoch = response.bootEpoch }
         // Ignore a response to another boot of this node, whose support ended with it. Also ignore
         // a grant that is longer than requested or precedes its request.
-        guard answer.bootEpoch == bootEpoch, answer.nanoseconds > 0, peers.contains(answer.from),
-            answer.nanoseconds <= settings.supportNanoseconds, answer.sentNanoseconds <= now
+        guard response.bootEpoch == bootEpoch, response.nanoseconds > 0,
+            peers.contains(response.from),
+            response.nanoseconds <= settings.supportNanoseconds, response.sentNanoseconds <= now
         else { return }
-        let drift = answer.nanoseconds / settings.driftOneIn
-        let ends = answer.sentNanoseconds.adding(nanoseconds: answer.nanoseconds - drift)
+        let drift = response.nanoseconds / settings.driftOneIn
+        let ends = response.sentNanoseconds.adding(nanoseconds: response.nanoseconds - drift)
         let grant = NodeSupport.Received(
-            by: answer.from,
-            epoch: answer.epoch,
+            by: response.from,
+            epoch: response.epoch,
             endsNanoseconds: ends
         )
-        guard let position = received.firstIndex(where: { $0.by >= answer.from }) else {
+        guard let position = received.firstIndex(where: { $0.by >= response.from }) else {
             received.append(grant)
             return
         }
         let known = received[position]
-        if known.by != answer.from {
+        if known.by != response.from {
             received.insert(grant, at: position)
         } else if ends > known.endsNanoseconds {
             // Requests are processed in order, so a later expiry never has an earlier epoch.

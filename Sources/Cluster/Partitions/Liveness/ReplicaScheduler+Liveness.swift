@@ -139,7 +139,7 @@ extension ReplicaScheduler {
     /// partition moves at most once per cooldown period.
     private mutating func transferLeadershipForSpace() {
         guard space != .enough else { return }
-        let leaving = (membership.roster ?? []).filter(\.isDraining).map(\.id)
+        let leaving = (membership.clusterMembers ?? []).filter(\.isDraining).map(\.id)
         for id in partitions {
             let last = peerTracker.movedForSpace[id]
             guard last.map({ tick - $0 >= settings.spaceCooldownTicks }) ?? true else { continue }

@@ -40,7 +40,7 @@ struct Membership: Sendable {
     /// from this tick at the earliest.
     var controlLeaderSince: UInt64?
     /// The cluster's nodes according to the control partition, or `nil` if they must be read again.
-    var roster: [ClusterMember]?
+    var clusterMembers: [ClusterMember]?
     /// The removed nodes according to the control partition. If a node is in neither list, the
     /// local control partition is too stale to know it.
     var removed: Set<NodeID> = []

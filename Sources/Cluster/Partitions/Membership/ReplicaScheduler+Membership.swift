@@ -74,7 +74,7 @@ extension ReplicaScheduler {
         let joiningReplicas = AddReplicaRequest(
             waiting.map { AddReplicaRequest.Replica($0.key, $0.value.replica) }
         )
-        var known = (membership.roster ?? []).map(\.id) + membership.peers
+        var known = (membership.clusterMembers ?? []).map(\.id) + membership.peers
         // This node may lack the control partition, and any holder of the other partitions may have
         // become its leader.
         for id in partitions {
@@ -150,11 +150,15 @@ extension ReplicaScheduler {
     mutating func reconcileMembers(_ reading: ClockReading, _ output: inout SchedulerOutput) throws
     {
         guard tick.isMultiple(of: settings.memberTicks) else { return }
-        if membership.roster == nil, let found = try with(.control, { try $0.roster() }) {
-            (membership.roster, membership.removed) = found
+        if membership.clusterMembers == nil,
+            let found = try with(.control, { try $0.clusterMembers() })
+        {
+            (membership.clusterMembers, membership.removed) = found
         }
         announce(&output)
-        guard let roster = membership.roster, !roster.isEmpty else { return }
+        guard let clusterMembers = membership.clusterMembers, !clusterMembers.isEmpty else {
+            return
+        }
         if !isReady(.control) {
             membership.controlLeaderSince = nil
         } else if membership.controlLeaderSince == nil {
@@ -170,21 +174,22 @@ extension ReplicaScheduler {
             let pattern = with(.control) { $0.raft.configuration.voters.map(\.node) }
             guard let pattern else { continue }
             let departing =
-                try id == .control && isReady(id) ? departingNodes(beside: roster) : []
+                try id == .control && isReady(id) ? departingNodes(beside: clusterMembers) : []
             let settled = membership.settled[id]
             let view = membership
             let committed = with(id) { [settings, tick] replica -> LogIndex? in
-                let isSingleNode = replica.isAlone && roster.map(\.id) == [replica.raft.id.node]
+                let isSingleNode =
+                    replica.isAlone && clusterMembers.map(\.id) == [replica.raft.id.node]
                 guard replica.isReady, !isSingleNode else { return nil }
                 if let settled {
                     let joiningReplicas = view.joining[id] ?? [:]
                     let aim = id == .control ? nil : pattern
                     let unknown = replica.raft.configuration.members.map(\.node).filter { node in
-                        !view.removed.contains(node) && !roster.contains { $0.id == node }
+                        !view.removed.contains(node) && !clusterMembers.contains { $0.id == node }
                     }
                     let staying = departing + unknown
                     replica.reconcileMembers(
-                        roster,
+                        clusterMembers,
                         aim,
                         staying,
                         settled,
@@ -205,7 +210,7 @@ extension ReplicaScheduler {
     /// control partition. If this node awaits a replica or lags in a partition, it must assume that
     /// any removed node does.
     private mutating func departingNodes(
-        beside roster: [Membership.ClusterMember]
+        beside clusterMembers: [Membership.ClusterMember]
     ) throws -> [NodeID] {
         var nodes: Set<NodeID> = []
         let knowsAll =
@@ -215,7 +220,7 @@ extension ReplicaScheduler {
             let known = with(id) { [$0.raft.leader] + $0.raft.configuration.members } ?? []
             nodes.formUnion(known.filter { $0 != .none }.map(\.node))
         }
-        return nodes.subtracting(roster.map(\.id)).sorted()
+        return nodes.subtracting(clusterMembers.map(\.id)).sorted()
     }
 }
 
@@ -271,7 +276,7 @@ extension PartitionReplica {
 
     /// Returns the cluster's nodes in sorted order and the removed nodes, from the control
     /// partition. A member without a row has existed since bootstrap.
-    func roster() throws -> (nodes: [Membership.ClusterMember], removed: Set<NodeID>) {
+    func clusterMembers() throws -> (nodes: [Membership.ClusterMember], removed: Set<NodeID>) {
         let rows = try decider.rows.nodes()
         let founders = Set(raft.configuration.members.map(\.node)).subtracting(rows.map { $0.id })
         let joined = rows.filter { !$0.row.state.isRemoved }.map {
@@ -293,7 +298,7 @@ extension PartitionReplica {
     ///   caught up.
     /// - Parameter joiningReplicas: The replicas that ask to be added, by node.
     fileprivate mutating func reconcileMembers(
-        _ roster: [Membership.ClusterMember],
+        _ clusterMembers: [Membership.ClusterMember],
         _ pattern: [NodeID]?,
         _ departing: [NodeID],
         _ settled: LogIndex,
@@ -304,7 +309,7 @@ extension PartitionReplica {
         let status = raft.status()
         guard status.transferee == .none else { return }
         let members = status.configuration.members
-        let nodes = roster.compactMap { node -> PlacedNode? in
+        let nodes = clusterMembers.compactMap { node -> PlacedNode? in
             // IDs only increase, and the newest replica remains a member until its successor is
             // added, so no ID is reused.
             let youngest = members.filter { $0.node == node.id }.max()
@@ -327,7 +332,8 @@ extension PartitionReplica {
                 .map(\.id),
             departing: departing,
             leavers: members.filter { member in
-                !roster.contains { $0.id == member.node } && presence(member.node) == .present
+                !clusterMembers.contains { $0.id == member.node }
+                    && presence(member.node) == .present
             }
         )
         // If Raft rejects the step now, it is retried in the next round.

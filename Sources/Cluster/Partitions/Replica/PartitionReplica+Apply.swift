@@ -157,7 +157,7 @@ extension PartitionReplica {
         }
         for token in one.tokens {
             guard one.term == entry.term else {
-                answer(
+                respond(
                     token,
                     .unavailable("a new leader overwrote the uncommitted log entry"),
                     &output
@@ -166,7 +166,7 @@ extension PartitionReplica {
             }
             let pendingResult = PropagatingResult(
                 token: token,
-                answer: one.answer,
+                result: one.result,
                 index: entry.index,
                 waitingFor: enqueued,
                 sinceTick: reading.tick
@@ -197,7 +197,7 @@ extension PartitionReplica {
             }
         }
         for one in propagating where one.waitingFor.isEmpty {
-            answer(one.token, .answered(one.answer, one.index), &output)
+            respond(one.token, .completed(one.result, one.index), &output)
         }
         propagating.removeAll { $0.waitingFor.isEmpty }
     }
@@ -207,7 +207,7 @@ extension PartitionReplica {
     mutating func releaseLate(_ tick: UInt64, after ticks: UInt64, _ output: inout SchedulerOutput)
     {
         for one in propagating where tick - one.sinceTick >= ticks {
-            answer(one.token, .answered(one.answer, one.index), &output)
+            respond(one.token, .completed(one.result, one.index), &output)
         }
         propagating.removeAll { tick - $0.sinceTick >= ticks }
     }

@@ -10,7 +10,7 @@ import Raft
 /// The facts for one log entry, with the requesters that wait for its result.
 struct Proposal: Sendable {
     var facts: [Fact]
-    var answer: CommandResult
+    var result: CommandResult
     /// The tokens to respond to. There are several if multiple requests are merged into one entry.
     var tokens: [UInt64]
     /// The outbox message of another partition that caused the proposal, if any.
@@ -27,7 +27,11 @@ extension PartitionReplica {
         into output: inout SchedulerOutput
     ) throws {
         guard isReady else {
-            answer(token, .unavailable("partition \(id) has no ready leader on this node"), &output)
+            respond(
+                token,
+                .unavailable("partition \(id) has no ready leader on this node"),
+                &output
+            )
             if let delivery { refused(delivery, &output) }
             return
         }
@@ -46,7 +50,7 @@ extension PartitionReplica {
         case .rejected(let error):
             // A rejection is not confirmed by a quorum, so it must not be based on a stale state
             // store.
-            answer(
+            respond(
                 token,
                 raft.isStillFollowed
                     ? .rejected(error)
@@ -58,7 +62,7 @@ extension PartitionReplica {
             if let delivery { refused(delivery, &output) }
         case .repeated(let known, let after):
             repeats.append(
-                RepeatedCommand(token: token, delivery: delivery, answer: known, after: after)
+                RepeatedCommand(token: token, delivery: delivery, result: known, after: after)
             )
             releaseRepeats(reading, &output)
         case .wait(let index):
@@ -84,7 +88,7 @@ extension PartitionReplica {
         case .append(let facts, let known):
             let proposal = Proposal(
                 facts: facts,
-                answer: known,
+                result: known,
                 tokens: token.map { [$0] } ?? [],
                 origin: delivery
             )
@@ -155,7 +159,7 @@ extension PartitionReplica {
             pending[next] = PendingCommand(
                 tokens: proposal.tokens,
                 term: assigned.term,
-                answer: proposal.answer,
+                result: proposal.result,
                 origin: proposal.origin
             )
             locallyProposed[next] = (assigned.term, facts, stamp)
@@ -170,11 +174,11 @@ extension PartitionReplica {
         _ outcome: CommandOutcome,
         _ output: inout SchedulerOutput
     ) {
-        for token in proposal.tokens { answer(token, outcome, &output) }
+        for token in proposal.tokens { respond(token, outcome, &output) }
         if let origin = proposal.origin { refused(origin, &output) }
     }
 
-    func answer(_ token: UInt64?, _ outcome: CommandOutcome, _ output: inout SchedulerOutput) {
+    func respond(_ token: UInt64?, _ outcome: CommandOutcome, _ output: inout SchedulerOutput) {
         if let token { output.responses.append(.command(token: token, outcome)) }
     }
 
@@ -182,7 +186,7 @@ extension PartitionReplica {
     /// partitions have applied their messages.
     mutating func respondOncePropagated(_ one: PropagatingResult, _ output: inout SchedulerOutput) {
         guard one.waitingFor.isEmpty else { return propagating.append(one) }
-        answer(one.token, .answered(one.answer, one.index), &output)
+        respond(one.token, .completed(one.result, one.index), &output)
     }
 
     /// Responds to duplicate commands whose original entry is applied. The command's messages to
@@ -196,7 +200,7 @@ extension PartitionReplica {
             guard let token = one.token else { continue }
             let pendingResult = PropagatingResult(
                 token: token,
-                answer: one.answer,
+                result: one.result,
                 index: max(one.after, applied),
                 waitingFor: pendingSlots,
                 sinceTick: reading.tick
@@ -245,21 +249,21 @@ extension PartitionReplica {
     /// effect.
     mutating func stepDown(_ output: inout SchedulerOutput) {
         for (_, one) in pending.sorted(by: { $0.key < $1.key }) {
-            for token in one.tokens { answer(token, .outcomeUnknown, &output) }
+            for token in one.tokens { respond(token, .outcomeUnknown, &output) }
             if let origin = one.origin { refused(origin, &output) }
         }
-        for token in receipts.tokens { answer(token, .unavailable("the leader changed"), &output) }
+        for token in receipts.tokens { respond(token, .unavailable("the leader changed"), &output) }
         receipts = CollectedReceipts()
         for one in deferred {
-            answer(one.token, .unavailable("the leader changed"), &output)
+            respond(one.token, .unavailable("the leader changed"), &output)
             if let delivery = one.delivery { refused(delivery, &output) }
         }
         for one in repeats {
-            answer(one.token, .outcomeUnknown, &output)
+            respond(one.token, .outcomeUnknown, &output)
             if let delivery = one.delivery { refused(delivery, &output) }
         }
         for one in propagating {
-            answer(one.token, .answered(one.answer, one.index), &output)
+            respond(one.token, .completed(one.result, one.index), &output)
         }
         pending = [:]
         locallyProposed = [:]

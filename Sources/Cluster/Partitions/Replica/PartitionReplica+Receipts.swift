@@ -62,11 +62,15 @@ extension PartitionReplica {
         into output: inout SchedulerOutput
     ) -> Bool {
         guard isReady else {
-            answer(token, .unavailable("partition \(id) has no ready leader on this node"), &output)
+            respond(
+                token,
+                .unavailable("partition \(id) has no ready leader on this node"),
+                &output
+            )
             return false
         }
         if let refusal = decider.space.receiptRejection {
-            answer(token, .rejected(refusal), &output)
+            respond(token, .rejected(refusal), &output)
             return false
         }
         receipts.add(set, token)
@@ -93,7 +97,7 @@ extension PartitionReplica {
         receiptsTick = reading.tick
         let proposal = Proposal(
             facts: merged.sets.map { .receiptsSet($0) },
-            answer: .done,
+            result: .done,
             tokens: merged.tokens
         )
         try propose(proposal, at: raft.last.index.next, reading, into: &output)

@@ -76,7 +76,7 @@ package struct PartitionReplica: Sendable {
         /// entry.
         var tokens: [UInt64]
         var term: Term
-        var answer: CommandResult
+        var result: CommandResult
         var origin: Delivery?
     }
 
@@ -92,14 +92,14 @@ package struct PartitionReplica: Sendable {
     struct RepeatedCommand: Sendable {
         var token: UInt64?
         var delivery: Delivery?
-        var answer: CommandResult
+        var result: CommandResult
         /// The index that must be applied before responding.
         var after: LogIndex
     }
 
     struct PropagatingResult: Sendable {
         var token: UInt64
-        var answer: CommandResult
+        var result: CommandResult
         var index: LogIndex
         var waitingFor: Set<OutboxSlot>
         var sinceTick: UInt64

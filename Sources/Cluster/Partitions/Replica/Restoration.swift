@@ -89,7 +89,7 @@ package struct Restoration: Sendable {
         return log
     }
 
-    package func restate(
+    package func appendRewrapped(
         _ keys: KeysRewrapped,
         in log: inout MessageLog,
         into batch: inout WriteBatch

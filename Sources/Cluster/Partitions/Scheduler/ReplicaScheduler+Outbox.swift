@@ -47,7 +47,7 @@ extension ReplicaScheduler {
         output.settled = []
         for (delivery, target) in settled {
             if let token = delivery.token {
-                output.responses.append(.command(token: token, .answered(.done, .zero)))
+                output.responses.append(.command(token: token, .completed(.done, .zero)))
                 continue
             }
             // The acknowledgement deletes the message, so it must be timestamped after the
@@ -215,7 +215,7 @@ extension PartitionReplica {
         let late = deferred.filter(isLate)
         guard !late.isEmpty else { return }
         for one in late {
-            answer(
+            respond(
                 one.token,
                 .unavailable("a required encryption key is not available yet"),
                 &output

@@ -91,7 +91,7 @@ extension ReplicaScheduler {
             output.clock = max(output.clock, clock)
             output.responses.append(.command(token: token, outcome))
         case .outbox(let source, let slot):
-            guard case .answered = outcome else { return giveUp(sent, &output) }
+            guard case .completed = outcome else { return giveUp(sent, &output) }
             with(source) {
                 // The acknowledgement deletes the message, so it must be timestamped after the
                 // message's effect.
@@ -100,7 +100,7 @@ extension ReplicaScheduler {
             }
             touch(source)
         case .keyBlock:
-            guard case .answered = outcome else { return giveUp(sent, &output) }
+            guard case .completed = outcome else { return giveUp(sent, &output) }
         }
     }
 

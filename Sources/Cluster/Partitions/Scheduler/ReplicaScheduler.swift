@@ -150,7 +150,7 @@ package struct ReplicaScheduler: Sendable {
         let written = unwritten
         unwritten.removeAll(keepingCapacity: true)
         if written.contains(.keys) { carryClockOfKeys() }
-        if written.contains(.control) { membership.roster = nil }
+        if written.contains(.control) { membership.clusterMembers = nil }
         for id in written {
             touched.insert(id)
             // Deferred commands run before new ones.

@@ -97,7 +97,7 @@ package struct ResponseTokens: Sendable {
 /// The outcome of a command, as reported to its sender.
 package enum CommandOutcome: Hashable, Sendable {
     /// The command was applied at this index of its partition.
-    case answered(CommandResult, LogIndex)
+    case completed(CommandResult, LogIndex)
     case rejected(MatrixError)
     /// The command had no effect and can be retried. The text gives the reason, for the diagnostic
     /// log.

@@ -44,7 +44,7 @@ extension PeerMessage {
         case .raft(_, let message): message.from.node == node
         case .request(let request): request.from == node
         case .support(.request(let request)): request.from == node
-        case .support(.response(let answer)): answer.from == node
+        case .support(.response(let response)): response.from == node
         case .heartbeat(let heartbeat): heartbeat.from == node
         case .presence(let payload): payload.from == node
         case .keyRingSync(let payload): payload.from.node == node

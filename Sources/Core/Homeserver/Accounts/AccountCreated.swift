@@ -41,6 +41,8 @@ package struct AccountCreated: FactPayload {
         encryptedCredentials = Array(try reader.blob())
     }
 
+    package var encryptedItems: [[UInt8]] { [encryptedCredentials] }
+
     package func apply(
         into rows: inout Projector,
         at position: FactPosition

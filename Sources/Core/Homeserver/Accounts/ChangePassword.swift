@@ -6,7 +6,7 @@ package import Primitives
 ///
 /// Use this command only when the user opts out of revocation, or to rehash the current password.
 /// All other password changes use `RevokeCredentials`.
-package struct ChangePassword: CommandPayload {
+package struct ChangePassword: UserCommand {
     package var userID: UserID
     /// An encoded Argon2id hash. The leader encrypts it.
     package var passwordHash: String

@@ -3,7 +3,7 @@ package import Primitives
 
 /// A wrapper for a command that the user confirmed with their password. It is rejected if
 /// `passwordVersion` has changed since the confirmation.
-package struct Confirmed: CommandPayload {
+package struct Confirmed: UserCommand {
     package var userID: UserID
     /// The version of the password that was checked.
     package var passwordVersion: UInt64

@@ -3,7 +3,7 @@ package import MatrixModel
 package import Primitives
 
 /// A command that registers a user.
-package struct CreateAccount: CommandPayload {
+package struct CreateAccount: UserCommand {
     package var userID: UserID
     /// An encoded Argon2id hash. The leader encrypts it.
     package var passwordHash: String

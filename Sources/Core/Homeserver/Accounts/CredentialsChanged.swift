@@ -29,6 +29,8 @@ package struct CredentialsChanged: FactPayload {
         passwordVersion = try reader.varint()
     }
 
+    package var encryptedItems: [[UInt8]] { [encryptedCredentials] }
+
     package func apply(
         into rows: inout Projector,
         at position: FactPosition

@@ -4,7 +4,7 @@ package import Primitives
 
 /// A command that deactivates an account. The user can no longer log in, and leaves all rooms
 /// through outbox messages.
-package struct DeactivateAccount: CommandPayload {
+package struct DeactivateAccount: UserCommand {
     package var userID: UserID
     /// Whether the user key is destroyed afterwards.
     package var erase: Bool

@@ -2,7 +2,7 @@ package import MatrixModel
 package import Primitives
 
 /// A command that issues a single-use token with which another device can log in (`m.login.token`).
-package struct IssueLoginToken: CommandPayload {
+package struct IssueLoginToken: UserCommand {
     package var userID: UserID
     package var tokenMAC: [UInt8]
     package var expiresAt: WallTime

@@ -23,6 +23,8 @@ package struct ProfileSet: FactPayload {
         ciphertext = Array(try reader.blob())
     }
 
+    package var encryptedItems: [[UInt8]] { [ciphertext] }
+
     package func apply(
         into rows: inout Projector,
         at position: FactPosition

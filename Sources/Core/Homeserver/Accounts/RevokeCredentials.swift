@@ -14,13 +14,13 @@ package import Primitives
 ///   login tokens, authorization codes, pending confirmations and recovery links.
 ///
 /// A new kind of credential must be revoked here or be bound to `passwordVersion`.
-package struct RevokeCredentials: CommandPayload {
+package struct RevokeCredentials: UserCommand {
     package var userID: UserID
     /// An encoded Argon2id hash to set as the password. An empty string removes the password, and nil
     /// keeps it.
     package var passwordHash: String?
     /// The device that stays logged in.
-    package var keptDevice: DeviceID?
+    package var retainedDevice: DeviceID?
     /// Whether to also remove second factors, recovery codes and the provider links that the user
     /// added. Only administrators may set this.
     package var resetsFactors: Bool
@@ -28,12 +28,12 @@ package struct RevokeCredentials: CommandPayload {
     package init(
         userID: UserID,
         passwordHash: String? = nil,
-        keptDevice: DeviceID? = nil,
+        retainedDevice: DeviceID? = nil,
         resetsFactors: Bool = false
     ) {
         self.userID = userID
         self.passwordHash = passwordHash
-        self.keptDevice = keptDevice
+        self.retainedDevice = retainedDevice
         self.resetsFactors = resetsFactors
     }
 
@@ -42,14 +42,14 @@ package struct RevokeCredentials: CommandPayload {
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
         writer.optional(passwordHash)
-        writer.optional(keptDevice)
+        writer.optional(retainedDevice)
         writer.bool(resetsFactors)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         passwordHash = try reader.optionalString()
-        keptDevice = try reader.optionalString()
+        retainedDevice = try reader.optionalString()
         resetsFactors = try reader.bool()
     }
 
@@ -74,11 +74,11 @@ package struct RevokeCredentials: CommandPayload {
             facts.append(decider.store(factorsRemaining(of: factors), of: userID, key))
 
             let rows = decider.rows
-            let devices = try rows.devices(userID).map(\.deviceID).filter { $0 != keptDevice }
+            let devices = try rows.devices(userID).map(\.deviceID).filter { $0 != retainedDevice }
             facts += try decider.remove(devices, of: userID)
             // A pusher that remained would become active again if its device ID were reused.
-            for (id, pusher) in try rows.allPushers(of: userID) where pusher.deviceID != keptDevice
-            {
+            for (id, pusher) in try rows.allPushers(of: userID)
+            where pusher.deviceID != retainedDevice {
                 facts.append(.pusherSet(PusherSet(userID: userID, id: id)))
             }
             if try !rows.openIDTokens(of: userID).isEmpty {

@@ -5,7 +5,7 @@ package import Primitives
 
 /// A command that replaces a user's profile. The display name and avatar are sent to every joined
 /// room through the outbox.
-package struct SetProfile: CommandPayload {
+package struct SetProfile: UserCommand {
     package var userID: UserID
     /// The profile as a JSON object.
     package var profile: [UInt8]

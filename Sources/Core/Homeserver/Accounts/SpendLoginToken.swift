@@ -30,6 +30,8 @@ package struct SpendLoginToken: CommandPayload {
 
     package var scopes: [ByteString] { Self.scopes + (device?.scopes ?? []) }
 
+    package var account: ByteString? { device.map { ByteString($0.userID) } }
+
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext

@@ -60,7 +60,7 @@ package struct Command: Hashable, Sendable {
         case uploadKeys(UploadKeys)
         case claimKeys(ClaimKeys)
         case sendToDevice(SendToDevice)
-        case takeToDevice(AcknowledgeToDevice)
+        case acknowledgeToDevice(AcknowledgeToDevice)
         case setCrossSigningKeys(SetCrossSigningKeys)
         case addSignatures(AddSignatures)
         case setKeyBackup(SetKeyBackup)
@@ -72,7 +72,7 @@ package struct Command: Hashable, Sendable {
         case removeMedia(RemoveMedia)
         case quarantineMedia(QuarantineMedia)
         case setPusher(SetPusher)
-        case notePushed(RecordPushProgress)
+        case recordPushProgress(RecordPushProgress)
         // Room directory
         case reserveAlias(ReserveAlias)
         case removeAlias(RemoveAlias)
@@ -142,7 +142,7 @@ extension Command.Action {
         case .uploadKeys(let command): command
         case .claimKeys(let command): command
         case .sendToDevice(let command): command
-        case .takeToDevice(let command): command
+        case .acknowledgeToDevice(let command): command
         case .setCrossSigningKeys(let command): command
         case .addSignatures(let command): command
         case .setKeyBackup(let command): command
@@ -153,7 +153,7 @@ extension Command.Action {
         case .removeMedia(let command): command
         case .quarantineMedia(let command): command
         case .setPusher(let command): command
-        case .notePushed(let command): command
+        case .recordPushProgress(let command): command
         case .reserveAlias(let command): command
         case .removeAlias(let command): command
         case .moveAlias(let command): command
@@ -222,7 +222,8 @@ extension Command.Action {
         case UploadKeys.kind: self = .uploadKeys(try .read(version, from: &reader))
         case ClaimKeys.kind: self = .claimKeys(try .read(version, from: &reader))
         case SendToDevice.kind: self = .sendToDevice(try .read(version, from: &reader))
-        case AcknowledgeToDevice.kind: self = .takeToDevice(try .read(version, from: &reader))
+        case AcknowledgeToDevice.kind:
+            self = .acknowledgeToDevice(try .read(version, from: &reader))
         case SetCrossSigningKeys.kind:
             self = .setCrossSigningKeys(try .read(version, from: &reader))
         case AddSignatures.kind: self = .addSignatures(try .read(version, from: &reader))
@@ -235,7 +236,7 @@ extension Command.Action {
         case RemoveMedia.kind: self = .removeMedia(try .read(version, from: &reader))
         case QuarantineMedia.kind: self = .quarantineMedia(try .read(version, from: &reader))
         case SetPusher.kind: self = .setPusher(try .read(version, from: &reader))
-        case RecordPushProgress.kind: self = .notePushed(try .read(version, from: &reader))
+        case RecordPushProgress.kind: self = .recordPushProgress(try .read(version, from: &reader))
         case ReserveAlias.kind: self = .reserveAlias(try .read(version, from: &reader))
         case RemoveAlias.kind: self = .removeAlias(try .read(version, from: &reader))
         case MoveAlias.kind: self = .moveAlias(try .read(version, from: &reader))
@@ -263,6 +264,15 @@ extension Command.Action {
         case AdmitNode.kind: self = .admitNode(try .read(version, from: &reader))
         case AppendRecord.kind: self = .appendRecord(try .read(version, from: &reader))
         default: throw .unknownKind(UInt64(kind))
+        }
+    }
+
+    /// The name of the command's type, such as `SendToDevice`, for diagnostics.
+    package var typeName: String {
+        switch self {
+        case .audited(let command): command.action.typeName
+        case .confirmed(let command): command.action.typeName
+        default: "\(type(of: payload))"
         }
     }
 

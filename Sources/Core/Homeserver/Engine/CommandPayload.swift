@@ -1,4 +1,5 @@
 package import AuditLog
+package import MatrixModel
 package import Primitives
 
 /// The interface of one kind of command: its parameters, its encoding and its decision logic.
@@ -40,6 +41,10 @@ package protocol CommandPayload: Versioned {
     /// The approximate number of bytes that the command adds to the log.
     var bytesRecorded: Int { get }
 
+    /// The account that issued the command, or nil if the command does not identify one. A node
+    /// logs this account if the command stalls it.
+    var account: ByteString? { get }
+
     /// Returns the details for the command's audit entry, such as the values before and after. They
     /// must not contain personal data.
     func auditDetails(in decider: Decider) throws -> [AuditDetail]
@@ -59,5 +64,15 @@ extension CommandPayload {
     package var isAllowedOnLowDisk: Bool { false }
     package var largestContent: Int { 0 }
     package var bytesRecorded: Int { largestContent + Command.entryOverheadBytes }
+    package var account: ByteString? { nil }
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] { [] }
+}
+
+/// A command that a user issues for their own account.
+package protocol UserCommand: CommandPayload {
+    var userID: UserID { get }
+}
+
+extension UserCommand {
+    package var account: ByteString? { ByteString(userID) }
 }

@@ -30,7 +30,7 @@ package struct Decider: Sendable {
     /// latest such entry.
     var busyScopes: [ByteString: LogIndex] = [:]
     /// The results of in-flight commands.
-    var pendingResults: [CommandID: (answer: CommandResult, index: LogIndex)] = [:]
+    var pendingResults: [CommandID: (result: CommandResult, index: LogIndex)] = [:]
     /// The in-flight events, so that a redaction that follows immediately can find its target.
     var inFlightEvents: [EventID: InFlightEvent] = [:]
     /// The last message accepted from each partition's outbox, and the index of the entry that
@@ -99,7 +99,7 @@ package struct Decider: Sendable {
         if let index = scopes.compactMap({ busyScopes[$0] }).max() { return .wait(until: index) }
         if let draft, !canEncrypt(draft) { return .parked }
         let decision = try payload.decide(in: &self, context)
-        guard case .append(var facts, let answer) = decision else { return decision }
+        guard case .append(var facts, let result) = decision else { return decision }
         if let draft { facts.append(try auditEntry(draft, of: payload, facts, context)) }
         if Payload.storesResult {
             facts.append(
@@ -107,18 +107,18 @@ package struct Decider: Sendable {
                     CommandCompleted(
                         command: command.id,
                         expiresAt: context.logTime.adding(milliseconds: command.resultLifetime),
-                        result: answer.encoded
+                        result: result.encoded
                     )
                 )
             )
-            pendingResults[command.id] = (answer, context.nextIndex)
+            pendingResults[command.id] = (result, context.nextIndex)
         }
         for scope in scopes + payload.scopesChanged {
             busyScopes[scope] = context.nextIndex
             // The scope of a user is the user ID.
             recipients.forget(UserID(trusted: scope.raw))
         }
-        return .append(facts, answer)
+        return .append(facts, result)
     }
 
     private func earlierResult(
@@ -126,7 +126,7 @@ package struct Decider: Sendable {
         _ context: DecisionContext
     ) throws -> Decision? {
         if let known = pendingResults[command.id] {
-            return .repeated(known.answer, after: known.index)
+            return .repeated(known.result, after: known.index)
         }
         guard let stored = try rows[rows.keys.commandResult(command.id)],
             stored.expiresAt >= context.logTime

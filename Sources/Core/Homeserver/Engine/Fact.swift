@@ -38,7 +38,7 @@ package enum Fact: Sendable, Hashable {
     case deviceKeysUploaded(DeviceKeysUploaded)
     case keysClaimed(KeysClaimed)
     case toDeviceSent(ToDeviceSent)
-    case toDeviceTaken(ToDeviceTaken)
+    case toDeviceAcknowledged(ToDeviceAcknowledged)
     case crossSigningSet(CrossSigningSet)
     case signaturesAdded(SignaturesAdded)
     case keyBackupSet(KeyBackupSet)
@@ -121,7 +121,7 @@ package enum Fact: Sendable, Hashable {
         case .deviceKeysUploaded(let fact): fact
         case .keysClaimed(let fact): fact
         case .toDeviceSent(let fact): fact
-        case .toDeviceTaken(let fact): fact
+        case .toDeviceAcknowledged(let fact): fact
         case .crossSigningSet(let fact): fact
         case .signaturesAdded(let fact): fact
         case .keyBackupSet(let fact): fact
@@ -209,7 +209,7 @@ package enum Fact: Sendable, Hashable {
         case DeviceKeysUploaded.kind: self = .deviceKeysUploaded(try read(version, &reader))
         case KeysClaimed.kind: self = .keysClaimed(try read(version, &reader))
         case ToDeviceSent.kind: self = .toDeviceSent(try read(version, &reader))
-        case ToDeviceTaken.kind: self = .toDeviceTaken(try read(version, &reader))
+        case ToDeviceAcknowledged.kind: self = .toDeviceAcknowledged(try read(version, &reader))
         case CrossSigningSet.kind: self = .crossSigningSet(try read(version, &reader))
         case SignaturesAdded.kind: self = .signaturesAdded(try read(version, &reader))
         case KeyBackupSet.kind: self = .keyBackupSet(try read(version, &reader))

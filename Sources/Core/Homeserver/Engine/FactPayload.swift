@@ -16,6 +16,10 @@ package protocol FactPayload: Versioned {
     static var kind: UInt8 { get }
     static var retention: Retention { get }
 
+    /// The ciphertexts in the fact that `Decider.encrypt` produced. The simulator checks that no
+    /// two of them use the same key and nonce.
+    var encryptedItems: [[UInt8]] { get }
+
     /// Applies the fact to the partition's rows.
     ///
     /// An implementation must be deterministic. It must not reject the fact, have external side
@@ -25,6 +29,8 @@ package protocol FactPayload: Versioned {
 }
 
 extension FactPayload {
+    package var encryptedItems: [[UInt8]] { [] }
+
     /// Encodes the fact preceded by its kind and version, as it is stored in a log entry.
     func encodeWithHeader(into writer: inout ByteWriter) {
         writer.u8(Self.kind)

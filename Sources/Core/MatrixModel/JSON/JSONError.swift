@@ -55,8 +55,11 @@ package struct JSONLimits: Hashable, Sendable {
     package var depth: Int
     /// The maximum number of values, including keys.
     package var values: Int
-    /// Whether strings and keys must respect `CombiningMarks.runLimit`. Only `stored` disables this.
-    private(set) var limitsCombiningMarks = true
+    /// Whether strings and keys must respect `CombiningMarks.runLimit`.
+    package var limitsCombiningMarks = true
+    /// Whether an object that repeats a key is an error. Matrix data always requires this, because
+    /// canonical JSON cannot represent such an object.
+    package var rejectsDuplicateKeys = true
 
     package init(bytes: Int = 1 << 20, depth: Int = 64, values: Int = 250_000) {
         self.bytes = bytes

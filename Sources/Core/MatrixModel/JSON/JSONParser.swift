@@ -139,7 +139,7 @@ struct JSONParser {
         }
         if !sorted {
             irregularities += 1
-            try rejectDuplicates(in: index, bytes)
+            if limits.rejectsDuplicateKeys { try rejectDuplicates(in: index, bytes) }
         }
         var flags: JSONNode.Flags = sorted ? .sorted : []
         if irregularities == before { flags.insert(.canonical) }

@@ -22,9 +22,9 @@ package enum AccountNotice: String, Sendable {
     case doneOnMachine
     /// This notice goes to the users who can approve or cancel the erasure, and names the command
     /// that shows the request.
-    case erasureAsked
+    case erasureRequested
 
-    var isAboutServer: Bool { self == .doneOnMachine || self == .erasureAsked }
+    var isAboutServer: Bool { self == .doneOnMachine || self == .erasureRequested }
 
     var isByAdministrator: Bool { self == .passwordSet || self == .rescued }
 

@@ -50,7 +50,7 @@ extension RoleAdministration {
         }
         let pending = try await erasure(id)
         for holder in try await permittedHolders(to: pending.row) where id == new {
-            accounts.notify(holder.userID, .erasureAsked, about: "warbler approval show \(id)")
+            accounts.notify(holder.userID, .erasureRequested, about: "warbler approval show \(id)")
         }
         return pending
     }

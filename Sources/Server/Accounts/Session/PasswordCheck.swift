@@ -182,7 +182,7 @@ extension Command.Action {
     ) -> Self {
         revoking
             ? .revokeCredentials(
-                RevokeCredentials(userID: user, passwordHash: hash, keptDevice: device)
+                RevokeCredentials(userID: user, passwordHash: hash, retainedDevice: device)
             )
             : .changePassword(ChangePassword(userID: user, passwordHash: hash))
     }

@@ -13,7 +13,7 @@ extension AdminCommands {
     func requestApproval(
         _ request: AdminRequest,
         _ rule: CommandRule
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> ApprovalResponse {
         let roles = roles(request.remoteUser)
         if rule.action == .eraseRooms {
             let room = try request.arguments.decode(RoomRequest.self).room()
@@ -23,26 +23,26 @@ extension AdminCommands {
         return try show(waiting { try await roles.requestErasure(user: name) }, roles)
     }
 
-    func listApprovals(by caller: AdminCaller) throws(AdminFailure) -> AdminValue {
+    func listApprovals(by caller: AdminCaller) throws(AdminFailure) -> ApprovalListResponse {
         let roles = roles(caller.remoteUser)
         let all = try waiting { try await roles.erasures() }
-        return ["approvals": .array(all.map { .object(Self.members(of: $0)) })]
+        return ApprovalListResponse(approvals: all.map(Self.response))
     }
 
     func showApproval(
         _ request: IDRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> ApprovalResponse {
         try show(erasure(request.id, by: caller), roles(caller.remoteUser))
     }
 
     func cancelApproval(
         _ request: IDRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> IDResponse {
         let (roles, pending) = (roles(caller.remoteUser), try erasure(request.id, by: caller))
         try waiting { try await roles.cancel(pending) }
-        return ["id": .string(pending.id), "state": "cancelled"]
+        return IDResponse(id: pending.id, state: "cancelled")
     }
 
     /// Approves an erasure and performs it. If the command is interrupted, the erasure stays
@@ -51,15 +51,18 @@ extension AdminCommands {
         _ request: ApproveRequest,
         by caller: AdminCaller,
         _ progress: (AdminValue) -> Void
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> ApproveResponse {
         let (roles, pending) = (roles(caller.remoteUser), try erasure(request.id, by: caller))
         let target = request.target
         try waiting { try await roles.approve(pending, of: target) }
         let (_, erasure) = try trackingErasure(progress) { () throws(AdminFailure) in
             try waiting { try await roles.execute(pending) }
         }
-        return .object(
-            [.init("id", .string(pending.id)), .init("erased", .string(target))] + erasure.members
+        return ApproveResponse(
+            id: pending.id,
+            erased: target,
+            erasure: erasure.state,
+            pendingNodes: erasure.pendingNodes
         )
     }
 
@@ -74,7 +77,7 @@ extension AdminCommands {
     private func show(
         _ pending: PendingErasure,
         _ roles: RoleAdministration
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> ApprovalResponse {
         let approvers = try waiting { try await roles.approvers(for: pending.row) }
         let instruction =
             approvers.isEmpty
@@ -83,25 +86,21 @@ extension AdminCommands {
             \(pending.row.requester) can run
             """
             : "One of the approvers must run"
-        let more: [AdminValue.Member] = [
-            .init("approvers", .array(approvers.map { .string($0.raw) })),
-            .init(
-                "next_step",
-                .string(
-                    "\(instruction): warbler approval approve \(pending.id) '\(pending.row.subject)'"
-                )
-            ),
-        ]
-        return .object(Self.members(of: pending) + more)
+        var response = Self.response(for: pending)
+        response.approvers = approvers.map(\.raw)
+        response.nextStep =
+            "\(instruction): warbler approval approve \(pending.id) '\(pending.row.subject)'"
+        return response
     }
 
-    private static func members(of pending: PendingErasure) -> [AdminValue.Member] {
-        [
-            .init("id", .string(pending.id)), .init("target", .string(pending.row.subject.raw)),
-            .init("state", pending.row.isApproved ? "approved" : "pending"),
-            .init("requested_by", .string(pending.row.requester.raw)),
-            .init("requested_at", .integer(Int64(pending.row.requestedAt.milliseconds))),
-            .init("expires_at", .integer(Int64(pending.row.expiresAt.milliseconds))),
-        ]
+    private static func response(for pending: PendingErasure) -> ApprovalResponse {
+        ApprovalResponse(
+            id: pending.id,
+            target: pending.row.subject.raw,
+            state: pending.row.isApproved ? "approved" : "pending",
+            requestedBy: pending.row.requester.raw,
+            requestedAt: Int64(pending.row.requestedAt.milliseconds),
+            expiresAt: Int64(pending.row.expiresAt.milliseconds)
+        )
     }
 }

@@ -8,28 +8,21 @@ import Queries
 
 /// The commands that show and change IP allowlists and denylists.
 extension AdminCommands {
-    func listIPRules(by caller: AdminCaller) throws(AdminFailure) -> AdminValue {
+    func listIPRules(by caller: AdminCaller) throws(AdminFailure) -> AccessListResponse {
         let (rules, now) = (try latestIPRules(), gateway.time)
-        var members = [AdminValue.Member("rules", .array(rules.permanent.flatMap(\.lines)))]
+        var response = AccessListResponse(rules: rules.permanent.flatMap(\.lines))
         if let pending = rules.pending(at: now) {
-            members.append(.init("pending_confirmation", .array(pending.list.lines)))
-            members.append(
-                .init(
-                    "confirm_within_seconds",
-                    .integer(Int64(pending.endsAt.milliseconds(since: now) / 1_000))
-                )
-            )
+            response.pendingConfirmation = pending.list.lines
+            response.confirmWithinSeconds = Int64(pending.endsAt.milliseconds(since: now) / 1_000)
         }
-        if case .remote(_, let address) = caller {
-            members.append(.init("client_address", .string(address)))
-        }
-        return .object(members)
+        if case .remote(_, let address) = caller { response.clientAddress = address }
+        return response
     }
 
     func changeIPRules(
         _ request: AccessChangeRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> AccessChangeResponse {
         let scope = IPRuleScope(
             role: try request.role.map { name throws(AdminFailure) in
                 try choice("role", name, of: Role.allCases, \.name)
@@ -65,22 +58,17 @@ extension AdminCommands {
             let author
         else {
             let summary = try latestIPRules()[scope].summary
-            return [
-                "scope": .string(scope.name), "summary": .string(summary),
-                "pending_confirmation": false,
-            ]
+            return .init(scope: scope.name, summary: summary, pendingConfirmation: false)
         }
         let warning = """
             This change locks you out, because it blocks your address \(author.address). It will \
             be reverted in 60 seconds unless you run `warbler access confirm` from an allowed \
             address.
             """
-        return [
-            "scope": .string(scope.name), "pending_confirmation": true, "warning": .string(warning),
-        ]
+        return .init(scope: scope.name, pendingConfirmation: true, warning: warning)
     }
 
-    func confirmIPRules(by caller: AdminCaller) throws(AdminFailure) -> AdminValue {
+    func confirmIPRules(by caller: AdminCaller) throws(AdminFailure) -> AccessConfirmResponse {
         guard let origin = try origin(of: caller) else {
             throw .badArgument(
                 """
@@ -90,7 +78,7 @@ extension AdminCommands {
             )
         }
         _ = try submit(.confirmIPRules(ConfirmIPRules(by: origin)), to: .control)
-        return ["confirmed": true]
+        return AccessConfirmResponse(confirmed: true)
     }
 
     /// Returns the name of the scope whose IP rules block a role from performing an action at an
@@ -152,9 +140,9 @@ extension IPNetwork {
 }
 
 extension IPRuleSet {
-    fileprivate var lines: [AdminValue] {
-        func line(_ rule: String, _ network: String) -> AdminValue {
-            ["scope": .string(scope.name), "rule": .string(rule), "network": .string(network)]
+    fileprivate var lines: [IPRuleSummary] {
+        func line(_ rule: String, _ network: String) -> IPRuleSummary {
+            IPRuleSummary(scope: scope.name, rule: rule, network: network)
         }
         let allowing =
             allowed.map { $0.all.isEmpty ? ["none"] : $0.all.map(\.description) } ?? []

@@ -91,10 +91,10 @@ extension AdminCommands {
     func assignRole(
         _ request: RoleAssignRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> RoleResponse {
         let (roles, name) = (roles(caller.remoteUser), request.name)
         let role = try role(named: request.role)
-        return Self.value(of: try waiting { try await roles.assign(role, to: name) })
+        return Self.response(for: try waiting { try await roles.assign(role, to: name) })
     }
 
     /// Parses a `role` argument. Returns nil for `groups`.
@@ -106,25 +106,26 @@ extension AdminCommands {
         return Role(name: name)
     }
 
-    func listRoles() throws(AdminFailure) -> AdminValue {
+    func listRoles() throws(AdminFailure) -> RoleListResponse {
         let holders = try waiting { [gateway] in try await gateway.holders { $0 != .user } }
-        return ["roles": .array(holders.map(Self.value))]
+        return RoleListResponse(roles: holders.map(Self.response))
     }
 
-    private static func value(of holder: RoleHolder) -> AdminValue {
-        let row = holder.row
-        return [
-            "user_id": .string(holder.userID.raw), "role": .string(holder.role.name),
-            "group_provider": row.provider.isEmpty ? .null : .string(row.provider),
-            "provisioned_by": .string(row.provisioners.map(\.raw).joined(separator: " ")),
-            "note": holder.restriction.map { .string($0.rawValue) } ?? .null,
-        ]
+    private static func response(for holder: RoleHolder) -> RoleResponse {
+        var response = RoleResponse(
+            userID: holder.userID.raw,
+            role: holder.role.name,
+            provisionedBy: holder.row.provisioners.map(\.raw).joined(separator: " ")
+        )
+        response.groupProvider = holder.row.provider.isEmpty ? nil : holder.row.provider
+        response.note = holder.restriction?.rawValue
+        return response
     }
 
     func explainAccess(
         _ request: AccessExplainRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> AccessExplainResponse {
         let (roles, userName, name) = (
             roles(caller.remoteUser), request.user, request.permission
         )
@@ -162,12 +163,12 @@ extension AdminCommands {
             outcome = .no
             reason += " However, the IP rules of the scope \"\(list)\" block this address."
         }
-        let members: [AdminValue.Member] = [
-            .init("permission", .string(action.rawValue)),
-            .init("description", .string(action.summary)),
-            .init("allowed", .string(outcome.rawValue)),
-            .init("reason", .string(reason)),
-        ]
-        return .object(members + (Self.value(of: holder).object ?? []))
+        return AccessExplainResponse(
+            permission: action.rawValue,
+            description: action.summary,
+            allowed: outcome.rawValue,
+            reason: reason,
+            holder: Self.response(for: holder)
+        )
     }
 }

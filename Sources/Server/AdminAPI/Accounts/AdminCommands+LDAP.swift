@@ -36,7 +36,7 @@ extension AdminCommands {
 
 extension LDAPSync {
     /// The LDAP field in the results of `status` and `cluster status`.
-    var statusFields: [AdminValue.Member] { [.init("ldap", .string(problem?.text ?? "ok"))] }
+    var statusText: String { problem?.text ?? "ok" }
 }
 
 extension LDAPSync.Problem {

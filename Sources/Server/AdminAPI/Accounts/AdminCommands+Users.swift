@@ -94,18 +94,18 @@ extension AdminCommands {
     func deactivate(
         _ request: UserDeactivateRequest,
         _ progress: (AdminValue) -> Void
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> DeactivationResponse {
         let name = request.name
         guard request.erase else {
             let user = try waiting { [accounts] in
                 try await accounts.deactivate(name, erase: false)
             }
-            return ["user_id": .string(user.raw)]
+            return DeactivationResponse(userID: user.raw)
         }
         let (user, erasure) = try trackingErasure(progress) { () throws(AdminFailure) in
             try waiting { [accounts] in try await accounts.deactivate(name, erase: true) }
         }
-        return .object([.init("user_id", .string(user.raw))] + erasure.members)
+        return .init(userID: user.raw, erasure: erasure.state, pendingNodes: erasure.pendingNodes)
     }
 
     func invite(
@@ -126,30 +126,32 @@ extension AdminCommands {
     func recoverAccount(
         _ request: NameRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> AccountRecoveryResponse {
         let name = request.name
         if let link = try waiting({ [accounts] in
             try await accounts.recover(name, by: caller.remoteUser)
         }) {
-            return ["link": .string(link)]
+            return AccountRecoveryResponse(link: link)
         }
         let password = generatedPassword()
         let user = try waiting { [accounts] in
             try await accounts.resetPassword(of: name, to: password)
         }
-        return AdminValue(encoding: AccountResponse(userID: user.raw, password: password))
+        return AccountRecoveryResponse(userID: user.raw, password: password)
     }
 
-    func lock(_ request: NameRequest, _ isLocked: Bool) throws(AdminFailure) -> AdminValue {
+    func lock(_ request: NameRequest, _ isLocked: Bool) throws(AdminFailure) -> UserLockResponse {
         let name = request.name
         let account = try waiting { [accounts] in try await accounts.lock(name, isLocked) }
-        return [
-            "user_id": .string(account.userID.raw), "locked": .bool(!account.locks.isEmpty),
-            "locked_by_ldap": .bool(account.locks.contains(.byLDAP)),
-        ]
+        return UserLockResponse(
+            userID: account.userID.raw,
+            locked: !account.locks.isEmpty,
+            lockedByLDAP: account.locks.contains(.byLDAP)
+        )
     }
 
-    func link(_ request: UserLinkRequest, _ isLinked: Bool) throws(AdminFailure) -> AdminValue {
+    func link(_ request: UserLinkRequest, _ isLinked: Bool) throws(AdminFailure) -> UserLinkResponse
+    {
         let name = request.name
         let provider = request.provider
         let subject = request.subject
@@ -157,14 +159,14 @@ extension AdminCommands {
             try await accounts.link(name, provider, subject, isLinked)
         }
         let factors = try waiting { try account.factors() }
-        return ["user_id": .string(account.userID.raw), "linked_identities": linked(factors)]
+        return UserLinkResponse(userID: account.userID.raw, linkedIdentities: linked(factors))
     }
 
-    private func linked(_ factors: Factors) -> AdminValue {
-        .array(factors.identities.map { .string("\($0.provider) \($0.subject)") })
+    private func linked(_ factors: Factors) -> [String] {
+        factors.identities.map { "\($0.provider) \($0.subject)" }
     }
 
-    func listUsers(_ request: UserListRequest) throws(AdminFailure) -> AdminValue {
+    func listUsers(_ request: UserListRequest) throws(AdminFailure) -> UserListResponse {
         let onlyWithoutMFA = request.withoutMFA
         let users = try waiting { [accounts] in
             try await accounts.list().map { ($0, try $0.factors().requiresSecondFactor) }
@@ -172,41 +174,36 @@ extension AdminCommands {
         let wanted = users.filter {
             !onlyWithoutMFA || !$1 && !$0.isDeactivated && !$0.isServerNoticesUser
         }
-        return ["users": .array(wanted.map { .object(members(of: $0, hasSecondFactor: $1)) })]
+        return UserListResponse(users: wanted.map { summary(of: $0, hasSecondFactor: $1) })
     }
 
-    func showUser(_ request: NameRequest) throws(AdminFailure) -> AdminValue {
+    func showUser(_ request: NameRequest) throws(AdminFailure) -> UserResponse {
         let name = request.name
         let (account, devices, rooms) = try waiting { [accounts] in
             let account = try await accounts.find(name)
             return (account, try account.devices(), try account.roomsJoined())
         }
         let factors = try waiting { try account.factors() }
-        return .object(
-            members(of: account, hasSecondFactor: factors.requiresSecondFactor) + [
-                .init("recovery_codes", .integer(Int64(factors.recoveryCodes.count))),
-                .init("app_passwords", .array(factors.appPasswords.map { .string($0.name) })),
-                .init("linked_identities", linked(factors)),
-                .init("devices", .array(devices.map { .string($0.id.raw) })),
-                .init("rooms_joined", .integer(Int64(rooms.count))),
-            ]
+        return UserResponse(
+            summary: summary(of: account, hasSecondFactor: factors.requiresSecondFactor),
+            recoveryCodes: Int64(factors.recoveryCodes.count),
+            appPasswords: factors.appPasswords.map(\.name),
+            linkedIdentities: linked(factors),
+            devices: devices.map(\.id.raw),
+            roomsJoined: Int64(rooms.count)
         )
     }
 
-    private func members(
-        of account: AccountView,
-        hasSecondFactor: Bool
-    ) -> [AdminValue.Member] {
-        let note: [AdminValue.Member] =
-            account.isServerNoticesUser ? [.init("note", "server notices user")] : []
-        return [
-            .init("user_id", .string(account.userID.raw)),
-            .init("created_at", .integer(Int64(account.createdAt.milliseconds))),
-            .init("role", .string(gateway.role(of: account.userID).name)),
-            .init("deactivated", .bool(account.isDeactivated)),
-            .init("locked", .bool(!account.locks.isEmpty)),
-            .init("mfa_enabled", .bool(hasSecondFactor)),
-        ] + note
+    private func summary(of account: AccountView, hasSecondFactor: Bool) -> UserSummary {
+        UserSummary(
+            userID: account.userID.raw,
+            createdAt: Int64(account.createdAt.milliseconds),
+            role: gateway.role(of: account.userID).name,
+            deactivated: account.isDeactivated,
+            locked: !account.locks.isEmpty,
+            mfaEnabled: hasSecondFactor,
+            note: account.isServerNoticesUser ? "server notices user" : nil
+        )
     }
 
     // MARK: Passwords

@@ -22,29 +22,29 @@ extension AdminCommands {
         }
     }
 
-    func listAuditEntries(_ request: AuditListRequest) throws(AdminFailure) -> AdminValue {
+    func listAuditEntries(_ request: AuditListRequest) throws(AdminFailure) -> AuditListResponse {
         let (search, size) = (try AuditQuery(request), try auditLogSize())
         return try reading { try search.run(in: size, read: node.decryptedAuditEntries) }
     }
 
-    func showAuditEntry(_ request: AuditShowRequest) throws(AdminFailure) -> AdminValue {
+    func showAuditEntry(_ request: AuditShowRequest) throws(AdminFailure) -> AuditEntryResponse {
         let (number, size) = (request.entry, try auditLogSize())
         return try reading {
             try AuditQuery.entry(number, in: size, read: node.decryptedAuditEntries)
         }
     }
 
-    func exportAuditEntries(_ request: AuditPageRequest) throws(AdminFailure) -> AdminValue {
+    func exportAuditEntries(_ request: AuditPageRequest) throws(AdminFailure) -> AuditPageResponse {
         var page = try page(request) { $0 }
         if request.identities {
             page.entryKeys = page.items.map { AuditEntry($0)?.entryKeys(by: node.liveKey) ?? [] }
         }
-        return page.value
+        return page.response
     }
 
     /// Returns a page of Merkle leaf hashes for a witness.
-    func auditEntryHashes(_ request: AuditPageRequest) throws(AdminFailure) -> AdminValue {
-        try page(request) { MerkleTree.hash(ofLeaf: $0[...]).bytes }.value
+    func auditEntryHashes(_ request: AuditPageRequest) throws(AdminFailure) -> AuditPageResponse {
+        try page(request) { MerkleTree.hash(ofLeaf: $0[...]).bytes }.response
     }
 
     private func page(

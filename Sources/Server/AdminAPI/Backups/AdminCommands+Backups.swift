@@ -27,7 +27,7 @@ extension AdminCommands {
         try reading { try node.view().reader(.control).backupPlans() }
     }
 
-    func startBackup(_ request: BackupStartRequest) throws(AdminFailure) -> AdminValue {
+    func startBackup(_ request: BackupStartRequest) throws(AdminFailure) -> BackupStartResponse {
         let given = request.target
         // A caller without a recovery key omits the recipient, to find out whether it must create a
         // key.
@@ -55,7 +55,7 @@ extension AdminCommands {
                 let change = SetBackupPlan(target: known.target, plan: plan)
                 _ = try submit(.setBackupPlan(change), to: .control)
             }
-            return try backupStatus(of: known.target)
+            return try startResponse(for: known.target)
         }
         do {
             let storage = try source.open(target, access: access)
@@ -86,7 +86,7 @@ extension AdminCommands {
             )
         }
         guard let recipient else {
-            return ["target": .string(target), "recovery_key_required": true]
+            return BackupStartResponse(target: target, status: nil)
         }
         let plan = BackupPlan(
             recipient: recipient.bytes,
@@ -96,7 +96,14 @@ extension AdminCommands {
         )
         _ = try submit(.setBackupPlan(SetBackupPlan(target: target, plan: plan)), to: .control)
         shipper.wake()
-        return try backupStatus(of: target)
+        return try startResponse(for: target)
+    }
+
+    private func startResponse(for target: String) throws(AdminFailure) -> BackupStartResponse {
+        let status = try backupStatus()
+        let isFirst = status.targets.contains { $0.restorableUntil == nil && $0.error == nil }
+        let nextStep = "The first backup is in progress. Run `warbler backup status` to follow it."
+        return .init(target: target, status: status, nextStep: isFirst ? nextStep : nil)
     }
 
     private static func recoveryKeyMismatch(_ target: String, _ key: [UInt8]) -> AdminFailure {
@@ -143,7 +150,7 @@ extension AdminCommands {
         }
     }
 
-    func stopBackup(_ request: BackupStopRequest) throws(AdminFailure) -> AdminValue {
+    func stopBackup(_ request: BackupStopRequest) throws(AdminFailure) -> BackupStopResponse {
         let target = request.target
         guard try backupPlans().contains(where: { $0.target == target }) else {
             throw AdminFailure(
@@ -154,14 +161,12 @@ extension AdminCommands {
             )
         }
         _ = try submit(.setBackupPlan(SetBackupPlan(target: target, plan: nil)), to: .control)
-        return ["target": .string(target), "data_retained": .bool(true)]
+        return BackupStopResponse(target: target, dataRetained: true)
     }
 
     /// Returns the backup status. It is read from the targets themselves, so any node can report
     /// it.
-    ///
-    /// - Parameter target: The target of the `backup.start` command that is being answered, if any.
-    func backupStatus(of target: String? = nil) throws(AdminFailure) -> AdminValue {
+    func backupStatus() throws(AdminFailure) -> BackupStatusResponse {
         let plans = try backupPlans()
         let drills = try reading { try plans.map { try self.drills(of: $0.target, $0.plan) } }
         // All targets share one deadline, so that several unresponsive targets delay the command once.
@@ -171,51 +176,18 @@ extension AdminCommands {
             row(plans[$0].target, plans[$0].plan, checks[$0](), drills[$0])
         }
         let beginning = try reading { try source.beginning() }
-        var members: [AdminValue.Member] = [
-            .init(
-                "healthy",
-                .bool(!rows.isEmpty && rows.allSatisfy { $0["healthy"]?.bool == true })
-            )
-        ]
-        if let target {
-            members.append(.init("target", .string(target)))
-            if rows.contains(where: { $0["restorable_until"] == .null && $0["error"] == .null }) {
-                members.append(
-                    .init(
-                        "next_step",
-                        .string(
-                            "The first backup is in progress. Run `warbler backup status` to "
-                                + "follow it."
-                        )
-                    )
-                )
-            }
-        }
-        if let restored = try reading({ try node.view().reader(.control).restorations().last }) {
-            members.append(
-                .init("restored_until", .integer(Int64(restored.restorePoint.milliseconds)))
-            )
-            if plans.isEmpty {
-                members.append(
-                    .init(
-                        "next_step",
-                        .string(
-                            "No backup is configured, because a restore removes all backup "
-                                + "targets. Run `warbler backup start TARGET`."
-                        )
-                    )
-                )
-            }
-        }
-        if !plans.isEmpty {
-            members.append(.init("history_starts_at", .integer(Int64(beginning.milliseconds))))
-        }
-        members.append(.init("targets", .array(rows)))
-        if !plans.isEmpty {
-            let table = zip(plans, drills).map { drillRow($0.target, $1) }
-            members.append(.init("drills", .array(table)))
-        }
-        return .object(members)
+        let restored = try reading { try node.view().reader(.control).restorations().last }
+        let nextStep =
+            "No backup is configured, because a restore removes all backup targets. "
+            + "Run `warbler backup start TARGET`."
+        return BackupStatusResponse(
+            healthy: !rows.isEmpty && rows.allSatisfy(\.healthy),
+            restoredUntil: restored.map { Int64($0.restorePoint.milliseconds) },
+            nextStep: restored != nil && plans.isEmpty ? nextStep : nil,
+            historyStartsAt: plans.isEmpty ? nil : Int64(beginning.milliseconds),
+            targets: rows,
+            drills: plans.isEmpty ? nil : zip(plans, drills).map { drillRow($0.target, $1) }
+        )
     }
 
     private struct TargetCheck: Sendable {
@@ -266,7 +238,7 @@ extension AdminCommands {
         _ plan: BackupPlan,
         _ found: TargetCheck,
         _ drills: DrillStatus
-    ) -> AdminValue {
+    ) -> BackupStatusResponse.Target {
         let errorMessage =
             shipper.failure(of: target) ?? found.errorMessage
             ?? (drills.errorMessage.isEmpty ? nil : drills.errorMessage)
@@ -286,17 +258,17 @@ extension AdminCommands {
         let isHealthy =
             errorMessage == nil && restorableUntil > .zero && lagSeconds < Self.lagSecondsMax
             && areFilesCurrent
-        return [
-            "target": .string(target),
-            "restorable_until": restorableUntil > .zero
-                ? .integer(Int64(restorableUntil.milliseconds)) : .null,
-            "lag_seconds": .integer(Int64(lagSeconds)),
-            "pending_entries": .integer(Int64(waiting)),
-            "pending_files": .integer(Int64(clamping: files.waiting)),
-            "lost_files": .integer(Int64(source.replicator?.lost ?? 0)),
-            "size_bytes": plan.access.isEmpty ? .integer(Int64(found.bytes)) : .null,
-            "healthy": .bool(isHealthy),
-            "error": errorMessage.map { .string($0) } ?? .null,
-        ]
+        return .init(
+            target: target,
+            restorableUntil: restorableUntil > .zero
+                ? Int64(restorableUntil.milliseconds) : nil,
+            lagSeconds: Int64(lagSeconds),
+            pendingEntries: Int64(waiting),
+            pendingFiles: Int64(clamping: files.waiting),
+            lostFiles: Int64(source.replicator?.lost ?? 0),
+            sizeBytes: plan.access.isEmpty ? Int64(found.bytes) : nil,
+            healthy: isHealthy,
+            error: errorMessage
+        )
     }
 }

@@ -40,7 +40,7 @@ extension AdminCommands {
     func drill(
         _ request: DrillRequest,
         _ progress: (AdminValue) -> Void
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> DrillResponse {
         let (target, plan) = try plan(named: request.target)
         let done: BackupDrill
         do { done = try drills.run(target, plan, progress) } catch {
@@ -57,7 +57,7 @@ extension AdminCommands {
 
     /// Records the result of a full restore with the recovery key, which the CLI performed in a
     /// separate directory.
-    func recordDrill(_ request: DrillResultRequest) throws(AdminFailure) -> AdminValue {
+    func recordDrill(_ request: DrillResultRequest) throws(AdminFailure) -> DrillResponse {
         // If the source of the restore is a configured target, it identifies the target of the
         // drill.
         let restoreSource = request.source
@@ -103,16 +103,16 @@ extension AdminCommands {
 
     private static var sampledEntries: UInt64 { 10_000 }
 
-    private static func value(_ drill: BackupDrill, of target: String) -> AdminValue {
-        [
-            "target": .string(target),
-            "restored_until": .integer(Int64(drill.restorePoint.milliseconds)),
-            "entries": .integer(Int64(drill.entries)),
-            "messages_decrypted": .integer(Int64(drill.messages)),
-            "duration_seconds": .integer(Int64((drill.milliseconds + 999) / 1_000)),
-            "first_skipped_partition": drill.firstSkippedPartition == 0
-                ? .null : .integer(Int64(drill.firstSkippedPartition)),
-        ]
+    private static func value(_ drill: BackupDrill, of target: String) -> DrillResponse {
+        DrillResponse(
+            target: target,
+            restoredUntil: Int64(drill.restorePoint.milliseconds),
+            entries: Int64(drill.entries),
+            messagesDecrypted: Int64(drill.messages),
+            durationSeconds: Int64((drill.milliseconds + 999) / 1_000),
+            firstSkippedPartition: drill.firstSkippedPartition == 0
+                ? nil : Int64(drill.firstSkippedPartition)
+        )
     }
 
     // MARK: Drill status
@@ -147,25 +147,21 @@ extension AdminCommands {
     }
 
     /// Returns a row of the drill table in `backup status`.
-    func drillRow(_ target: String, _ found: DrillStatus) -> AdminValue {
-        func startTime(_ drill: BackupDrill?) -> AdminValue {
-            drill.map { .integer(Int64($0.beganAt.milliseconds)) } ?? .null
-        }
-        let result: AdminValue =
+    func drillRow(_ target: String, _ found: DrillStatus) -> BackupStatusResponse.Drill {
+        let result =
             switch found.last {
             case nil: "pending"
             case let last? where !last.succeeded: "failed"
             case let last? where last.firstSkippedPartition != 0: "partial"
             case _?: "passed"
             }
-        return [
-            "target": .string(target),
-            "last_drill_at": startTime(found.last),
-            "result": result,
-            "duration_seconds": found.last.map { .integer(Int64(($0.milliseconds + 999) / 1_000)) }
-                ?? .null,
-            "recovery_key_tested_at": startTime(found.withRecoveryKey),
-        ]
+        return .init(
+            target: target,
+            lastDrillAt: found.last.map { Int64($0.beganAt.milliseconds) },
+            result: result,
+            durationSeconds: found.last.map { Int64(($0.milliseconds + 999) / 1_000) },
+            recoveryKeyTestedAt: found.withRecoveryKey.map { Int64($0.beganAt.milliseconds) }
+        )
     }
 
     // MARK: Signed report

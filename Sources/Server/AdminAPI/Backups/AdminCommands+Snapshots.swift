@@ -28,7 +28,7 @@ extension AdminCommands {
     func exportSnapshot(
         _ request: SnapshotRequest,
         _ progress: (AdminValue) -> Void
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> SnapshotResponse {
         let path = request.file
         let recipient = try recipient(from: request.recipient)
         guard path.hasPrefix("/") else {
@@ -80,12 +80,14 @@ extension AdminCommands {
             try archive.finish(
                 SnapshotItem.end(records: written.records, clock: manifest.clock).encoded
             )
-            return [
-                "file": .string(path), "timestamp": .integer(Int64(manifest.clock.milliseconds)),
-                "entries": .integer(Int64(written.records)), "size_bytes": .integer(Int64(size)),
-                "recovery_key_fingerprint": .string(recipient.fingerprint.description),
-                "missing_files": missingFiles == 0 ? .null : .integer(Int64(missingFiles)),
-            ]
+            return SnapshotResponse(
+                file: path,
+                timestamp: Int64(manifest.clock.milliseconds),
+                entries: Int64(written.records),
+                sizeBytes: Int64(size),
+                recoveryKeyFingerprint: recipient.fingerprint.description,
+                missingFiles: missingFiles == 0 ? nil : Int64(missingFiles)
+            )
         } catch { throw AdminFailure.backup(error) }
     }
 

@@ -125,26 +125,21 @@ extension AdminCommands {
         return NodeName.isValid(short) ? short : "node-1"
     }
 
-    func listJoinTokens() throws(AdminFailure) -> AdminValue {
+    func listJoinTokens() throws(AdminFailure) -> JoinTokenListResponse {
         try waiting { [node] in try await node.readBarrier([.control]) }
         let tokens = try reading { try node.view().reader(.control).joinTokens() }
         let now = WallTime.now
-        return [
-            "tokens": .array(
-                tokens.filter { $0.token.expiresAt > now }.map { one in
-                    [
-                        "name": .string(one.name),
-                        "expires_at": .integer(Int64(clamping: one.token.expiresAt.milliseconds)),
-                    ]
-                }
-            )
-        ]
+        return JoinTokenListResponse(
+            tokens: tokens.filter { $0.token.expiresAt > now }.map {
+                .init(name: $0.name, expiresAt: Int64(clamping: $0.token.expiresAt.milliseconds))
+            }
+        )
     }
 
-    func revokeJoinToken(_ request: NameRequest) throws(AdminFailure) -> AdminValue {
+    func revokeJoinToken(_ request: NameRequest) throws(AdminFailure) -> NodeChangeResponse {
         let name = request.name
         _ = try submit(.setJoinToken(SetJoinToken(name: name, token: nil)), to: .control)
-        return ["name": .string(name), "revoked": true]
+        return NodeChangeResponse(name: name, revoked: true)
     }
 
     // MARK: Leadership
@@ -154,7 +149,7 @@ extension AdminCommands {
     func transferLeadership(
         _ request: NameRequest,
         _ progress: (AdminValue) -> Void
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> NodeChangeResponse {
         let before = try view.clusterStatus()
         let found = try view.find(request.name, before)
         let votes = before.nodes.first { $0.id == found.id }?.votes ?? 0
@@ -177,10 +172,11 @@ extension AdminCommands {
             if leads != reported { progress(["leader_count": .integer(Int64(leads))]) }
             reported = leads
             guard leads < clusterState.groups.count, WallTime.now < end else {
-                return [
-                    "name": .string(found.name), "leader_count": .integer(Int64(leads)),
-                    "partitions": .integer(Int64(clusterState.groups.count)),
-                ]
+                return NodeChangeResponse(
+                    name: found.name,
+                    leaderCount: Int64(leads),
+                    partitions: Int64(clusterState.groups.count)
+                )
             }
         }
     }
@@ -190,7 +186,7 @@ extension AdminCommands {
     func drainNode(
         _ request: NameRequest,
         _ progress: (AdminValue) -> Void
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> NodeChangeResponse {
         let before = try view.clusterStatus()
         let found = try view.find(request.name, before)
         guard before.nodes.contains(where: { $0.id != found.id && before.isUp($0.id) }) else {
@@ -224,18 +220,17 @@ extension AdminCommands {
             }
             reported = left
             if hasHandedOver && files == nil || isLate {
-                return [
-                    "name": .string(found.name), "drained": .bool(leads == 0),
-                    "voter_count": .integer(Int64(votes)),
-                    "next_step": .string(
-                        files.map {
-                            "Keep the node running until its media is replicated. \($0.text)"
-                        }
-                            ?? (votes == 0
-                                ? "You can now stop or remove the node."
-                                : "The node remains a voter until another node can replace it.")
-                    ),
-                ]
+                return NodeChangeResponse(
+                    name: found.name,
+                    drained: leads == 0,
+                    voterCount: Int64(votes),
+                    nextStep: files.map {
+                        "Keep the node running until its media is replicated. \($0.text)"
+                    }
+                        ?? (votes == 0
+                            ? "You can now stop or remove the node."
+                            : "The node remains a voter until another node can replace it.")
+                )
             }
             // Poll, because a change in another node's role triggers no notification. It appears
             // only in the messages between nodes.
@@ -243,16 +238,16 @@ extension AdminCommands {
         }
     }
 
-    func undrainNode(_ request: NameRequest) throws(AdminFailure) -> AdminValue {
+    func undrainNode(_ request: NameRequest) throws(AdminFailure) -> NodeChangeResponse {
         let found = try view.find(request.name, try view.clusterStatus())
         guard let row = found.row else {
             throw AdminFailure(code: "M_FORBIDDEN", message: "Node \(found.name) is not drained.")
         }
         try change(found.id, .join(row.description))
-        return ["name": .string(found.name), "draining": false]
+        return NodeChangeResponse(name: found.name, draining: false)
     }
 
-    func removeNode(_ request: NodeRemoveRequest) throws(AdminFailure) -> AdminValue {
+    func removeNode(_ request: NodeRemoveRequest) throws(AdminFailure) -> NodeChangeResponse {
         let clusterState = try view.clusterStatus()
         let found = try view.find(request.name, clusterState)
         guard clusterState.nodes.contains(where: { $0.id != found.id && clusterState.isUp($0.id) })
@@ -284,9 +279,10 @@ extension AdminCommands {
             )
         }
         try change(found.id, .remove)
-        return [
-            "name": .string(found.name), "removed": true,
-            "next_step": "If the node is running, wait until it has destroyed its keys and exited.",
-        ]
+        return NodeChangeResponse(
+            name: found.name,
+            removed: true,
+            nextStep: "If the node is running, wait until it has destroyed its keys and exited."
+        )
     }
 }

@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import Encryption
 import KeyValue
@@ -16,7 +17,7 @@ extension AdminCommands {
 
     /// Returns a hash of all rows outside the audit partition. The hash is equal on all nodes and
     /// stays constant while there are no writes.
-    func digestState() throws(AdminFailure) -> AdminValue {
+    func digestState() throws(AdminFailure) -> LogDigestResponse {
         let partitions = node.map.groups.filter { $0 != .audit }
         try waiting { [node] in try await node.readBarrier(partitions) }
         let spaces = node.lazyView().spaces
@@ -44,6 +45,6 @@ extension AdminCommands {
                 return true
             }
         }
-        return ["rows": .integer(count), "digest": .string("\(digest)")]
+        return LogDigestResponse(rows: count, digest: "\(digest)")
     }
 }

@@ -1,4 +1,4 @@
-import AdminProtocol
+import AdminDefinitions
 package import Configuration
 import Encryption
 package import HTTPService
@@ -61,103 +61,90 @@ package struct NodeStatusReporter: Sendable {
         self.ldapSync = ldapSync
     }
 
-    func value() throws -> AdminValue {
+    func value() throws -> StatusResponse {
         let http = server.statistics
-        let readiness = health.report.object ?? []
-        return .object(
-            readiness + [
-                .init("version", .string(BuildInfo.version)),
-                .init("server_name", .string(node.serverName)),
-                .init("started_at", .integer(Int64(started.milliseconds))),
-                .init(
-                    "uptime_seconds",
-                    .integer(Int64(WallTime.now.milliseconds(since: started) / 1_000))
-                ),
-                .init("connections", .integer(Int64(http.connectionsOpen))),
-                .init("requests_in_flight", .integer(Int64(http.requestsInFlight))),
-                .init("waiting_syncs", .integer(Int64(waitingSyncs()))),
-                .init(
-                    "to_device_messages_dropped",
-                    .integer(Int64(reading.messagesDropped))
-                ),
-                .init("log", try logFigures()),
-                .init("state", try stateFigures()),
-                .init("disk", diskFigures),
-                .init("media", blobReplicator.statistics),
-                .init("keys", try keyFigures()),
-                .init(
-                    "security",
-                    SecurityStatus(
-                        configuration,
-                        thumbnails: blobReplicator.library.thumbnails.status
-                    )
-                    .report
-                ),
-            ] + (ldapSync?.statusFields ?? []) + [.init("partitions", partitions)]
+        let thumbnails = blobReplicator.library.thumbnails.status
+        var status = health.report
+        status.node = .init(
+            version: BuildInfo.version,
+            serverName: node.serverName,
+            startedAt: Int64(started.milliseconds),
+            uptimeSeconds: Int64(WallTime.now.milliseconds(since: started) / 1_000),
+            connections: Int64(http.connectionsOpen),
+            requestsInFlight: Int64(http.requestsInFlight),
+            waitingSyncs: Int64(waitingSyncs()),
+            toDeviceMessagesDropped: Int64(reading.messagesDropped),
+            log: try logFigures(),
+            state: try stateFigures(),
+            disk: diskFigures,
+            media: blobReplicator.statistics,
+            keys: try keyFigures(),
+            security: SecurityStatus(configuration, thumbnails: thumbnails).report,
+            ldap: ldapSync?.statusText,
+            partitions: partitions
         )
+        return status
     }
 
-    private func bytes(of store: RocksKeyValueStore) throws -> AdminValue {
+    private func bytes(of store: RocksKeyValueStore) throws -> Int64 {
         let files = try RocksKeyValueStore.storedFiles(in: store.path)
-        return .integer(Int64(files.reduce(0) { $0 + $1.bytes }))
+        return Int64(files.reduce(0) { $0 + $1.bytes })
     }
 
     /// Returns the log's statistics. All values except the size on disk count from the start of
     /// this process.
-    private func logFigures() throws -> AdminValue {
+    private func logFigures() throws -> StatusResponse.Log {
         let counters = node.storageStatistics
-        return [
-            "disk_bytes": try bytes(of: files.log),
-            "entries_written": .integer(Int64(counters.entries)),
-            "fsyncs": .integer(Int64(counters.syncs)),
-            "written_bytes": .integer(Int64(counters.bytes)),
-        ]
+        return .init(
+            diskBytes: try bytes(of: files.log),
+            entriesWritten: Int64(counters.entries),
+            fsyncs: Int64(counters.syncs),
+            writtenBytes: Int64(counters.bytes)
+        )
     }
 
-    private func stateFigures() throws -> AdminValue {
+    private func stateFigures() throws -> StatusResponse.State {
         let unflushed = node.unflushed
-        return [
-            "disk_bytes": try bytes(of: files.state),
-            "unflushed_entries": .integer(Int64(unflushed.entries)),
-            "unflushed_bytes": .integer(Int64(unflushed.bytes)),
-            "last_flush_at": maintenance.lastFlush.map { .integer(Int64($0.milliseconds)) }
-                ?? .null,
-        ]
+        return .init(
+            diskBytes: try bytes(of: files.state),
+            unflushedEntries: Int64(unflushed.entries),
+            unflushedBytes: Int64(unflushed.bytes),
+            lastFlushAt: maintenance.lastFlush.map { Int64($0.milliseconds) }
+        )
     }
 
-    private var diskFigures: AdminValue {
-        [
-            "free_bytes": .integer(Int64(clamping: disk.freeBytes)),
-            "reserve_low_bytes": .integer(Int64(clamping: disk.lowBytes)),
-            "reserve_critical_bytes": .integer(Int64(clamping: disk.criticalBytes)),
-            "writes_refused": .bool(disk.level != .enough),
-        ]
+    private var diskFigures: StatusResponse.Disk {
+        .init(
+            freeBytes: Int64(clamping: disk.freeBytes),
+            reserveLowBytes: Int64(clamping: disk.lowBytes),
+            reserveCriticalBytes: Int64(clamping: disk.criticalBytes),
+            writesRefused: disk.level != .enough
+        )
     }
 
-    private func keyFigures() throws -> AdminValue {
+    private func keyFigures() throws -> StatusResponse.Keys {
         let ring = files.nodeRing.ring
         let current = ring.current(.data)
-        return [
-            "data_epoch": .integer(Int64(current.epoch)),
-            "created_at": .integer(Int64(clamping: current.createdMilliseconds)),
-            "data_epochs": .integer(Int64(ring.epochs(of: .data).count)),
-            "next_rotation_at": .integer(Int64(clamping: rotation.due.milliseconds)),
-            "wrap_epoch": .integer(Int64(node.keys.ring.currentWrapKey.epoch.number)),
-            "erasure_pending_nodes": try keyRings.erasure().nodes,
-        ]
+        return .init(
+            dataEpoch: Int64(current.epoch),
+            createdAt: Int64(clamping: current.createdMilliseconds),
+            dataEpochs: Int64(ring.epochs(of: .data).count),
+            nextRotationAt: Int64(clamping: rotation.due.milliseconds),
+            wrapEpoch: Int64(node.keys.ring.currentWrapKey.epoch.number),
+            erasurePendingNodes: try keyRings.erasure().nodes
+        )
     }
 
-    private var partitions: AdminValue {
-        .array(
-            node.partitions().map { one in
-                [
-                    "partition": .string(one.partition.description),
-                    "leader": .bool(one.isLeader), "term": .integer(Int64(one.term.raw)),
-                    "last_index": .integer(Int64(one.last.raw)),
-                    "commit_index": .integer(Int64(one.committed.raw)),
-                    "applied_index": .integer(Int64(one.applied.raw)),
-                ]
-            }
-        )
+    private var partitions: [StatusResponse.Partition] {
+        node.partitions().map { one in
+            .init(
+                partition: one.partition.description,
+                leader: one.isLeader,
+                term: Int64(one.term.raw),
+                lastIndex: Int64(one.last.raw),
+                commitIndex: Int64(one.committed.raw),
+                appliedIndex: Int64(one.applied.raw)
+            )
+        }
     }
 }

@@ -10,36 +10,38 @@ import Queries
 extension AdminCommands {
     private var media: MediaAdministration { MediaAdministration(accountService) }
 
-    func listMedia(_ request: NameRequest) throws(AdminFailure) -> AdminValue {
+    func listMedia(_ request: NameRequest) throws(AdminFailure) -> MediaListResponse {
         let name = request.name
         let server = configuration.server.name
-        let files = try waiting { [media] in try await media.list(name) }.map {
-            item -> AdminValue in
-            guard case .stored(let file) = item.row.content else { return .null }
-            return [
-                "uri": .string("mxc://\(server)/\(item.id.text)"),
-                "uploaded_at": .integer(Int64(item.row.createdAt.milliseconds)),
-                "size_bytes": .integer(Int64(clamping: file.size)),
-                "quarantined": .bool(item.row.isQuarantined),
-            ]
+        let files = try waiting { [media] in try await media.list(name) }.compactMap {
+            item -> MediaFileSummary? in
+            guard case .stored(let file) = item.row.content else { return nil }
+            return MediaFileSummary(
+                uri: "mxc://\(server)/\(item.id.text)",
+                uploadedAt: Int64(item.row.createdAt.milliseconds),
+                sizeBytes: Int64(clamping: file.size),
+                quarantined: item.row.isQuarantined
+            )
         }
-        return ["files": .array(files)]
+        return MediaListResponse(files: files)
     }
 
-    func quarantineMedia(_ request: MediaQuarantineRequest) throws(AdminFailure) -> AdminValue {
+    func quarantineMedia(
+        _ request: MediaQuarantineRequest
+    ) throws(AdminFailure) -> MediaQuarantineResponse {
         let uri = request.uri
         let isQuarantined = !request.release
         try waiting { [media] in try await media.quarantine(uri, isQuarantined) }
-        return ["uri": .string(uri), "quarantined": .bool(isQuarantined)]
+        return MediaQuarantineResponse(uri: uri, quarantined: isQuarantined)
     }
 
-    func purgeMedia(_ request: MediaPurgeRequest) throws(AdminFailure) -> AdminValue {
+    func purgeMedia(_ request: MediaPurgeRequest) throws(AdminFailure) -> MediaPurgeResponse {
         if let name = request.name {
             let count = try waiting { [media] in try await media.purgeAll(of: name) }
-            return ["name": .string(name), "files_removed": .integer(Int64(count))]
+            return MediaPurgeResponse(name: name, filesRemoved: Int64(count))
         }
         guard let uri = request.uri, !uri.isEmpty else { throw .missingArgument("uri") }
         try waiting { [media] in try await media.purge(uri) }
-        return ["uri": .string(uri), "files_removed": .integer(1)]
+        return MediaPurgeResponse(uri: uri, filesRemoved: 1)
     }
 }

@@ -18,24 +18,25 @@ extension AdminCommands {
         "\(one.partition.raw)-\(one.report.row.index.raw)"
     }
 
-    func listReports() throws(AdminFailure) -> AdminValue {
-        let reports = try openReports().map { one -> AdminValue in
+    func listReports() throws(AdminFailure) -> ReportListResponse {
+        let reports = try openReports().map { one -> AbuseReportSummary in
             let report = one.report
-            return [
-                "id": .string(name(one)),
-                "reported_at": .integer(Int64(report.row.reportedAt.milliseconds)),
-                "reported_by": .string(report.userID.raw),
-                "user_id": report.isOfUser ? .string(report.roomID.raw) : .null,
-                "room_id": report.isOfUser ? .null : .string(report.roomID.raw),
-                "event_id": report.eventID.map { .string($0.raw) } ?? .null,
-                "sender": one.sender.map { .string($0.raw) } ?? .null,
-                "reason": one.reason.map { .string($0) } ?? .null,
-            ]
+            var summary = AbuseReportSummary(
+                id: name(one),
+                reportedAt: Int64(report.row.reportedAt.milliseconds),
+                reportedBy: report.userID.raw
+            )
+            summary.userID = report.isOfUser ? report.roomID.raw : nil
+            summary.roomID = report.isOfUser ? nil : report.roomID.raw
+            summary.eventID = report.eventID?.raw
+            summary.sender = one.sender?.raw
+            summary.reason = one.reason
+            return summary
         }
-        return ["reports": .array(reports)]
+        return ReportListResponse(reports: reports)
     }
 
-    func closeReport(_ request: IDRequest) throws(AdminFailure) -> AdminValue {
+    func closeReport(_ request: IDRequest) throws(AdminFailure) -> IDResponse {
         let id = request.id
         guard let one = try openReports().first(where: { name($0) == id }) else {
             throw AdminFailure(
@@ -46,6 +47,6 @@ extension AdminCommands {
             )
         }
         _ = try submit(.closeReport(CloseReport(one.report)), to: one.partition)
-        return ["id": .string(id)]
+        return IDResponse(id: id)
     }
 }

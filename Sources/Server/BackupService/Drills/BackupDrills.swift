@@ -1,3 +1,4 @@
+import AdminDefinitions
 package import AdminProtocol
 import Backups
 import Dispatch
@@ -155,7 +156,7 @@ package final class BackupDrills: Sendable {
         if case .rejected(let error) = outcome {
             throw AdminFailure(code: error.code.rawValue, message: error.message)
         }
-        guard case .answered = outcome else {
+        guard case .completed = outcome else {
             throw AdminFailure(
                 code: "E-ADMIN-UNKNOWN",
                 message: "The result of the restore drill could not be recorded (\(outcome)). "
@@ -222,13 +223,11 @@ package final class BackupDrills: Sendable {
             try checkNotStopped()
             progress(step)
         }
-        drill.rows = UInt64(result["rows"]?.integer ?? 0)
-        guard result["equal"]?.bool == true else {
-            let first = result["first_difference"] ?? .null
+        drill.rows = UInt64(result.rows)
+        if let first = result.firstDifference {
             throw ArchiveError.corrupt(
                 "the restored data differs from the live data: partition "
-                    + "\(first["partition"]?.string ?? "?"), \(first["table"]?.string ?? "?"), "
-                    + (first["problem"]?.string ?? "?")
+                    + "\(first.partition), \(first.table), \(first.problem)"
             )
         }
         drill.messages = UInt64(try sample.open(with: source.node))

@@ -37,7 +37,7 @@ package struct ClusterRecovery: Sendable {
     package func run(
         _ request: RecoverRequest,
         _ progress: (AdminValue) -> Void
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> ClusterRecoverResponse {
         try checkMajorityIsLost()
         do {
             // Recovery does not share the lock of drills, because a drill can take hours.
@@ -71,22 +71,20 @@ package struct ClusterRecovery: Sendable {
         _ survivor: inout QuorumLossRecoverySource,
         isConfirmed: Bool,
         _ progress: (AdminValue) -> Void
-    ) throws -> AdminValue {
+    ) throws -> ClusterRecoverResponse {
         let rows = try partitionReports(survivor)
-        let completeTime = survivor.agreed?.moment ?? .zero
+        let completeTime = survivor.agreed?.pointInTime ?? .zero
         // If the machine's clock was set back, the cluster continues after its last recorded time.
         let isAhead = completeTime.wallTime > WallTime.now
         guard isConfirmed else {
-            return [
-                "complete_until": .integer(Int64(completeTime.milliseconds)),
-                "partitions": .array(rows),
-                "next_step": .string(
-                    (isAhead ? "The cluster's clock is ahead of this machine's clock. " : "")
-                        + "This was a dry run. Writes after \(utc(completeTime)) may be lost, "
-                        + "and the other nodes will be removed permanently. To proceed, "
-                        + "run `warbler cluster recover --yes`."
-                ),
-            ]
+            return ClusterRecoverResponse(
+                completeUntil: Int64(completeTime.milliseconds),
+                partitions: rows,
+                nextStep: (isAhead ? "The cluster's clock is ahead of this machine's clock. " : "")
+                    + "This was a dry run. Writes after \(utc(completeTime)) may be lost, "
+                    + "and the other nodes will be removed permanently. To proceed, "
+                    + "run `warbler cluster recover --yes`."
+            )
         }
         let directory = configuration.data.directory
         var settings = configuration
@@ -112,11 +110,11 @@ package struct ClusterRecovery: Sendable {
         try RecoveredDirectory.commit(in: directory)
         // The delay allows the response to be sent first.
         DispatchQueue.global().asyncAfter(deadline: .now() + 0.2) { kill(getpid(), SIGTERM) }
-        return [
-            "complete_until": .integer(Int64(completeTime.milliseconds)),
-            "entries": .integer(Int64(written.records)),
-            "corrupt_entries": .integer(Int64(survivor.lost)),
-        ]
+        return ClusterRecoverResponse(
+            completeUntil: Int64(completeTime.milliseconds),
+            entries: Int64(written.records),
+            corruptEntries: Int64(survivor.lost)
+        )
     }
 
     private func checkMajorityIsLost() throws(AdminFailure) {
@@ -167,28 +165,28 @@ package struct ClusterRecovery: Sendable {
     }
 
     /// Describes the surviving data of each partition.
-    private func partitionReports(_ survivor: QuorumLossRecoverySource) throws -> [AdminValue] {
+    private func partitionReports(
+        _ survivor: QuorumLossRecoverySource
+    ) throws -> [ClusterRecoverResponse.Partition] {
         let groups = try view.clusterStatus().groups
         return try survivor.partitions.map { partition in
             let (last, other) = try survivor.end(of: partition)
             let completeUntil = survivor.completeUntil[partition] ?? .zero
             let applied = survivor.agreed?.ends[partition] ?? .zero
             let committed = groups.first { $0.partition == partition }?.committed ?? .zero
-            return [
-                "partition": .string(partition.description),
-                "complete_until": .integer(Int64(completeUntil.milliseconds)),
-                "entries": .integer(Int64(last.raw)),
-                "source": other.map { .string("node \($0)") } ?? "this node",
-                "unacknowledged_entries": .integer(Int64(last.raw - min(last.raw, applied.raw))),
-                "missing_entries": .integer(
-                    Int64(
-                        max(
-                            committed.raw - min(committed.raw, last.raw),
-                            survivor.corruptCounts[partition] ?? 0
-                        )
+            return .init(
+                partition: partition.description,
+                completeUntil: Int64(completeUntil.milliseconds),
+                entries: Int64(last.raw),
+                source: other.map { "node \($0)" } ?? "this node",
+                unacknowledgedEntries: Int64(last.raw - min(last.raw, applied.raw)),
+                missingEntries: Int64(
+                    max(
+                        committed.raw - min(committed.raw, last.raw),
+                        survivor.corruptCounts[partition] ?? 0
                     )
-                ),
-            ]
+                )
+            )
         }
     }
 }

@@ -112,7 +112,7 @@ struct QuorumLossRecoverySource: RestoreSource {
             agreed[partition] = applied
         }
         (completeUntil, self.corruptCounts) = (whole, corruptCounts)
-        self.agreed = AgreedEnd(moment: whole.values.min() ?? .zero, ends: agreed)
+        self.agreed = AgreedEnd(pointInTime: whole.values.min() ?? .zero, ends: agreed)
         // The audit partition must come first (see `isConsistentCut`).
         left = ([.audit] + cut.partitions.filter { $0 != .keys && $0 != .audit })[...]
         try checkIsEnough()

@@ -125,7 +125,7 @@ struct RestoredLogs {
                 nextKeyID: manifest.nextKeyID,
                 into: &batch
             )
-        try restoration.restate(fact, in: &log, into: &batch)
+        try restoration.appendRewrapped(fact, in: &log, into: &batch)
         keyLog = log
     }
 
@@ -278,7 +278,7 @@ struct RestoredLogs {
             timeline: manifest.timelineNumber + 1,
             historyID: Entropy.bytes(8).reduce(0) { $0 << 8 | UInt64($1) } | 1,
             at: WallTime.now,
-            restorePoint: (agreed?.moment ?? end).wallTime,
+            restorePoint: (agreed?.pointInTime ?? end).wallTime,
             ends: logs.keys.sorted().map { partition in
                 // It is unknown how much of another timeline's audit log this timeline shared.
                 let isForeign = partition == .audit && audit.isOfLaterTimeline

@@ -103,7 +103,7 @@ package struct SnapshotSource: Sendable {
         try node.view().reader(.control).restorations().map { restored in
             .init(
                 history: restored.historyID,
-                moment: restored.restorePoint,
+                pointInTime: restored.restorePoint,
                 ends: Dictionary(
                     restored.ends.map { ($0.partition, $0.last) },
                     uniquingKeysWith: { $1 }

@@ -69,7 +69,7 @@ extension Gateway {
             return
         }
         node.submitInline(command, partition) { [self] outcome in
-            if case .answered(let commandResult, _) = outcome {
+            if case .completed(let commandResult, _) = outcome {
                 responder.respond(HTTPResponse(json: reply(commandResult).body))
                 return
             }

@@ -1,4 +1,5 @@
-package import AdminProtocol
+package import AdminDefinitions
+import AdminProtocol
 package import AuditLog
 package import Configuration
 package import GatewayCore
@@ -67,14 +68,15 @@ package final class AuditService: @unchecked Sendable {
         }
     }
 
-    package func status() throws -> AdminValue {
+    package func status() throws -> AuditStatusResponse {
         let rows = node.view().reader(.audit)
-        return [
-            "entries": .integer(Int64(try rows.auditTree().size)),
-            "last_signed_entry": .integer(Int64(try rows.auditCheckpoint()?.size ?? 0)),
-            "verification_key": .string(key.description),
-            "syslog": try syslog?.status() ?? .null,
-        ]
+        var status = AuditStatusResponse(
+            entries: Int64(try rows.auditTree().size),
+            lastSignedEntry: Int64(try rows.auditCheckpoint()?.size ?? 0),
+            verificationKey: key.description
+        )
+        status.syslog = try syslog?.status()
+        return status
     }
 
     private func runMaintenance() {

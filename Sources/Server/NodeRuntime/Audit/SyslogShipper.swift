@@ -1,4 +1,4 @@
-import AdminProtocol
+import AdminDefinitions
 import AuditLog
 import AuditTrail
 import Configuration
@@ -70,11 +70,12 @@ final class SyslogShipper: @unchecked Sendable {
     func start() { timer.start { [self] in everySecond() } }
     func stop() { timer.stop() }
 
-    func status() throws -> AdminValue {
-        [
-            "receiver": .string(receiver), "last_delivered_entry": .integer(Int64(try delivered())),
-            "error": try metadata(errorMetadataName).map { .string($0) } ?? .null,
-        ]
+    func status() throws -> SyslogStatus {
+        SyslogStatus(
+            receiver: receiver,
+            lastDeliveredEntry: Int64(try delivered()),
+            error: try metadata(errorMetadataName)
+        )
     }
 
     private func delivered() throws -> UInt64 {

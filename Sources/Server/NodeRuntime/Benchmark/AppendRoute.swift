@@ -33,7 +33,7 @@ package struct AppendRoute: Sendable {
         let partition = node.map.partition(of: request.parameters["userId"] ?? "")
         node.submitInline(command, to: partition) { outcome in
             switch outcome {
-            case .answered(_, let index):
+            case .completed(_, let index):
                 let text = "{\"position\":\(index.raw)}"
                 responder.respond(HTTPResponse(json: Array(text.utf8)))
             case .rejected(let error):

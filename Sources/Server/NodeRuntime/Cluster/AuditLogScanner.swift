@@ -15,7 +15,7 @@ import Projections
 struct AuditLogScanner {
     private static let stepBytes = 4 << 20
     /// The maximum lag, in log entries, of a node that can still be compared with this one.
-    private static let treesKept = 4_096
+    private static let retainedTrees = 4_096
 
     private var space: RowSpace?
     private(set) var index = LogIndex.zero
@@ -50,7 +50,7 @@ struct AuditLogScanner {
             for entry in try log.entries(index.next..<end.next, maxBytes: Self.stepBytes) {
                 try verify(entry.facts) { try rows[rows.keys.auditEntry($0)]?.bytes }
             }
-            trees.removeFirst(max(0, trees.count - Self.treesKept))
+            trees.removeFirst(max(0, trees.count - Self.retainedTrees))
         }
         guard index == end else { return nil }
         var isEndConsistent =

@@ -63,7 +63,7 @@ extension ClusterLinks {
         let auditEvent = AuditEvent("cluster.join", address: address.description)
         recorder.submit(.admitNode(admission), as: auditEvent) { [self] outcome in
             switch outcome {
-            case .answered(.text(let number), _):
+            case .completed(.text(let number), _):
                 node.readBarrier([.control]) { [self] barrierError in
                     queue.async { [self] in
                         reply(
@@ -74,7 +74,7 @@ extension ClusterLinks {
                 }
             case .rejected(let error): reply(.rejected(error.message))
             case .unavailable(let reason): reply(.retryLater(reason))
-            case .outcomeUnknown, .answered: reply(.retryLater("the cluster is electing a leader"))
+            case .outcomeUnknown, .completed: reply(.retryLater("the cluster is electing a leader"))
             }
         }
     }

@@ -67,30 +67,26 @@ package struct ClusterView: Sendable {
     }
 
     /// Returns the `cluster` section of `warbler status`, without contacting other nodes.
-    package func summary() throws(AdminFailure) -> AdminValue {
+    package func summary() throws(AdminFailure) -> StatusResponse.Cluster {
         let clusterStatus = try clusterStatus()
         let members = try nodes(clusterStatus).filter { $0.row?.state != .removed }
         let own = members.first { $0.id == clusterStatus.own } ?? KnownNode(id: clusterStatus.own)
         // The quorums are unknown until this node has received all its replicas.
-        func ifKnown(_ count: Int) -> AdminValue {
-            clusterStatus.awaited == 0 ? .integer(Int64(count)) : .null
-        }
-        return [
-            "node": .string(own.name),
-            "nodes": .integer(Int64(members.count)),
-            "nodes_up": .integer(Int64(members.count { clusterStatus.isUp($0.id) })),
-            "partitions": .integer(Int64(node.map.groups.count)),
-            "partitions_available": ifKnown(
+        func ifKnown(_ count: Int) -> Int64? { clusterStatus.awaited == 0 ? Int64(count) : nil }
+        return .init(
+            node: own.name,
+            nodes: Int64(members.count),
+            nodesUp: Int64(members.count { clusterStatus.isUp($0.id) }),
+            partitions: Int64(node.map.groups.count),
+            partitionsAvailable: ifKnown(
                 clusterStatus.groups.count - clusterStatus.withoutQuorum.count
             ),
-            "partitions_led": .integer(
-                Int64(clusterStatus.nodes.first { $0.id == own.id }?.leads ?? 0)
-            ),
-            "failure_tolerance": ifKnown(max(0, clusterStatus.failuresLeft)),
-        ]
+            partitionsLed: Int64(clusterStatus.nodes.first { $0.id == own.id }?.leads ?? 0),
+            failureTolerance: ifKnown(max(0, clusterStatus.failuresLeft))
+        )
     }
 
-    package func status() throws(AdminFailure) -> AdminValue {
+    package func status() throws(AdminFailure) -> ClusterStatusResponse {
         let clusterStatus = try clusterStatus()
         let nodes = try nodes(clusterStatus)
         let own = nodes.first { $0.id == clusterStatus.own }?.name ?? "node-\(clusterStatus.own)"
@@ -104,37 +100,32 @@ package struct ClusterView: Sendable {
             missing.values.contains { $0 > 0 } && members.count > 2 && members.count == up
             ? "Wait until no media files are missing before you remove a node."
             : advice(clusterStatus, members)
-        return [
-            "reported_by": .string(own),
-            "nodes_up": .string("\(up) of \(members.count)"),
-            "quorum": .string(
-                lost > 0
-                    ? "no: \(lost) of \(clusterStatus.groups.count) partitions have no quorum"
-                    : clusterStatus.awaited == 0
-                        ? "yes"
-                        : "unknown: this node has not received \(clusterStatus.awaited) of its replicas yet"
-            ),
-            "failure_tolerance": clusterStatus.awaited > 0
+        return ClusterStatusResponse(
+            reportedBy: own,
+            nodesUp: "\(up) of \(members.count)",
+            quorum: lost > 0
+                ? "no: \(lost) of \(clusterStatus.groups.count) partitions have no quorum"
+                : clusterStatus.awaited == 0
+                    ? "yes"
+                    : "unknown: this node has not received \(clusterStatus.awaited) of its replicas yet",
+            failureTolerance: clusterStatus.awaited > 0
                 ? "unknown" : .integer(Int64(max(0, clusterStatus.failuresLeft))),
-            "audit_log": .string(auditLog.text),
-            "next_step": .string(lost > 0 ? next : auditLog.advice ?? next),
-            "config_differences": settings.differences.isEmpty
+            auditLog: auditLog.text,
+            nextStep: lost > 0 ? next : auditLog.advice ?? next,
+            configDifferences: settings.differences.isEmpty
                 ? .string(
                     settings.unreported.isEmpty
                         ? "none"
                         : "unknown: \(settings.unreported.joined(separator: ", ")) did not respond"
                 ) : .array(settings.differences.map { .string($0) }),
-            "nodes": .array(
-                nodes.map { node in
-                    let files = missing[node.id].map { AdminValue.integer(Int64($0)) } ?? "unknown"
-                    let line = line(node, clusterStatus).object ?? []
-                    return .object(line + [.init("files_missing", files)])
-                }
-            ),
-        ]
+            nodes: nodes.map { node in
+                let files = missing[node.id].map { AdminValue.integer(Int64($0)) } ?? "unknown"
+                return line(node, clusterStatus, filesMissing: files)
+            }
+        )
     }
 
-    package func show(_ request: NameRequest) throws(AdminFailure) -> AdminValue {
+    package func show(_ request: NameRequest) throws(AdminFailure) -> NodeResponse {
         let clusterStatus = try clusterStatus()
         return line(try find(request.name, clusterStatus), clusterStatus)
     }
@@ -142,7 +133,7 @@ package struct ClusterView: Sendable {
     /// Changes the address of this node, or of another node if the address is prefixed with
     /// `NAME=`. The change is local and needs no consensus, because there may be no quorum until
     /// the addresses are corrected.
-    package func move(_ request: NodeAddressRequest) throws(AdminFailure) -> AdminValue {
+    package func move(_ request: NodeAddressRequest) throws(AdminFailure) -> NodeChangeResponse {
         var changes: [ClusterLinks.AddressChange] = []
         for text in request.addresses {
             let words = text.split(separator: "=", maxSplits: 1).map(String.init)
@@ -162,13 +153,17 @@ package struct ClusterView: Sendable {
             let failure = StartFailure(error)
             throw AdminFailure(code: failure.code, message: failure.message)
         }
-        return [
-            "address": .string(links.own?.peer.address?.description ?? ""),
-            "next_step": "Wait a few seconds, then run `warbler cluster status`.",
-        ]
+        return NodeChangeResponse(
+            address: links.own?.peer.address?.description ?? "",
+            nextStep: "Wait a few seconds, then run `warbler cluster status`."
+        )
     }
 
-    private func line(_ node: KnownNode, _ clusterStatus: ClusterStatus) -> AdminValue {
+    private func line(
+        _ node: KnownNode,
+        _ clusterStatus: ClusterStatus,
+        filesMissing: AdminValue? = nil
+    ) -> NodeResponse {
         let seen = clusterStatus.nodes.first { $0.id == node.id }
         let downSeconds = seen?.silentTicks.map { $0 / Self.ticksPerSecond }
         let state =
@@ -178,17 +173,18 @@ package struct ClusterView: Sendable {
                 node.row?.state == .draining ? "draining" : "up"
             default: downSeconds.map { "down for \($0)s" } ?? "unknown"
             }
-        return [
-            "name": .string(node.name),
-            "id": .integer(Int64(node.id.raw)),
-            "state": .string(state),
-            "voter_count": .integer(Int64(seen?.votes ?? 0)),
-            "leader_count": .integer(Int64(seen?.leads ?? 0)),
-            "lag_entries": node.id == clusterStatus.own
+        return NodeResponse(
+            name: node.name,
+            id: Int64(node.id.raw),
+            state: state,
+            voterCount: Int64(seen?.votes ?? 0),
+            leaderCount: Int64(seen?.leads ?? 0),
+            lagEntries: node.id == clusterStatus.own
                 ? 0 : seen?.behind.map { .integer(Int64($0)) } ?? "unknown",
-            "disk": .string(seen.map { $0.space == .enough ? "ok" : "nearly full" } ?? "unknown"),
-            "address": node.row.map { .string($0.description.address) } ?? .null,
-        ]
+            disk: seen.map { $0.space == .enough ? "ok" : "nearly full" } ?? "unknown",
+            address: node.row.map { $0.description.address },
+            filesMissing: filesMissing
+        )
     }
 
     private func advice(_ clusterStatus: ClusterStatus, _ nodes: [KnownNode]) -> String {
@@ -228,7 +224,7 @@ package struct ClusterView: Sendable {
         }
     }
 
-    package func canStop(_ request: CanStopRequest) throws(AdminFailure) -> AdminValue {
+    package func canStop(_ request: CanStopRequest) throws(AdminFailure) -> CanStopResponse {
         let clusterStatus = try clusterStatus()
         let node =
             try (request.name == "" ? nil : request.name).map { name throws(AdminFailure) in
@@ -264,6 +260,6 @@ package struct ClusterView: Sendable {
                 message: "Do not stop the node: some media would become unavailable. \(files.text)"
             )
         }
-        return ["can_stop": true]
+        return CanStopResponse(canStop: true)
     }
 }

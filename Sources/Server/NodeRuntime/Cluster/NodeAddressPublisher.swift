@@ -53,7 +53,7 @@ final class NodeAddressPublisher: Sendable {
         )
         node.submit(command, to: .control) { [self] outcome in
             switch outcome {
-            case .answered: return submit(changes.dropFirst(), of: own, node, for: links)
+            case .completed: return submit(changes.dropFirst(), of: own, node, for: links)
             case .rejected: return isPublishing.withLock { $0 = false }
             case .unavailable, .outcomeUnknown: break
             }

@@ -176,7 +176,7 @@ package struct NodeFiles: Sendable {
                 "the state store is corrupt and will be rebuilt from the log "
                 + "(\(corruption.message)); the corrupt files were moved to \(original)"
         case .log(let log):
-            let files = log.damage.map(\.description).joined(separator: "; ")
+            let files = log.corruptFiles.map(\.description).joined(separator: "; ")
             let whole = log.findings.isEmpty ? "the log cannot be read" : "the log is truncated"
             let what = files.isEmpty ? whole : files
             let loss =

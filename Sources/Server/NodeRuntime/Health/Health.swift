@@ -1,3 +1,4 @@
+package import AdminDefinitions
 package import AdminProtocol
 package import HTTPService
 package import MultiRaft
@@ -63,35 +64,23 @@ package final class Health: Sendable {
 
     /// The readiness report, for example
     /// `{"ready":false,"reasons":["replaying"],"replay":{"entries":90,"entries_remaining":12}}`.
-    package var report: AdminValue {
+    package var report: StatusResponse {
         let reasons = self.reasons
-        var members: [AdminValue.Member] = [
-            .init("ready", .bool(reasons.isEmpty)),
-            .init("reasons", .array(reasons.map { .string($0.rawValue) })),
-        ]
+        var report = StatusResponse(ready: reasons.isEmpty, reasons: reasons.map(\.rawValue))
         if reasons.contains(.replaying) {
             let replay = self.replay
-            members.append(
-                .init(
-                    "replay",
-                    [
-                        "entries": .integer(Int64(replay.entries)),
-                        "entries_remaining": .integer(Int64(replay.remaining)),
-                    ]
-                )
+            report.replay = .init(
+                entries: Int64(replay.entries),
+                entriesRemaining: Int64(replay.remaining)
             )
         }
-        if reasons.contains(.noQuorum) {
-            members.append(.init("hint", .string(Self.noQuorumHint)))
-        }
-        if reasons.contains(.outOfSpace) {
-            members.append(.init("hint", .string(Self.lowDiskSpaceHint)))
-        }
+        var hints: [String] = []
+        if reasons.contains(.noQuorum) { hints.append(Self.noQuorumHint) }
+        if reasons.contains(.outOfSpace) { hints.append(Self.lowDiskSpaceHint) }
+        if !hints.isEmpty { report.hint = hints.joined(separator: " ") }
         let faults = self.faults
-        if !faults.isEmpty {
-            members.append(.init("unavailable_partitions", .array(faults.map(Self.describe))))
-        }
-        return .object(members)
+        if !faults.isEmpty { report.unavailablePartitions = faults.map(Self.describe) }
+        return report
     }
 
     private static let lowDiskSpaceHint =
@@ -104,19 +93,20 @@ package final class Health: Sendable {
     /// The error for a command that needs a quorum when there is none.
     package static let withoutQuorum = AdminFailure(code: "E-CLUSTER-QUORUM", message: noQuorumHint)
 
-    private static func describe(_ fault: PartitionFault) -> AdminValue {
+    private static func describe(_ fault: PartitionFault) -> StatusResponse.Fault {
         let failure = StartFailure(fault)
-        return [
-            "partition": .string(fault.partition.description), "code": .string(failure.code),
-            "reason": .string(failure.message),
-        ]
+        return .init(
+            partition: fault.partition.description,
+            code: failure.code,
+            reason: failure.message
+        )
     }
 
     package var httpResponse: HTTPResponse {
         let isReady = self.isReady
         var response = HTTPResponse(
             status: isReady ? 200 : 503,
-            json: Array(report.json().utf8)
+            json: Array(AdminValue(encoding: report).json().utf8)
         )
         if !isReady { response.headers.append(HTTPHeader("Retry-After", "2")) }
         return response

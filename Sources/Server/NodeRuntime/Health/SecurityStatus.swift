@@ -1,4 +1,4 @@
-package import AdminProtocol
+package import AdminDefinitions
 package import Configuration
 package import Logging
 package import Media
@@ -16,25 +16,23 @@ package struct SecurityStatus {
     }
 
     /// The `security` section of `warbler status`.
-    package var report: AdminValue {
+    package var report: StatusResponse.Security {
         let server = configuration.server
         let warnings = [configuration.mfaWarning, thumbnailWarning, configuration.testingWarning]
             .compactMap { $0 }
-        return [
-            "mfa_required_for": .string(configuration.effectiveSecondFactorPolicy.rawValue),
-            "login_page": .bool(configuration.oauthDisabledReason == nil),
-            "registration": .string(server.registration.rawValue),
-            "encrypt_new_rooms": .string(server.encryptNewRooms.rawValue),
-            "public_room_directory": .bool(server.directoryWithoutLogin),
-            "public_profiles": .bool(server.publicProfiles),
-            "token_in_query": .bool(configuration.network.tokenInQuery),
-            "trusted_proxies": .array(
-                configuration.network.trustedProxies.map { .string($0.compactDescription) }
-            ),
-            "audit_syslog_host": configuration.audit.syslogHost.map { .string($0) } ?? .null,
-            "thumbnails": thumbnailWarning == nil ? "sandboxed" : "disabled",
-            "warnings": .array(warnings.map { .string($0) }),
-        ]
+        return .init(
+            mfaRequiredFor: configuration.effectiveSecondFactorPolicy.rawValue,
+            loginPage: configuration.oauthDisabledReason == nil,
+            registration: server.registration.rawValue,
+            encryptNewRooms: server.encryptNewRooms.rawValue,
+            publicRoomDirectory: server.directoryWithoutLogin,
+            publicProfiles: server.publicProfiles,
+            tokenInQuery: configuration.network.tokenInQuery,
+            trustedProxies: configuration.network.trustedProxies.map(\.description),
+            auditSyslogHost: configuration.audit.syslogHost,
+            thumbnails: thumbnailWarning == nil ? "sandboxed" : "disabled",
+            warnings: warnings
+        )
     }
 
     package func logWarnings(to logger: Logger) {

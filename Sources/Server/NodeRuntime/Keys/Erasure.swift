@@ -1,4 +1,3 @@
-package import AdminProtocol
 import Primitives
 
 /// The progress of a key erasure.
@@ -12,12 +11,12 @@ package struct Erasure: Sendable {
 
     package var isFinal: Bool { waitsFor.isEmpty }
 
-    /// The fields that describe the erasure in a command's result.
-    package var members: [AdminValue.Member] {
-        let state = AdminValue.Member("erasure", isFinal ? "unrecoverable" : "destroyed")
-        return isFinal ? [state] : [state, AdminValue.Member("pending_nodes", nodes)]
-    }
+    /// The value of `erasure` in a command's result.
+    package var state: String { isFinal ? "unrecoverable" : "destroyed" }
+
+    /// The value of `pending_nodes` in a command's result, or nil if the erasure is final.
+    package var pendingNodes: [Int64]? { isFinal ? nil : nodes }
 
     /// The IDs of the pending nodes. The list is empty once the erasure is final.
-    package var nodes: AdminValue { .array(waitsFor.map { .integer(Int64($0.raw)) }) }
+    package var nodes: [Int64] { waitsFor.map { Int64($0.raw) } }
 }

@@ -1,4 +1,4 @@
-package import AdminProtocol
+package import AdminDefinitions
 package import Configuration
 import Encryption
 import Homeserver
@@ -109,7 +109,7 @@ package final class KeyRotation: Sendable {
 
     /// Returns the epochs of both key rings, their creation times and the files that use them. The
     /// result contains no key material.
-    package func status() throws -> AdminValue {
+    package func status(erasure: Erasure) throws -> KeysStatusResponse {
         let ring = self.files.nodeRing.ring
         var files: [UInt32: (count: Int64, bytes: Int64)] = [:]
         for store in [self.files.log, self.files.state] {
@@ -120,38 +120,40 @@ package final class KeyRotation: Sendable {
             }
         }
         let current = ring.current(.data)
-        let epochs = ring.keys.filter { $0.kind == .data }.map { key -> AdminValue in
-            [
-                "epoch": .integer(Int64(key.epoch)),
-                "created_at": .integer(Int64(clamping: key.createdMilliseconds)),
-                "files": .integer(files[key.epoch]?.count ?? 0),
-                "bytes": .integer(files[key.epoch]?.bytes ?? 0),
-                "current": .bool(key.epoch == current.epoch),
-            ]
+        let epochs = ring.keys.filter { $0.kind == .data }.map { key in
+            KeysStatusResponse.DataEpoch(
+                epoch: Int64(key.epoch),
+                createdAt: Int64(clamping: key.createdMilliseconds),
+                files: files[key.epoch]?.count ?? 0,
+                bytes: files[key.epoch]?.bytes ?? 0,
+                current: key.epoch == current.epoch
+            )
         }
         let cluster = node.keys.ring
-        return [
-            "generation": .integer(Int64(ring.generation)),
-            "current_data_epoch": .integer(Int64(current.epoch)),
-            "rotation_days": .integer(Int64(days)),
-            "next_rotation_at": .integer(Int64(clamping: due.milliseconds)),
-            "data_epochs": .array(epochs),
-            "cluster": .string(cluster.clusterName),
-            "cluster_generation": .integer(Int64(cluster.generation)),
-            "wrap_epochs": .array(wrapEpochs(of: cluster)),
-        ]
+        return KeysStatusResponse(
+            generation: Int64(ring.generation),
+            currentDataEpoch: Int64(current.epoch),
+            rotationDays: Int64(days),
+            nextRotationAt: Int64(clamping: due.milliseconds),
+            dataEpochs: epochs,
+            cluster: cluster.clusterName,
+            clusterGeneration: Int64(cluster.generation),
+            wrapEpochs: wrapEpochs(of: cluster),
+            erasure: erasure.isFinal ? "complete" : "in_progress",
+            erasurePendingNodes: erasure.nodes
+        )
     }
 
-    private func wrapEpochs(of ring: ClusterKeyRing) -> [AdminValue] {
+    private func wrapEpochs(of ring: ClusterKeyRing) -> [KeysStatusResponse.WrapEpoch] {
         let current = ring.currentWrapKey.epoch
         return ring.epochs.map { held in
-            [
-                "epoch": .integer(Int64(held.epoch.number)),
-                "fingerprint": .string(held.epoch.fingerprintText),
-                "created_at": .integer(Int64(clamping: held.createdMilliseconds)),
-                "in_use": .bool(held.state == .inUse),
-                "current": .bool(held.epoch == current),
-            ]
+            .init(
+                epoch: Int64(held.epoch.number),
+                fingerprint: held.epoch.fingerprintText,
+                createdAt: Int64(clamping: held.createdMilliseconds),
+                inUse: held.state == .inUse,
+                current: held.epoch == current
+            )
         }
     }
 }

@@ -73,17 +73,17 @@ package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
         _ request: LogVerifyRequest,
         _ progress: (AdminValue) -> Void,
         corruption: [DatabaseCopy.CorruptFile] = []
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> LogVerifyResponse {
         let found = try examine(request, progress)
-        return [
-            "intact_entries": .integer(Int64(found.reduce(0) { $0 + $1.intact })),
-            "corrupt": .array(LossList(found, corruption).rows),
-            "corrupt_files": .array(corruption.map { .string("log/\($0)") }),
-        ]
+        return LogVerifyResponse(
+            intactEntries: Int64(found.reduce(0) { $0 + $1.intact }),
+            corrupt: LossList(found, corruption).rows,
+            corruptFiles: corruption.map { "log/\($0)" }
+        )
     }
 
     /// Returns the headers of log entries and the kinds of their facts, but never their content.
-    package func inspect(_ request: LogInspectRequest) throws(AdminFailure) -> AdminValue {
+    package func inspect(_ request: LogInspectRequest) throws(AdminFailure) -> LogInspectResponse {
         guard let partition = PartitionID(argument: request.partition)
         else { throw .badArgument(Self.invalidPartition) }
         let log = try storing { try recovery.recover(partition).log }
@@ -92,41 +92,36 @@ package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
             log.firstIndex.raw
         )
         let count = min(UInt64(clamping: request.count ?? 20), 1_000)
-        var records: [AdminValue] = []
+        var records: [LogInspectResponse.Entry] = []
         var index = first
         while index <= log.lastIndex.raw, index < first + count {
             let record = try storing { try log.record(at: LogIndex(index)) }
-            var members: [AdminValue.Member] = [
-                .init("index", .integer(Int64(index))),
-                .init("term", .integer(Int64(record.header.term.raw))),
-                .init("kind", .string("\(record.header.kind)")),
-                .init(
-                    "retention",
-                    record.header.retention == .permanent ? "permanent" : "compactable"
-                ),
-                .init("timestamp", .integer(Int64(record.header.clock.milliseconds))),
-                .init("bytes", .integer(Int64(record.body?.count ?? 0))),
-                .init("blank", .bool(record.entry.isBlank)),
-                .init("chain_hash", .string("\(record.chain)")),
-                .init("facts", .array(facts(of: record))),
-            ]
+            var entry = LogInspectResponse.Entry(
+                index: Int64(index),
+                term: Int64(record.header.term.raw),
+                kind: "\(record.header.kind)",
+                retention: record.header.retention == .permanent ? "permanent" : "compactable",
+                timestamp: Int64(record.header.clock.milliseconds),
+                bytes: Int64(record.body?.count ?? 0),
+                blank: record.entry.isBlank,
+                chainHash: "\(record.chain)",
+                facts: facts(of: record)
+            )
             if record.header.kind == .lossAccepted, let body = record.body,
                 let notice = try? LossNotice(decoding: body)
             {
-                members.append(.init("lost_indexes", .string("\(notice.first)-\(notice.last)")))
-                members.append(.init("reason", .string(notice.reason)))
+                entry.lostIndexes = "\(notice.first)-\(notice.last)"
+                entry.reason = notice.reason
             }
-            records.append(.object(members))
+            records.append(entry)
             index += 1
         }
-        return ["entries": .array(records)]
+        return LogInspectResponse(entries: records)
     }
 
-    private func facts(of record: LogRecord) -> [AdminValue] {
+    private func facts(of record: LogRecord) -> [String] {
         guard record.header.kind == .facts, let body = record.body else { return [] }
-        return ((try? EntryBody.decode(body[...])) ?? []).map {
-            .string("\(type(of: $0.payload))")
-        }
+        return ((try? EntryBody.decode(body[...])) ?? []).map { "\(type(of: $0.payload))" }
     }
 }
 
@@ -184,7 +179,7 @@ struct LossList {
         return lossIDs.isEmpty ? corruption.map(\.file) : lossIDs
     }
 
-    var rows: [AdminValue] {
+    var rows: [LogVerifyResponse.Loss] {
         guard !items.isEmpty else {
             return corruption.map {
                 row(lossID: $0.file, "\($0); no log entries are affected", partition: "-")
@@ -203,17 +198,16 @@ struct LossList {
                 let partition = isWatermark ? "all" : item.examination.partition.description
                 return row(lossID: item.lossID, reason, partition: partition)
             }
-            return [
-                "partition": .string(item.examination.partition.description),
-                "first_index": .integer(Int64(range.first.raw)),
-                "last_index": .integer(Int64(range.last.raw)),
-                "bytes": .integer(Int64(range.storedBytes)),
-                "previous_entry_at": range.after.map { .integer(Int64($0.milliseconds)) }
-                    ?? .null,
-                "next_entry_at": range.before.map { .integer(Int64($0.milliseconds)) } ?? .null,
-                "loss_id": .string(item.lossID),
-                "reason": .string(range.reason + consequence(item)),
-            ]
+            return .init(
+                partition: item.examination.partition.description,
+                firstIndex: Int64(range.first.raw),
+                lastIndex: Int64(range.last.raw),
+                bytes: Int64(range.storedBytes),
+                previousEntryAt: range.after.map { Int64($0.milliseconds) },
+                nextEntryAt: range.before.map { Int64($0.milliseconds) },
+                lossID: item.lossID,
+                reason: range.reason + consequence(item)
+            )
         }
     }
 
@@ -224,13 +218,18 @@ struct LossList {
             : ""
     }
 
-    private func row(lossID: String, _ reason: String, partition: String) -> AdminValue {
-        [
-            "partition": .string(partition), "first_index": .null, "last_index": .null,
-            "bytes": .integer(0),
-            "previous_entry_at": .null, "next_entry_at": .null, "loss_id": .string(lossID),
-            "reason": .string(reason),
-        ]
+    private func row(lossID: String, _ reason: String, partition: String) -> LogVerifyResponse.Loss
+    {
+        .init(
+            partition: partition,
+            firstIndex: nil,
+            lastIndex: nil,
+            bytes: 0,
+            previousEntryAt: nil,
+            nextEntryAt: nil,
+            lossID: lossID,
+            reason: reason
+        )
     }
 }
 

@@ -31,7 +31,7 @@ package struct LossAcceptance {
     package func run(
         _ request: AcceptLossRequest,
         _ progress: (AdminValue) -> Void
-    ) throws(AdminFailure) -> AdminValue {
+    ) throws(AdminFailure) -> AcceptLossResponse {
         let copy = try files.salvagedLog()
         let recovery = LogRecovery(
             log: copy.store,
@@ -42,7 +42,7 @@ package struct LossAcceptance {
         // every one.
         let everything = LogVerifyRequest()
         let found = try LogTools(recovery: recovery).examine(everything, progress)
-        let list = LossList(found, copy.damage)
+        let list = LossList(found, copy.corruptFiles)
         let lossIDs = request.lossIDs
         guard !list.isEmpty else {
             throw AdminFailure(
@@ -63,7 +63,7 @@ package struct LossAcceptance {
             offline: AdminRequest(\.logAcceptLoss, request),
             .begun
         )
-        var accepted: [AdminValue] = []
+        var accepted: [AcceptLossResponse.Loss] = []
         var movedStateStore: String?
         let log = files.logDatabase.options.path
         let movedLog = "\(log)-before-loss-\(WallTime.now.milliseconds / 1_000)"
@@ -86,11 +86,12 @@ package struct LossAcceptance {
         } catch { throw AdminFailure(code: "E-DISK-IO", message: "\(error)") }
         try AuditSpool(in: files.directory).add(offline: AdminRequest(\.logAcceptLoss, request))
         let left = list.lossIDs.filter { !lossIDs.contains($0) }
-        return [
-            "accepted": .array(accepted), "remaining": .array(left.map { .string($0) }),
-            "old_state_directory": movedStateStore.map { .string($0) } ?? .null,
-            "old_log_directory": .string(movedLog),
-        ]
+        return AcceptLossResponse(
+            accepted: accepted,
+            remaining: left,
+            oldStateDirectory: movedStateStore,
+            oldLogDirectory: movedLog
+        )
     }
 
     /// Moves aside a state store that contains the effects of lost entries, so that it is rebuilt,
@@ -183,7 +184,7 @@ package struct LossAcceptance {
         _ wanted: LogExamination,
         as identity: LogIdentity?,
         in store: RocksKeyValueStore
-    ) throws -> (rows: [AdminValue], mark: WatermarkEntry) {
+    ) throws -> (rows: [AcceptLossResponse.Loss], mark: WatermarkEntry) {
         let partition = wanted.partition
         let acknowledged = files.watermark.found?.expectation(for: partition)
         var log = try MessageLog.recover(partition, from: store, watermark: acknowledged).log
@@ -194,7 +195,7 @@ package struct LossAcceptance {
             now: WallTime.now
         ) { try store.write($0, sync: true) }
         let ranges: [LostRange?] = wanted.losses.isEmpty ? [nil] : wanted.losses
-        let rows = ranges.map { range -> AdminValue in
+        let rows = ranges.map { range -> AcceptLossResponse.Loss in
             let indexes = range.map { "\($0.first)-\($0.last)" } ?? "none"
             logger.log(
                 .warning,
@@ -204,7 +205,7 @@ package struct LossAcceptance {
                     .reason: LogValue(range?.reason ?? "\(wanted.checkResult)"),
                 ]
             )
-            return ["partition": .string(partition.description), "indexes": .string(indexes)]
+            return .init(partition: partition.description, indexes: indexes)
         }
         return (rows, log.watermarkEntry)
     }

@@ -1,3 +1,4 @@
+package import AdminDefinitions
 package import AdminProtocol
 package import Configuration
 import Glibc
@@ -37,7 +38,7 @@ package struct RebuildCheck {
     package func run(
         _ configuration: Configuration,
         _ progress: (AdminValue) -> Void
-    ) throws -> AdminValue {
+    ) throws -> RebuildResponse {
         let map = PartitionMap(count: configuration.partitions.count)
         return try exclusively { try run(map.groups, progress) }
     }
@@ -80,7 +81,7 @@ package struct RebuildCheck {
         _ partitions: [PartitionID],
         backup: (inout RebuiltRows) throws -> Void = { _ in },
         _ progress: (AdminValue) throws -> Void
-    ) throws -> AdminValue {
+    ) throws -> RebuildResponse {
         let fresh = try makeStore()
         defer { try? fresh.close(flushing: false) }
         var rebuilt = try makeRows(partitions, in: fresh)
@@ -103,7 +104,7 @@ package struct RebuildCheck {
                 "partitions": .integer(Int64(partitions.count)),
             ])
         }
-        var differences: [AdminValue] = []
+        var differences: [RebuildResponse.Difference] = []
         var rows: UInt64 = 0
         let compared: (UInt64) throws -> Void = {
             try progress(["rows_compared": .integer(Int64($0))])
@@ -124,11 +125,11 @@ package struct RebuildCheck {
         )
         // The first pass has already reported differing values.
         try compare(again, comparesValues: false, &differences, &ignored, compared)
-        return [
-            "equal": .bool(differences.isEmpty), "entries": .integer(Int64(rebuilt.entries)),
-            "rows": .integer(Int64(rows)), "first_difference": differences.first ?? .null,
-            "differences": .array(differences),
-        ]
+        return RebuildResponse(
+            entries: Int64(rebuilt.entries),
+            rows: Int64(rows),
+            differences: differences
+        )
     }
 
     package func makeStore() throws -> RocksKeyValueStore {
@@ -177,11 +178,11 @@ package struct RebuildCheck {
     private func compare<One, Other>(
         _ side: Side<One, Other>,
         comparesValues: Bool,
-        _ differences: inout [AdminValue],
+        _ differences: inout [RebuildResponse.Difference],
         _ rows: inout UInt64,
         _ progress: (UInt64) throws -> Void
     ) throws {
-        var found: [AdminValue] = []
+        var found: [RebuildResponse.Difference] = []
         var count: UInt64 = 0
         var failure: (any Error)?
         try side.rows.scan(from: [], to: [], in: .state, reverse: false) { bytes, value in
@@ -208,14 +209,14 @@ package struct RebuildCheck {
 
     /// Describes a difference. After the partition and table, a key names rooms and users, so only
     /// its beginning is shown, in hexadecimal.
-    private static func difference(_ key: [UInt8], _ what: String) -> AdminValue {
+    private static func difference(_ key: [UInt8], _ what: String) -> RebuildResponse.Difference {
         let space = RowSpace(ofKey: key)
         let table = space.flatMap { _ in Table(rawValue: key[RowSpace.prefixBytes]) }
-        return [
-            "table": .string(table.map { "\($0)" } ?? "unknown"),
-            "partition": .string(space?.partition.description ?? "-"),
-            "problem": .string(what),
-            "key": .string(hexadecimal(key.prefix(Self.keyBytesShown))),
-        ]
+        return .init(
+            table: table.map { "\($0)" } ?? "unknown",
+            partition: space?.partition.description ?? "-",
+            problem: what,
+            key: hexadecimal(key.prefix(Self.keyBytesShown))
+        )
     }
 }

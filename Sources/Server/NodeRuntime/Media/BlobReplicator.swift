@@ -1,4 +1,4 @@
-package import AdminProtocol
+package import AdminDefinitions
 package import Blobs
 package import Configuration
 import Dispatch
@@ -93,12 +93,12 @@ package final class BlobReplicator: @unchecked Sendable {
     package var lost: Int { missingBlobs.withLock { $0.values.count(where: \.isUnrecoverable) } }
 
     /// The statistics for `warbler status`. Missing files are referenced and still being fetched.
-    package var statistics: AdminValue {
-        [
-            "bytes": .integer(Int64(clamping: usage.bytes.load(ordering: .relaxed))),
-            "missing": .integer(Int64(missing)),
-            "lost": .integer(Int64(lost)),
-        ]
+    package var statistics: StatusResponse.Media {
+        .init(
+            bytes: Int64(clamping: usage.bytes.load(ordering: .relaxed)),
+            missing: Int64(missing),
+            lost: Int64(lost)
+        )
     }
 
     private var missing: Int { missingBlobs.withLock { $0.values.count { !$0.isUnrecoverable } } }

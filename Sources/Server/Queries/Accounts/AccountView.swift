@@ -1,8 +1,8 @@
-import Encryption
+package import Encryption
 package import Homeserver
 package import MatrixModel
 package import Primitives
-import Projections
+package import Projections
 
 /// A stored value with the log index of its row, for optimistic concurrency control. An update
 /// passes the index and is rejected if the row has been replaced since.
@@ -37,12 +37,29 @@ package struct AccountView: Sendable {
 
     package var locks: AccountLocks { row.locks }
 
+    /// Returns the plaintext of an encrypted row in the account's partition, or nil if the row does
+    /// not exist or its key was destroyed.
+    ///
+    /// - Parameters:
+    ///   - key: A function that builds the row's key.
+    ///   - binding: The binding with which the row was encrypted.
+    package func item(
+        _ key: (StateKeys) -> RowKey<EncryptedRow>,
+        boundTo binding: ItemBinding
+    ) throws(MatrixError) -> [UInt8]? {
+        try view.mappingErrors {
+            let rows = view.home(of: userID)
+            return try rows[key(rows.keys)].flatMap {
+                try view.decryptor.decrypt($0.ciphertext, for: binding)
+            }
+        }
+    }
+
     /// Returns the account's authentication factors other than its password.
     package func factors() throws(MatrixError) -> Factors {
-        try view.mappingErrors {
-            let sealed = try view.home(of: userID).encryptedFactors(of: userID)
-            let bytes = try sealed.flatMap { try view.decryptor.decrypt($0, for: .factors(userID)) }
-            return try bytes.map { try Factors(versioned: $0[...]) } ?? Factors()
+        let bytes = try item({ $0.factors(userID) }, boundTo: .factors(userID))
+        return try view.mappingErrors {
+            try bytes.map { try Factors(versioned: $0[...]) } ?? Factors()
         }
     }
 

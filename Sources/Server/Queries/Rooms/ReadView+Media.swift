@@ -74,10 +74,10 @@ extension ReadView {
     }
 
     /// Returns the media ID of a user's avatar.
-    package func picture(of userID: UserID) throws(MatrixError) -> Set<ByteString> {
+    package func avatarMediaIDs(of userID: UserID) throws(MatrixError) -> Set<ByteString> {
         try mappingErrors {
-            let picture = try account(userID)?.profile().avatarURL
-            return mediaIDs(in: Array((picture ?? "").utf8))
+            let avatarURL = try account(userID)?.profile().avatarURL
+            return mediaIDs(in: Array((avatarURL ?? "").utf8))
         }
     }
 

@@ -37,9 +37,9 @@ extension Simulation {
                 for case .auditEntryAdded(let line) in facts {
                     balance[ByteString(AuditEntry(line.leaf)?.action ?? ""), default: 0] -= 1
                 }
-                for case .aliasConfirmed(let act) in facts
-                where act.alias.raw.hasPrefix(AuditedActions.prefix) {
-                    balance[ByteString(act.alias), default: 0] += 1
+                for case .aliasConfirmed(let fact) in facts
+                where fact.alias.raw.hasPrefix(AuditedActions.prefix) {
+                    balance[ByteString(fact.alias), default: 0] += 1
                     let hasAuditEntry = facts.contains {
                         guard case .outboxQueued(let one) = $0 else { return false }
                         return one.target == PartitionID.audit.raw
@@ -48,16 +48,16 @@ extension Simulation {
                         throw Violation(
                             "an action and its audit entry are atomic",
                             "entry \(record.index) of \(partition) has no audit entry for "
-                                + "\(act.alias)"
+                                + "\(fact.alias)"
                         )
                     }
                 }
             }
         }
-        if let (act, count) = balance.filter({ $0.value != 0 }).min(by: { $0.key < $1.key }) {
+        if let (action, count) = balance.filter({ $0.value != 0 }).min(by: { $0.key < $1.key }) {
             throw Violation(
                 "an action and its audit entry are atomic",
-                "the audit log has \(count > 0 ? "a missing" : "an extra") entry for \(act)"
+                "the audit log has \(count > 0 ? "a missing" : "an extra") entry for \(action)"
             )
         }
     }

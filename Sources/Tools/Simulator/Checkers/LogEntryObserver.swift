@@ -38,18 +38,12 @@ final class LogEntryObserver {
                     // uniqueness.
                     try note(part, under: part.prefix(23) + event.eventID.utf8)
                 }
-            case .accountCreated(let fact): try note(item: fact.encryptedCredentials)
-            case .credentialsChanged(let fact): try note(item: fact.encryptedCredentials)
-            case .profileSet(let fact): try note(item: fact.ciphertext)
-            case .accountDataSet(let fact): try note(item: fact.sealed)
-            case .filterStored(let fact): try note(item: fact.sealed)
-            case .deviceAdded(let fact): try note(item: fact.sealedName)
             case .keysCreated(let fact):
                 // These bytes are the wrap key epoch and the nonce.
                 for key in fact.wrapped { try note(key, under: key[14..<38]) }
             case .outboxReceived(let fact): outboxes.note(fact, in: record)
             case .outboxAcknowledged(let fact): outboxes.note(fact, in: record)
-            default: break
+            default: for item in fact.payload.encryptedItems { try note(item: item) }
             }
         }
     }

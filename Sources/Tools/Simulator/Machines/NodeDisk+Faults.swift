@@ -78,7 +78,7 @@ extension NodeDisk {
         state.memory.fillDisk()
     }
 
-    // MARK: Damage
+    // MARK: Corruption
 
     /// Flips bits in the stored log, as soon as no writes are waiting to be synced.
     func corrupt(_ choice: UInt64) throws {

@@ -57,11 +57,11 @@ final class NodeGateway: Sendable {
         }
         let digest = Digest(request.token)
         if sessions.session(of: digest) != nil, remembered.isFresh(request.home) {
-            return act(request)
+            return execute(request)
         }
         remembered.confirm(request.home) { [self] holds in
             guard holds else { return respond(request, .unavailable) }
-            if sessions.session(of: digest) != nil { return act(request) }
+            if sessions.session(of: digest) != nil { return execute(request) }
             lookUp(request, digest)
         }
     }
@@ -77,7 +77,7 @@ final class NodeGateway: Sendable {
                 partition: request.home
             )
             sessions.insert(session, for: digest, generation: generation)
-            act(request)
+            execute(request)
         }
         if let known = try? readService.localOwner(of: request.token, in: request.home) {
             return found(known)
@@ -94,7 +94,7 @@ final class NodeGateway: Sendable {
 
     // MARK: Endpoints
 
-    private func act(_ request: Device.Request) {
+    private func execute(_ request: Device.Request) {
         switch request.work {
         case .login, .checkToken: respond(request, .done)
         case .logout:
@@ -129,7 +129,7 @@ final class NodeGateway: Sendable {
 
     private func settle(_ request: Device.Request, _ outcome: CommandOutcome) {
         switch outcome {
-        case .answered: respond(request, .done)
+        case .completed: respond(request, .done)
         case .rejected(let error): respond(request, .refused(error))
         case .unavailable, .outcomeUnknown: respond(request, .unavailable)
         }

@@ -32,11 +32,11 @@ struct AuditSourceOptions: ParsableArguments {
     var export: String?
     @OptionGroup var node: NodeOptions
 
-    func call<Request>(
-        _ key: CommandKey<Request, AdminValue>,
+    func call<Request, Response>(
+        _ key: CommandKey<Request, Response>,
         _ request: Request,
-        offline: (AuditExportDirectory) throws -> AdminValue
-    ) throws -> AdminValue {
+        offline: (AuditExportDirectory) throws -> Response
+    ) throws -> Response {
         guard let export else { return try node.call(key, request) }
         return try withAuditFiles { try offline(try AuditExportDirectory(export)) }
     }
@@ -104,13 +104,14 @@ struct AuditList: ParsableCommand {
             try AuditQuery(request).run(in: $0.checkpoint.size, read: $0.auditEntries)
         }
         guard !record.node.json else { return record.node.show(response) }
-        record.node.show(.array((response["entries"]?.array ?? []).map(Self.row)))
-        if let entry = response["next_before"]?.integer {
+        record.node.show(response.entries.map(Self.row))
+        if let entry = response.nextBefore {
             Terminal.note("To search older entries, add --before \(entry)\n")
         }
     }
 
-    private static func row(_ entry: AdminValue) -> AdminValue {
+    private static func row(_ response: AuditEntryResponse) -> AdminValue {
+        let entry = AdminValue(encoding: response)
         let columns = ["number", "time", "action", "outcome", "actor", "address", "subject"]
         let rest = (entry.object ?? []).filter { !columns.contains($0.name) && $0.name != "node" }
         return .object(
@@ -152,7 +153,7 @@ struct AuditStatus: ParsableCommand {
     func run() throws {
         let response = try node.call(\.auditStatus)
         node.show(response)
-        if response["syslog"]?["error"]?.string != nil { throw Outcome.checkFailed }
+        if response.syslog?.error != nil { throw Outcome.checkFailed }
     }
 }
 

@@ -13,7 +13,8 @@ extension RemoteLogin {
             try witness.follow { index, isFirst in
                 let arguments = AuditPageRequest(from: Int64(index), sign: isFirst)
                 let request = AdminRequest(\.auditWitness, arguments)
-                return try AuditPage(try server.call(request, token: token) { _ in })
+                let reply = try server.call(request, token: token) { _ in }
+                return try AuditPage(try? reply.decode(AuditPageResponse.self, isReply: true))
             }
         } catch let failure as AdminFailure {
             Terminal.printError(

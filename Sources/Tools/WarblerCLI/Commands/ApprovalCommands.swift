@@ -32,7 +32,7 @@ struct ApprovalList: ParsableCommand {
 
     func run() throws {
         let response = try node.call(\.approvalList)
-        node.show(node.json ? response : response["approvals"] ?? response)
+        node.show(response, asText: response.approvals)
     }
 }
 

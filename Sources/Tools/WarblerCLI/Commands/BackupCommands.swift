@@ -75,9 +75,7 @@ struct BackupStart: ParsableCommand {
         } catch { throw Outcome.fail("\(error)", Outcome.refused) }
         request.recipient = hexadecimal(recipient.bytes)
         let response = try node.call(\.backupStart, request)
-        if let location = response["target"]?.string {
-            try recovery.recordTarget(location, section: section)
-        }
+        try recovery.recordTarget(response.target, section: section)
         node.show(response)
     }
 }
@@ -108,8 +106,8 @@ struct BackupStatus: ParsableCommand {
     func run() throws {
         let response = try node.call(\.backupStatus)
         node.show(response)
-        guard response["healthy"]?.bool != true else { return }
-        if response["targets"]?.array?.isEmpty == true {
+        guard !response.healthy else { return }
+        if response.targets.isEmpty {
             Terminal.note("No backup is configured. Run `warbler backup start TARGET`.\n")
         }
         throw Outcome.checkFailed

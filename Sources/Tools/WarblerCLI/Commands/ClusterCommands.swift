@@ -169,11 +169,11 @@ struct ClusterRemove: ParsableCommand {
     func run() throws {
         if !yes {
             let found = try node.call(\.clusterShow, .init(name: name))
-            func text(_ key: String) -> String { found[key].map { Report.text($0) } ?? "?" }
+            func text(_ value: String?) -> String { Report.text(.string(value ?? "-")) }
             Terminal.note(
                 """
-                Permanently remove node \(text("name")) (ID \(text("id")), \(text("state")), address \
-                \(text("address"))) and destroy its encryption keys? [yes/no]\u{20}
+                Permanently remove node \(text(found.name)) (ID \(found.id), \(text(found.state)), \
+                address \(text(found.address))) and destroy its encryption keys? [yes/no]\u{20}
                 """
             )
             guard readLine() == "yes" else {
@@ -222,7 +222,7 @@ struct ClusterCanStop: ParsableCommand {
         discussion: """
             The command exits with status 0 if every partition would keep its quorum and all \
             uploaded media would remain available. Otherwise it exits with status 1. It does not \
-            stop the node. Run it before each step of a rolling restart or upgrade.
+            stop the node. Run it before each step of a rolling restart.
             """
     )
 
@@ -291,7 +291,7 @@ struct ClusterTokenList: ParsableCommand {
 
     func run() throws {
         let response = try node.call(\.clusterTokenList)
-        node.show(node.json ? response : response["tokens"] ?? response)
+        node.show(response, asText: response.tokens)
     }
 }
 

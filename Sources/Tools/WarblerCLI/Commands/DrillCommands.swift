@@ -136,9 +136,10 @@ struct BackupReport: ParsableCommand {
 
             With --check, the command verifies the signature of a saved report against the \
             cluster's public signing key, which is stored in the recovery file. That file also \
-            contains the secret recovery key, so do not give it to an auditor. The check does not \
-            require a running node. The command exits with status 0 if the signature is valid, and \
-            with status 2 if it is not.
+            contains the secret recovery key, so do not give it to an auditor. No command verifies \
+            a report without the recovery file, so run the check yourself while the auditor \
+            watches. The check does not require a running node. The command exits with status 0 if \
+            the signature is valid, and with status 2 if it is not.
             """
     )
 

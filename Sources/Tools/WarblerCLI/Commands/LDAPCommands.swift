@@ -20,7 +20,8 @@ struct LDAPCommands: ParsableCommand {
 struct LDAPCheckCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "check",
-        abstract: "Query LDAP now and list the users who are missing from it, without locking them."
+        abstract: "Query LDAP now and list the users who are missing, without locking them.",
+        discussion: "The list omits accounts that the LDAP sync has already locked."
     )
 
     @OptionGroup var node: NodeOptions

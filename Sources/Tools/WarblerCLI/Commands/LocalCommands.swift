@@ -140,7 +140,8 @@ struct ConfigShow: ParsableCommand {
         discussion: """
             The output combines the default values, the configuration file and the environment \
             variables of this command. It is the configuration that a node would start with, which \
-            can differ from that of a running node.
+            can differ from that of a running node. Passwords and shared secrets are shown as \
+            [hidden], but the arguments in `keys.command` are printed.
             """
     )
 

@@ -66,7 +66,7 @@ struct LogVerify: ParsableCommand {
         let request = LogVerifyRequest(partition: partition.map(AdminValue.string))
         let response = try node.callOrRunOffline(\.logVerify, request)
         node.show(response)
-        if let corrupt = response["corrupt"]?.array, !corrupt.isEmpty { throw Outcome.checkFailed }
+        if !response.corrupt.isEmpty { throw Outcome.checkFailed }
     }
 }
 
@@ -103,7 +103,7 @@ struct LogInspect: ParsableCommand {
             \.logInspect,
             .init(partition: .string(partition), from: from, count: count)
         )
-        node.show(node.json ? response : response["entries"] ?? response)
+        node.show(response, asText: response.entries)
     }
 }
 
@@ -147,11 +147,10 @@ struct LogAcceptLoss: ParsableCommand {
         }
         let response = try node.callOrRunOffline(\.logVerify, .init())
         node.show(response)
-        let corrupt = response["corrupt"]?.array ?? []
-        guard !corrupt.isEmpty else {
+        guard !response.corrupt.isEmpty else {
             throw Outcome.fail("The log is intact. Nothing was changed.", Outcome.refused)
         }
-        let named = corrupt.compactMap { $0["loss_id"]?.string }.joined(separator: " ")
+        let named = response.corrupt.map(\.lossID).joined(separator: " ")
         throw Outcome.fail(
             "Nothing was changed. If you have a backup, restore it with `Deploy/run --restore`. "
                 + "To discard these entries permanently instead, run:\n"

@@ -20,7 +20,11 @@ struct MediaList: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
         abstract: "List the files that a user uploaded.",
-        discussion: "The command lists only the first 1000 files, in the order of their IDs."
+        discussion: """
+            The command lists only the first 1000 files, in the order of their IDs, and cannot \
+            list further files. `warbler media purge --user` also deletes the files that are not \
+            listed.
+            """
     )
 
     @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var user: String
@@ -28,7 +32,7 @@ struct MediaList: ParsableCommand {
 
     func run() throws {
         let response = try node.call(\.mediaList, .init(name: user))
-        node.show(node.json ? response : response["files"] ?? response)
+        node.show(response, asText: response.files)
     }
 }
 

@@ -27,14 +27,12 @@ struct RebuildCommand: ParsableCommand {
     func run() throws {
         let response = try node.callOrRunOffline(\.rebuild, .init())
         node.show(response)
-        guard response["equal"]?.bool != true else { return }
-        let first = response["first_difference"]
-        func text(_ name: String) -> String { first?[name]?.string ?? "unknown" }
+        guard let first = response.firstDifference else { return }
         Terminal.printError(
             """
             The state store does not match the log. The first difference is in table \
-            \(text("table")), partition \(text("partition")), key \(text("key")): \
-            \(text("problem")). For the repair procedure, run `warbler rebuild --help`.
+            \(first.table), partition \(first.partition), key \(first.key): \
+            \(first.problem). For the repair procedure, run `warbler rebuild --help`.
             """
         )
         throw Outcome.checkFailed

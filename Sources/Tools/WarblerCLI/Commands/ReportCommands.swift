@@ -25,7 +25,7 @@ struct ReportList: ParsableCommand {
 
     func run() throws {
         let response = try node.call(\.reportList)
-        node.show(node.json ? response : response["reports"] ?? response)
+        node.show(response, asText: response.reports)
     }
 }
 

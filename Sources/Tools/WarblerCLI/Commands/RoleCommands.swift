@@ -72,7 +72,7 @@ struct RoleList: ParsableCommand {
 
     func run() throws {
         let response = try node.call(\.roleList)
-        node.show(node.json ? response : response["roles"] ?? response)
+        node.show(response, asText: response.roles)
     }
 }
 

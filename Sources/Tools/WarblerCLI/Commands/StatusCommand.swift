@@ -35,7 +35,9 @@ struct StatusCommand: ParsableCommand {
         let status = try node.call(\.status)
         guard !node.json else { return node.show(status) }
         node.show(StatusSummary(status: status).fields)
-        if partitions, let table = status["partitions"] { Terminal.show("\n" + Report.text(table)) }
+        if partitions, let table = status.node?.partitions {
+            Terminal.show("\n" + Report.text(AdminValue(encoding: table)))
+        }
     }
 }
 
@@ -43,25 +45,25 @@ struct StatusCommand: ParsableCommand {
 ///
 /// A node that is still starting reports only some sections. The summary omits the others.
 private struct StatusSummary {
-    let status: AdminValue
+    let status: StatusResponse
 
     var fields: AdminValue {
-        let uptime = status["uptime_seconds"]?.integer
+        let node = status.node
         let sections: [(label: String, lines: [String?])] = [
             ("Health", [health]),
-            ("Next step", [status["hint"]?.string]),
-            ("Version", [status["version"]?.string]),
-            ("Server name", [status["server_name"]?.string]),
-            ("Node", [status["cluster"]?["node"]?.string]),
-            ("Uptime", [uptime.map { Report.duration(milliseconds: $0 * 1_000) }]),
-            ("Cluster", [status["cluster"].map(cluster)]),
-            ("Partitions", [status["cluster"].map(partitions)]),
-            ("Disk", [status["disk"].map(disk)]),
-            ("Backup", status["backup"].map(backups) ?? []),
-            ("Restore drill", (status["backup"]?["drills"]?.array ?? []).map(drill)),
-            ("LDAP", [status["ldap"]?.string]),
-            ("Security", [status["security"].map(security)]),
-            ("Warning", warnings.map(\.string)),
+            ("Next step", [status.hint]),
+            ("Version", [node?.version]),
+            ("Server name", [node?.serverName]),
+            ("Node", [status.cluster?.node]),
+            ("Uptime", [node.map { Report.duration(milliseconds: $0.uptimeSeconds * 1_000) }]),
+            ("Cluster", [status.cluster.map(cluster)]),
+            ("Partitions", [status.cluster.map(partitions)]),
+            ("Disk", [node.map(disk)]),
+            ("Backup", status.backup.map(backups) ?? []),
+            ("Restore drill", (status.backup?.status?.drills ?? []).map(drill)),
+            ("LDAP", [node?.ldap]),
+            ("Security", [node.map { security($0.security) }]),
+            ("Warning", node?.security.warnings ?? []),
         ]
         return .object(
             sections.flatMap { label, lines in
@@ -70,29 +72,21 @@ private struct StatusSummary {
         )
     }
 
-    private var warnings: [AdminValue] { status["security"]?["warnings"]?.array ?? [] }
-
     private var health: String {
-        guard status["ready"]?.bool == true else {
-            let reasons = (status["reasons"]?.array ?? []).compactMap(\.string).map(describe)
-            return "not ready: " + reasons.joined(separator: "; ")
+        guard status.ready else {
+            return "not ready: " + status.reasons.map(describe).joined(separator: "; ")
         }
         var problems: [String] = []
-        let down = status.count("cluster", "nodes") - status.count("cluster", "nodes_up")
-        if down > 0 { problems.append("\(counted(down, "node")) down") }
-        if let cluster = status["cluster"],
-            let available = cluster["partitions_available"]?.integer,
-            available < cluster.count("partitions")
-        {
-            let lost = cluster.count("partitions") - available
-            problems.append("\(counted(lost, "partition")) without a quorum")
+        if let cluster = status.cluster {
+            let down = cluster.nodes - cluster.nodesUp
+            if down > 0 { problems.append("\(counted(down, "node")) down") }
+            let lost = cluster.partitions - (cluster.partitionsAvailable ?? cluster.partitions)
+            if lost > 0 { problems.append("\(counted(lost, "partition")) without a quorum") }
         }
-        for fault in status["unavailable_partitions"]?.array ?? [] {
-            problems.append(
-                "partition \(fault.text("partition")) unavailable on this node [\(fault.text("code"))]"
-            )
+        for fault in status.unavailablePartitions ?? [] {
+            problems.append("partition \(fault.partition) unavailable on this node [\(fault.code)]")
         }
-        let lostFiles = status.count("media", "lost")
+        let lostFiles = status.node?.media.lost ?? 0
         if lostFiles > 0 { problems.append("\(counted(lostFiles, "media file")) lost") }
         return problems.isEmpty ? "healthy" : "degraded: " + problems.joined(separator: "; ")
     }
@@ -100,7 +94,7 @@ private struct StatusSummary {
     private func describe(reason: String) -> String {
         switch reason {
         case "replaying":
-            "replaying the log (entries remaining: \(status.count("replay", "entries_remaining")))"
+            "replaying the log (entries remaining: \(status.replay?.entriesRemaining ?? 0))"
         case "no_quorum": "no quorum"
         case "storage_failure": "storage failure"
         case "out_of_space": "the disk is nearly full"
@@ -109,83 +103,65 @@ private struct StatusSummary {
         }
     }
 
-    private func cluster(_ cluster: AdminValue) -> String {
-        let nodes = cluster.count("nodes")
+    private func cluster(_ cluster: StatusResponse.Cluster) -> String {
+        let nodes = cluster.nodes
         guard nodes != 1 else { return "single node, no failover" }
-        let up = "\(cluster.count("nodes_up")) of \(nodes) nodes up"
-        guard let available = cluster["partitions_available"]?.integer else {
+        let up = "\(cluster.nodesUp) of \(nodes) nodes up"
+        guard let available = cluster.partitionsAvailable else {
             return up + ", quorum unknown"
         }
-        guard available == cluster.count("partitions") else { return up + ", quorum lost" }
-        let failures = counted(cluster.count("failure_tolerance"), "more node failure")
+        guard available == cluster.partitions else { return up + ", quorum lost" }
+        let failures = counted(cluster.failureTolerance ?? 0, "more node failure")
         return up + ", quorum available, tolerates \(failures)"
     }
 
-    private func partitions(_ cluster: AdminValue) -> String {
-        let total = cluster.count("partitions")
-        let available = cluster["partitions_available"]?.integer.map {
-            "\($0) of \(total) available"
-        }
+    private func partitions(_ cluster: StatusResponse.Cluster) -> String {
+        let total = cluster.partitions
+        let available = cluster.partitionsAvailable.map { "\($0) of \(total) available" }
         return (available ?? "\(total), availability unknown")
-            + ", \(cluster.count("partitions_led")) led by this node"
+            + ", \(cluster.partitionsLed) led by this node"
     }
 
-    private func disk(_ disk: AdminValue) -> String {
-        let log = status.count("log", "disk_bytes")
-        let state = status.count("state", "disk_bytes")
-        let media = status.count("media", "bytes")
+    private func disk(_ node: StatusResponse.Node) -> String {
+        let (log, state, media) = (node.log.diskBytes, node.state.diskBytes, node.media.bytes)
         return "\(Report.size(log + state + media)) used (log \(Report.size(log)), "
             + "state store \(Report.size(state)), media \(Report.size(media))), "
-            + "\(Report.size(disk.count("free_bytes"))) free"
+            + "\(Report.size(node.disk.freeBytes)) free"
     }
 
-    private func backups(_ backup: AdminValue) -> [String] {
-        guard let targets = backup["targets"]?.array else {
-            return ["unknown: \(backup.text("error"))"]
+    private func backups(_ backup: StatusResponse.Backup) -> [String] {
+        guard let targets = backup.status?.targets else {
+            return ["unknown: \(backup.error ?? "unknown")"]
         }
         guard !targets.isEmpty else {
             return ["not configured; to start one, run `warbler backup start TARGET`"]
         }
         return targets.map { target in
-            let name = target.text("target")
-            if let error = target["error"]?.string { return "\(name): failing: \(error)" }
-            guard let until = target.time("restorable_until") else {
+            let name = target.target
+            if let error = target.error { return "\(name): failing: \(error)" }
+            guard let until = target.restorableUntil.map(Report.time) else {
                 return "\(name): the first backup is in progress"
             }
-            let state = target["healthy"]?.bool == true ? "healthy" : "lagging"
-            let lag = Report.duration(milliseconds: target.count("lag_seconds") * 1_000)
+            let state = target.healthy ? "healthy" : "lagging"
+            let lag = Report.duration(milliseconds: target.lagSeconds * 1_000)
             return "\(name): \(state), lag \(lag), restorable until \(until)"
         }
     }
 
-    private func drill(_ drill: AdminValue) -> String {
-        let result = drill.time("last_drill_at").map {
-            "\(drill.text("result")), last run at \($0)"
+    private func drill(_ drill: BackupStatusResponse.Drill) -> String {
+        let result = drill.lastDrillAt.map {
+            "\(drill.result), last run at \(Report.time(milliseconds: $0))"
         }
-        return "\(drill.text("target")): \(result ?? "not run yet")"
+        return "\(drill.target): \(result ?? "not run yet")"
     }
 
-    private func security(_ policy: AdminValue) -> String {
-        "MFA required for: \(policy.text("mfa_required_for")); "
-            + "registration: \(policy.text("registration")); "
-            + counted(Int64(warnings.count), "warning")
+    private func security(_ policy: StatusResponse.Security) -> String {
+        "MFA required for: \(policy.mfaRequiredFor); "
+            + "registration: \(policy.registration); "
+            + counted(Int64(policy.warnings.count), "warning")
     }
 
     private func counted(_ count: Int64, _ noun: String) -> String {
         "\(count) \(noun)\(count == 1 ? "" : "s")"
-    }
-}
-
-extension AdminValue {
-    /// Returns the integer at a path of field names, or 0 if it is absent.
-    fileprivate func count(_ path: String...) -> Int64 {
-        path.reduce(self) { $0[$1] ?? .null }.integer ?? 0
-    }
-
-    fileprivate func text(_ name: String) -> String { self[name]?.string ?? "unknown" }
-
-    /// Returns a formatted time, from a field that contains milliseconds since the epoch.
-    fileprivate func time(_ name: String) -> String? {
-        self[name]?.integer.map { Report.time(milliseconds: $0) }
     }
 }

@@ -89,7 +89,7 @@ struct UserList: ParsableCommand {
 
     func run() throws {
         let response = try node.call(\.userList, .init(withoutMFA: withoutMfa))
-        node.show(node.json ? response : response["users"] ?? response)
+        node.show(response, asText: response.users)
     }
 }
 
@@ -177,7 +177,9 @@ struct UserInvite: ParsableCommand {
         discussion: """
             The user opens the link and chooses a password. The link is valid for seven days and \
             can be used once, only for this user name. Send it over a private channel, because \
-            the link is all that is needed to create the account.
+            the link is all that is needed to create the account. The link works even if \
+            registration is closed. The command requires the login page (see \
+            `server.public_base_url`); without it, use `warbler user create`.
             """
     )
 
@@ -284,7 +286,14 @@ struct UserLink: ParsableCommand {
 struct UserUnlink: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "unlink",
-        abstract: "Remove a linked single sign-on or LDAP identity."
+        abstract: "Remove a linked single sign-on or LDAP identity.",
+        discussion: """
+            The user's browser sessions end, but the user's devices stay logged in. You can remove \
+            the account's last login method; `warbler user recover` then lets the user set a \
+            password. The command also removes a role that the provider's groups granted. Removing \
+            an LDAP identity also removes a lock that the LDAP sync set. To keep the user out, run \
+            `warbler user lock` first.
+            """
     )
 
     @OptionGroup var identity: ExternalIdentityOptions

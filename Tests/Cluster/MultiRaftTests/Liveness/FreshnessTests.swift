@@ -96,7 +96,7 @@ struct FreshnessTests {
         let succeeded = Atomic(false)
         let time = try cluster.run(atMost: 5_000) {
             cluster.machines[nodeIndex].node?.submit(command, to: partition) { outcome in
-                if case .answered = outcome { succeeded.store(true, ordering: .relaxed) }
+                if case .completed = outcome { succeeded.store(true, ordering: .relaxed) }
             }
             return succeeded.load(ordering: .relaxed)
         }

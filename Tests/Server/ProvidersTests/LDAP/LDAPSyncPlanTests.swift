@@ -38,7 +38,7 @@ struct LDAPSyncPlanTests {
             (1_000, 100, false), (1_000, 101, true), (1_000, 1_000, true),
         ]
     )
-    func suspicion(all: Int, gone: Int, isSuspicious: Bool) {
+    func removalThreshold(all: Int, gone: Int, isSuspicious: Bool) {
         #expect(makePlan(members(all), without: 0..<gone).isSuspicious == isSuspicious)
     }
 

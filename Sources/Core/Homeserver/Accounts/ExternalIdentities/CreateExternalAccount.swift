@@ -5,7 +5,7 @@ package import Primitives
 ///
 /// The account and the link are created atomically, because the account would otherwise be
 /// inaccessible.
-package struct CreateExternalAccount: CommandPayload {
+package struct CreateExternalAccount: UserCommand {
     package var userID: UserID
     package var identity: ExternalIdentity
     package var displayName: String?
@@ -44,7 +44,7 @@ package struct CreateExternalAccount: CommandPayload {
 }
 
 /// A command that ends all of a user's browser sessions. The user's devices stay logged in.
-package struct EndBrowserSessions: CommandPayload {
+package struct EndBrowserSessions: UserCommand {
     package var userID: UserID
     package init(of userID: UserID) { self.userID = userID }
 

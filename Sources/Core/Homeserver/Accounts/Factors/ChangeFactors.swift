@@ -4,7 +4,7 @@ package import Primitives
 
 /// A command that atomically changes the authentication factors of an account and, if `device` is
 /// set, logs that device in.
-package struct ChangeFactors: CommandPayload {
+package struct ChangeFactors: UserCommand {
     package var userID: UserID
     package var changes: [FactorChange]
     package var device: AddDevice?

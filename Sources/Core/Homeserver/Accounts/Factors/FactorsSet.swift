@@ -2,7 +2,7 @@ package import Encryption
 import Keyspace
 package import MatrixModel
 package import Primitives
-import Projections
+package import Projections
 
 /// A fact that replaces an account's `Factors`, encrypted with the user key.
 package struct FactorsSet: FactPayload {
@@ -26,6 +26,8 @@ package struct FactorsSet: FactPayload {
         ciphertext = Array(try reader.blob())
     }
 
+    package var encryptedItems: [[UInt8]] { [ciphertext] }
+
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         // After a restore, the account may not exist.
         guard try rows[rows.keys.account(userID)] != nil else { return }
@@ -43,7 +45,9 @@ extension ItemBinding {
 }
 
 extension StateKeys {
-    func factors(_ user: UserID) -> RowKey<EncryptedRow> { RowKey(key(.factors).last(user)) }
+    package func factors(_ user: UserID) -> RowKey<EncryptedRow> {
+        RowKey(key(.factors).last(user))
+    }
 }
 
 extension StateReader {

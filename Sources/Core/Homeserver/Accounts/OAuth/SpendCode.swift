@@ -36,6 +36,8 @@ package struct SpendCode: CommandPayload {
 
     package var scopes: [ByteString] { device.scopes }
 
+    package var account: ByteString? { ByteString(device.userID) }
+
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext

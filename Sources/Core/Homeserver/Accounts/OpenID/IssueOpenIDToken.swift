@@ -5,7 +5,7 @@ package import Primitives
 ///
 /// It also deletes the expired tokens of a few other users, so that the tokens of users who never
 /// return are eventually removed.
-package struct IssueOpenIDToken: CommandPayload {
+package struct IssueOpenIDToken: UserCommand {
     /// The maximum number of tokens for each user. A further token replaces the oldest, which has
     /// most likely been used, because services verify a token as soon as they receive it.
     package static let perUserMax = 32

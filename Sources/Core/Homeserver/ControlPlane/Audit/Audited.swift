@@ -30,6 +30,8 @@ package struct Audited: CommandPayload {
     package var scopes: [ByteString] { action.payload.scopes }
     package var largestContent: Int { action.largestContent }
 
+    package var account: ByteString? { draft.event.actor ?? action.payload.account }
+
     /// Always rejects the command. `Decider` unwraps an audited command instead of calling this, so
     /// the inner command keeps its own idempotency and disk space rules.
     package func decide(

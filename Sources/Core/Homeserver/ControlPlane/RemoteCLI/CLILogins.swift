@@ -82,6 +82,8 @@ package struct OpenCLILogin: CommandPayload {
     /// An administrator must be able to log in to free disk space.
     package var isAllowedOnLowDisk: Bool { true }
 
+    package var account: ByteString? { ByteString(approval.userID) }
+
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext
@@ -113,7 +115,7 @@ package struct OpenCLILogin: CommandPayload {
 }
 
 /// A command that ends one remote CLI login.
-package struct CloseCLILogin: CommandPayload {
+package struct CloseCLILogin: UserCommand {
     package var userID: UserID
     package var tokenMAC: [UInt8]
 

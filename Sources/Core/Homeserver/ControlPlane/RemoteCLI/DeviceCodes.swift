@@ -107,6 +107,8 @@ package struct ApproveDeviceCode: CommandPayload {
     /// An administrator must be able to log in to free disk space.
     package var isAllowedOnLowDisk: Bool { true }
 
+    package var account: ByteString? { ByteString(approval.userID) }
+
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext

@@ -4,7 +4,7 @@ import Projections
 
 /// A command that stores cross-signing signatures made by a user. The gateway has already verified
 /// them.
-package struct AddSignatures: CommandPayload {
+package struct AddSignatures: UserCommand {
     /// The maximum number of signatures in one command. A client normally signs a few devices or
     /// one user at a time.
     package static let countMax = 500

@@ -3,7 +3,7 @@ package import Primitives
 import Projections
 
 /// A command that uploads cross-signing keys. An empty key leaves the stored key unchanged.
-package struct SetCrossSigningKeys: CommandPayload {
+package struct SetCrossSigningKeys: UserCommand {
     package var userID: UserID
     package var keys: CrossSigningKeys
     /// Whether existing keys may be replaced because the user has authenticated again.

@@ -3,7 +3,7 @@ package import MatrixModel
 package import Primitives
 
 /// A command that stores a dehydrated device and its keys, replacing the previous one.
-package struct SetDehydratedDevice: CommandPayload {
+package struct SetDehydratedDevice: UserCommand {
     package var userID: UserID
     package var deviceID: DeviceID
     package var name: String

@@ -56,6 +56,8 @@ package struct ClaimKeys: CommandPayload {
         return [Self.scope(of: userID)]
     }
 
+    package var account: ByteString? { claimant.map { ByteString($0) } }
+
     /// Claims the keys. The result is JSON of the form `{device: {name: key}}`.
     package func decide(
         in decider: inout Decider,

@@ -69,7 +69,7 @@ struct DeviceCountsCache: Sendable {
 
 extension Projector {
     /// Returns the counts of a device, or nil if it has none yet.
-    mutating func tally(_ place: UserDeviceID) throws -> DeviceCountsRow? {
+    mutating func countsRow(_ place: UserDeviceID) throws -> DeviceCountsRow? {
         if let known = deviceCounts[place] { return known }
         guard let row = try self[keys.deviceCounts(place.userID, place.deviceID)] else {
             return nil
@@ -90,7 +90,7 @@ extension Projector {
         _ body: (inout DeviceCountsRow) -> Void
     ) throws -> Bool {
         if deviceCounts.change(place, body) { return true }
-        guard var row = try tally(place) else { return false }
+        guard var row = try countsRow(place) else { return false }
         body(&row)
         putDeviceCounts(row, place)
         return true

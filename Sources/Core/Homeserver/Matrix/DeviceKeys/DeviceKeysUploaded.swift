@@ -55,7 +55,7 @@ package struct DeviceKeysUploaded: FactPayload {
         at place: FactPosition
     ) throws {
         let device = UserDeviceID(userID: userID, deviceID: deviceID)
-        var counts = try rows.tally(device) ?? DeviceCountsRow(since: place.index)
+        var counts = try rows.countsRow(device) ?? DeviceCountsRow(since: place.index)
         let key = rows.keys.deviceKeys(userID, deviceID)
         var row = try rows[key] ?? DeviceKeysRow()
         if !published.isEmpty {
@@ -114,7 +114,7 @@ extension Projector {
         let place = UserDeviceID(userID: user, deviceID: device)
         // These rows are deleted individually because a later upload may read them before this
         // batch is written.
-        for algorithm in try tally(place)?.oneTime.keys.sorted() ?? [] {
+        for algorithm in try countsRow(place)?.oneTime.keys.sorted() ?? [] {
             delete(keys.placeholderKey(user, device, algorithm))
         }
         deleteDeviceCounts(place)

@@ -56,7 +56,7 @@ package struct OneTimeKeysVoided: FactPayload {
         for device in devices {
             rows.deleteBlind(rows.keys.oneTimeKeys(userID, device.id))
             let place = UserDeviceID(userID: userID, deviceID: device.id)
-            guard var counts = try rows.tally(place) else { continue }
+            guard var counts = try rows.countsRow(place) else { continue }
             let left = counts.oneTime
             counts.oneTime = [:]
             counts.unusedFallbacks = []

@@ -9,7 +9,7 @@ extension MatrixError {
 }
 
 /// A command that publishes a device's identity keys, one-time keys and fallback keys.
-package struct UploadKeys: CommandPayload {
+package struct UploadKeys: UserCommand {
     /// The maximum number of unclaimed one-time keys for one device. Clients maintain 50 to 100.
     package static let oneTimeMax = 1_000
     /// The maximum number of key algorithms for one device. Clients use two or three.

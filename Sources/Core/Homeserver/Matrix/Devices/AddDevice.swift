@@ -6,7 +6,7 @@ package import Primitives
 ///
 /// An existing device keeps its data and gets a new token. If the user has reached the device
 /// limit, a new device replaces the least recently used one.
-package struct AddDevice: CommandPayload {
+package struct AddDevice: UserCommand {
     package var userID: UserID
     package var deviceID: DeviceID
     package var tokenMAC: [UInt8]

@@ -5,7 +5,7 @@ package import Primitives
 ///
 /// Until then, the refresh token that the client exchanged stays valid regardless of its age,
 /// because the response may have been lost.
-package struct ConfirmRefresh: CommandPayload {
+package struct ConfirmRefresh: UserCommand {
     package var userID: UserID
     package var tokenMAC: [UInt8]
     package var generation: UInt64

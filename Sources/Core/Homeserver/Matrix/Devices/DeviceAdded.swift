@@ -48,6 +48,8 @@ package struct DeviceAdded: FactPayload {
         networks = try reader.networks()
     }
 
+    package var encryptedItems: [[UInt8]] { [sealedName] }
+
     package func apply(
         into rows: inout Projector,
         at place: FactPosition

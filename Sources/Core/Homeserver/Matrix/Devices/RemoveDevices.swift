@@ -5,7 +5,7 @@ package import Primitives
 ///
 /// If `deviceIDs` is empty, it logs out all devices except the dehydrated device, and also cancels
 /// pending logins.
-package struct RemoveDevices: CommandPayload {
+package struct RemoveDevices: UserCommand {
     package var userID: UserID
     package var deviceIDs: [DeviceID]
     package init(userID: UserID, deviceIDs: [DeviceID]) {

@@ -3,7 +3,7 @@ package import MatrixModel
 package import Primitives
 
 /// A command that changes the display name of a device.
-package struct RenameDevice: CommandPayload {
+package struct RenameDevice: UserCommand {
     package var userID: UserID
     package var deviceID: DeviceID
     package var name: String

@@ -3,7 +3,7 @@ import MatrixRules
 package import Primitives
 
 /// A command that adds a room to the public room directory or removes it.
-package struct PublishRoom: CommandPayload {
+package struct PublishRoom: UserCommand {
     package var roomID: RoomID
     package var userID: UserID
     package var isPublic: Bool

@@ -37,6 +37,8 @@ package struct ReserveAlias: CommandPayload {
 
     package var scopes: [ByteString] { [ByteString(alias)] }
 
+    package var account: ByteString? { ByteString(creator) }
+
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext

@@ -5,7 +5,7 @@ import Projections
 
 /// A command that adds keys to a key backup or removes them. An existing key is replaced only by a
 /// better one.
-package struct BackUpKeys: CommandPayload {
+package struct BackUpKeys: UserCommand {
     /// One key to store or remove.
     package struct Key: Hashable, Sendable {
         package var id: BackedUpKeyID

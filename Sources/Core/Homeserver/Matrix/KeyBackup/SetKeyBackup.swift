@@ -3,7 +3,7 @@ package import Primitives
 import Projections
 
 /// A command that creates a key backup, updates its `auth_data` or deletes it.
-package struct SetKeyBackup: CommandPayload {
+package struct SetKeyBackup: UserCommand {
     /// The maximum number of backups for one user. Clients normally delete the previous backup.
     package static let countMax = 20
 

@@ -2,7 +2,7 @@ package import MatrixModel
 package import Primitives
 
 /// A command that reserves a media ID for a later upload.
-package struct AwaitMedia: CommandPayload {
+package struct AwaitMedia: UserCommand {
     /// The maximum number of pending uploads for one user.
     package static let perUserMax = 100
 

@@ -3,7 +3,7 @@ package import MatrixModel
 package import Primitives
 
 /// A command that records an uploaded file once its ciphertext is durable on a majority of nodes.
-package struct StoreMedia: CommandPayload {
+package struct StoreMedia: UserCommand {
     package var userID: UserID
     package var mediaID: String
     /// Whether the ID was reserved earlier. Only its owner may use a reserved ID, once and before

@@ -2,7 +2,7 @@ package import MatrixModel
 package import Primitives
 
 /// A command that hides a room that the user has left or was banned from.
-package struct ForgetRoom: CommandPayload {
+package struct ForgetRoom: UserCommand {
     package var userID: UserID
     package var roomID: RoomID
     package init(userID: UserID, roomID: RoomID) {

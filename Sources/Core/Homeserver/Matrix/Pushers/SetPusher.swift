@@ -4,7 +4,7 @@ package import Primitives
 import Projections
 
 /// A command that creates, updates or removes a pusher.
-package struct SetPusher: CommandPayload {
+package struct SetPusher: UserCommand {
     /// The maximum number of pushers for one user. A further pusher replaces the oldest.
     package static let perUserMax = 32
 

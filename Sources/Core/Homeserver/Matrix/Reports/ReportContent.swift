@@ -6,7 +6,7 @@ import Projections
 
 /// A command that reports a room, an event or a user to the administrators. A second report of the
 /// same subject by the same user replaces the first.
-package struct ReportContent: CommandPayload {
+package struct ReportContent: UserCommand {
     /// The maximum number of open reports about one room or user. Each needs manual review, so more
     /// would not be useful.
     package static let perRoomMax = 500

@@ -45,6 +45,8 @@ package struct ContentReported: FactPayload {
         sealedReason = Array(try reader.blob())
     }
 
+    package var encryptedItems: [[UInt8]] { [sealedReason] }
+
     package func apply(into rows: inout Projector, at place: FactPosition) throws {
         rows.put(
             rows.keys.report(roomID, eventID, userID),

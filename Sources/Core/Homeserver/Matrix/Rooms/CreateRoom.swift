@@ -74,6 +74,8 @@ package struct CreateRoom: CommandPayload {
         events.reduce(0) { $0 + $1.content.count + Command.entryOverheadBytes }
     }
 
+    package var account: ByteString? { ByteString(creator.userID) }
+
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext

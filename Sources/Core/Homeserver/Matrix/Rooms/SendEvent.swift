@@ -76,6 +76,8 @@ package struct SendEvent: CommandPayload {
     package var isAllowedOnLowDisk: Bool { draft.redacts != nil }
     package var largestContent: Int { draft.content.count }
 
+    package var account: ByteString? { ByteString(sender) }
+
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext

@@ -4,7 +4,7 @@ import Projections
 
 /// A command that removes to-device messages that a device has acknowledged by syncing with a later
 /// token.
-package struct AcknowledgeToDevice: CommandPayload {
+package struct AcknowledgeToDevice: UserCommand {
     /// The maximum number of messages in one command.
     package static let positionsMax = 500
 
@@ -42,12 +42,15 @@ package struct AcknowledgeToDevice: CommandPayload {
             try rows[rows.keys.toDevice(userID, $0.deviceID, $0.position)] != nil
         }
         guard isLeft else { return .repeated(.done, after: .zero) }
-        return .append([.toDeviceTaken(ToDeviceTaken(userID: userID, positions: positions))], .done)
+        return .append(
+            [.toDeviceAcknowledged(ToDeviceAcknowledged(userID: userID, positions: positions))],
+            .done
+        )
     }
 }
 
 /// A fact that removes to-device messages that their devices have received.
-package struct ToDeviceTaken: FactPayload {
+package struct ToDeviceAcknowledged: FactPayload {
     package static var kind: UInt8 { 47 }
     package static var retention: Retention { .compactable }
     package var userID: UserID

@@ -80,6 +80,8 @@ package struct SendToDevice: CommandPayload {
     /// slightly exceed the limit.
     package var scopes: [ByteString] { [] }
 
+    package var account: ByteString? { ByteString(sender) }
+
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext

@@ -141,7 +141,7 @@ extension Projector {
             let run = rest.prefix { $0.deviceID == deviceID }
             rest = rest.dropFirst(run.count)
             let device = UserDeviceID(userID: user, deviceID: deviceID)
-            guard let since = try tally(device)?.since else { continue }
+            guard let since = try countsRow(device)?.since else { continue }
             let removed = try removeWaiting(
                 run.map(\.position).filter { $0.index >= since },
                 for: device

@@ -32,6 +32,8 @@ package struct AccountDataSet: FactPayload {
         sealed = Array(try reader.blob())
     }
 
+    package var encryptedItems: [[UInt8]] { [sealed] }
+
     package func apply(
         into rows: inout Projector,
         at place: FactPosition

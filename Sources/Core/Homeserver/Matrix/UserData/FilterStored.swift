@@ -27,6 +27,8 @@ package struct FilterStored: FactPayload {
         sealed = Array(try reader.blob())
     }
 
+    package var encryptedItems: [[UInt8]] { [sealed] }
+
     package func apply(
         into rows: inout Projector,
         at place: FactPosition

@@ -3,7 +3,7 @@ package import MatrixModel
 package import Primitives
 
 /// A command that sets one item of account data.
-package struct SetAccountData: CommandPayload {
+package struct SetAccountData: UserCommand {
     /// The maximum number of items for one user across all rooms. A user typically has a few items
     /// in each room.
     package static let itemsMax = 20_000

@@ -3,7 +3,7 @@ package import MatrixModel
 package import Primitives
 
 /// A command that stores a `/sync` filter under an ID that the gateway generated.
-package struct StoreFilter: CommandPayload {
+package struct StoreFilter: UserCommand {
     package var userID: UserID
     package var filterID: String
     /// A JSON object.

@@ -1,0 +1,116 @@
+// swift-format-ignore-file
+package import AdminProtocol
+
+// The results of the `backup` and `snapshot` commands. Fields are encoded in the order of their
+// declaration. Times are in milliseconds since the Unix epoch.
+
+/// The result of `backup.status`.
+package struct BackupStatusResponse: Codable, Sendable {
+    package let healthy: Bool
+    package let restoredUntil: Int64?
+    package let nextStep: String?
+    package let historyStartsAt: Int64?
+    package let targets: [Target]
+    package let drills: [Drill]?
+    package init(
+        healthy: Bool, restoredUntil: Int64? = nil, nextStep: String? = nil,
+        historyStartsAt: Int64? = nil, targets: [Target], drills: [Drill]? = nil
+    ) {
+        (self.healthy, self.restoredUntil, self.nextStep) = (healthy, restoredUntil, nextStep)
+        (self.historyStartsAt, self.targets, self.drills) = (historyStartsAt, targets, drills)
+    }
+
+    /// The state of a backup target. The size of remote storage is nil.
+    package struct Target: Codable, Sendable {
+        package let target: String
+        @Nullable package var restorableUntil: Int64?
+        package let lagSeconds, pendingEntries, pendingFiles, lostFiles: Int64
+        @Nullable package var sizeBytes: Int64?
+        package let healthy: Bool
+        @Nullable package var error: String?
+        package init(
+            target: String, restorableUntil: Int64?, lagSeconds: Int64, pendingEntries: Int64,
+            pendingFiles: Int64, lostFiles: Int64, sizeBytes: Int64?, healthy: Bool, error: String?
+        ) {
+            (self.target, self.restorableUntil) = (target, restorableUntil)
+            (self.lagSeconds, self.pendingEntries) = (lagSeconds, pendingEntries)
+            (self.pendingFiles, self.lostFiles) = (pendingFiles, lostFiles)
+            (self.sizeBytes, self.healthy, self.error) = (sizeBytes, healthy, error)
+        }
+    }
+
+    /// The most recent restore drills of a backup target.
+    package struct Drill: Codable, Sendable {
+        package let target: String
+        @Nullable package var lastDrillAt: Int64?
+        package let result: String
+        @Nullable package var durationSeconds: Int64?
+        @Nullable package var recoveryKeyTestedAt: Int64?
+        package init(
+            target: String, lastDrillAt: Int64?, result: String, durationSeconds: Int64?,
+            recoveryKeyTestedAt: Int64?
+        ) {
+            (self.target, self.lastDrillAt, self.result) = (target, lastDrillAt, result)
+            self.durationSeconds = durationSeconds
+            self.recoveryKeyTestedAt = recoveryKeyTestedAt
+        }
+    }
+}
+
+/// The result of `backup.start`. Without a status, the caller must repeat the request with a
+/// recovery key.
+package struct BackupStartResponse: Codable, Sendable {
+    package let healthy: Bool?
+    package let target: String
+    package let recoveryKeyRequired: Bool?
+    package let nextStep: String?
+    package let restoredUntil, historyStartsAt: Int64?
+    package let targets: [BackupStatusResponse.Target]?
+    package let drills: [BackupStatusResponse.Drill]?
+    package init(target: String, status: BackupStatusResponse?, nextStep: String? = nil) {
+        (self.target, self.nextStep) = (target, nextStep ?? status?.nextStep)
+        recoveryKeyRequired = status == nil ? true : nil
+        (healthy, targets, drills) = (status?.healthy, status?.targets, status?.drills)
+        (restoredUntil, historyStartsAt) = (status?.restoredUntil, status?.historyStartsAt)
+    }
+}
+
+/// The result of `backup.stop`.
+package struct BackupStopResponse: Codable, Sendable {
+    package let target: String
+    package let dataRetained: Bool
+    package init(target: String, dataRetained: Bool) {
+        (self.target, self.dataRetained) = (target, dataRetained)
+    }
+}
+
+/// The result of `backup.drill` and `backup.note-drill`.
+package struct DrillResponse: Codable, Sendable {
+    package let target: String
+    package let restoredUntil, entries, messagesDecrypted, durationSeconds: Int64
+    @Nullable package var firstSkippedPartition: Int64?
+    package init(
+        target: String, restoredUntil: Int64, entries: Int64, messagesDecrypted: Int64,
+        durationSeconds: Int64, firstSkippedPartition: Int64?
+    ) {
+        (self.target, self.restoredUntil, self.entries) = (target, restoredUntil, entries)
+        (self.messagesDecrypted, self.durationSeconds) = (messagesDecrypted, durationSeconds)
+        self.firstSkippedPartition = firstSkippedPartition
+    }
+}
+
+/// The result of `snapshot.export`.
+package struct SnapshotResponse: Codable, Sendable {
+    package let file: String
+    package let timestamp, entries, sizeBytes: Int64
+    package let recoveryKeyFingerprint: String
+    @Nullable package var missingFiles: Int64?
+    package init(
+        file: String, timestamp: Int64, entries: Int64, sizeBytes: Int64,
+        recoveryKeyFingerprint: String, missingFiles: Int64?
+    ) {
+        (self.file, self.timestamp, self.entries) = (file, timestamp, entries)
+        (self.sizeBytes, self.recoveryKeyFingerprint) = (sizeBytes, recoveryKeyFingerprint)
+        self.missingFiles = missingFiles
+    }
+}

@@ -1,0 +1,116 @@
+// swift-format-ignore-file
+package import AdminProtocol
+
+// The results of the `cluster` commands. Fields are encoded in the order of their declaration.
+// Times are in milliseconds since the Unix epoch.
+
+/// The result of `cluster.status`. `failureTolerance` is a number or `unknown`. `configDifferences`
+/// is a list, or a string if no difference is known.
+package struct ClusterStatusResponse: Codable, Sendable {
+    package var ldap: String?
+    package let reportedBy, nodesUp, quorum: String
+    package let failureTolerance: AdminValue
+    package let auditLog, nextStep: String
+    package let configDifferences: AdminValue
+    package let nodes: [NodeResponse]
+    package init(
+        reportedBy: String, nodesUp: String, quorum: String, failureTolerance: AdminValue,
+        auditLog: String, nextStep: String, configDifferences: AdminValue, nodes: [NodeResponse]
+    ) {
+        (self.reportedBy, self.nodesUp, self.quorum) = (reportedBy, nodesUp, quorum)
+        (self.failureTolerance, self.auditLog) = (failureTolerance, auditLog)
+        (self.nextStep, self.configDifferences, self.nodes) = (nextStep, configDifferences, nodes)
+    }
+}
+
+/// The state of a node. `lagEntries` and `filesMissing` are a number or `unknown`. `cluster.show`
+/// omits `filesMissing`.
+package struct NodeResponse: Codable, Sendable {
+    package let name: String
+    package let id: Int64
+    package let state: String
+    package let voterCount, leaderCount: Int64
+    package let lagEntries: AdminValue
+    package let disk: String
+    @Nullable package var address: String?
+    package let filesMissing: AdminValue?
+    package init(
+        name: String, id: Int64, state: String, voterCount: Int64, leaderCount: Int64,
+        lagEntries: AdminValue, disk: String, address: String?, filesMissing: AdminValue? = nil
+    ) {
+        (self.name, self.id, self.state, self.voterCount) = (name, id, state, voterCount)
+        (self.leaderCount, self.lagEntries, self.disk) = (leaderCount, lagEntries, disk)
+        (self.address, self.filesMissing) = (address, filesMissing)
+    }
+}
+
+/// The result of a command that changes a node or its join token. Each command sets only the fields
+/// that apply to it.
+package struct NodeChangeResponse: Codable, Sendable {
+    package let name, address: String?
+    package let drained, draining, removed, revoked: Bool?
+    package let voterCount, leaderCount, partitions: Int64?
+    package let nextStep: String?
+    package init(
+        name: String? = nil, address: String? = nil, drained: Bool? = nil, draining: Bool? = nil,
+        removed: Bool? = nil, revoked: Bool? = nil, voterCount: Int64? = nil,
+        leaderCount: Int64? = nil, partitions: Int64? = nil, nextStep: String? = nil
+    ) {
+        (self.name, self.address, self.drained, self.draining) = (name, address, drained, draining)
+        (self.removed, self.revoked, self.voterCount) = (removed, revoked, voterCount)
+        (self.leaderCount, self.partitions, self.nextStep) = (leaderCount, partitions, nextStep)
+    }
+}
+
+/// The result of `cluster.can-stop`.
+package struct CanStopResponse: Codable, Sendable {
+    package let canStop: Bool
+    package init(canStop: Bool) { self.canStop = canStop }
+}
+
+/// The result of `cluster.token.list`.
+package struct JoinTokenListResponse: Codable, Sendable {
+    package let tokens: [Token]
+    package init(tokens: [Token]) { self.tokens = tokens }
+
+    /// An unused join token, without its secret.
+    package struct Token: Codable, Sendable {
+        package let name: String
+        package let expiresAt: Int64
+        package init(name: String, expiresAt: Int64) {
+            (self.name, self.expiresAt) = (name, expiresAt)
+        }
+    }
+}
+
+/// The result of `cluster.recover`. A dry run sets `partitions` and `nextStep`, and a recovery sets
+/// the entry counts.
+package struct ClusterRecoverResponse: Codable, Sendable {
+    package let completeUntil: Int64
+    package let partitions: [Partition]?
+    package let nextStep: String?
+    package let entries, corruptEntries: Int64?
+    package init(
+        completeUntil: Int64, partitions: [Partition]? = nil, nextStep: String? = nil,
+        entries: Int64? = nil, corruptEntries: Int64? = nil
+    ) {
+        (self.completeUntil, self.partitions, self.nextStep) = (completeUntil, partitions, nextStep)
+        (self.entries, self.corruptEntries) = (entries, corruptEntries)
+    }
+
+    /// The surviving data of a partition.
+    package struct Partition: Codable, Sendable {
+        package let partition: String
+        package let completeUntil, entries: Int64
+        package let source: String
+        package let unacknowledgedEntries, missingEntries: Int64
+        package init(
+            partition: String, completeUntil: Int64, entries: Int64, source: String,
+            unacknowledgedEntries: Int64, missingEntries: Int64
+        ) {
+            (self.partition, self.completeUntil, self.entries) = (partition, completeUntil, entries)
+            (self.source, self.unacknowledgedEntries) = (source, unacknowledgedEntries)
+            self.missingEntries = missingEntries
+        }
+    }
+}

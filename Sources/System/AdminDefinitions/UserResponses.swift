@@ -1,0 +1,161 @@
+package import AdminProtocol
+
+// The results of the user, media and report commands. Times are milliseconds since the Unix epoch.
+
+/// An account in the result of `user.list` or `user.show`.
+package struct UserSummary: Codable, Sendable {
+    package let userID: String
+    package let createdAt: Int64
+    package let role: String
+    package let deactivated: Bool
+    package let locked: Bool
+    package let mfaEnabled: Bool
+    package let note: String?
+    package init(
+        userID: String,
+        createdAt: Int64,
+        role: String,
+        deactivated: Bool,
+        locked: Bool,
+        mfaEnabled: Bool,
+        note: String?
+    ) {
+        (self.userID, self.createdAt, self.role) = (userID, createdAt, role)
+        (self.deactivated, self.locked, self.mfaEnabled) = (deactivated, locked, mfaEnabled)
+        self.note = note
+    }
+}
+
+/// The result of `user.list`.
+package struct UserListResponse: Codable, Sendable {
+    package let users: [UserSummary]
+    package init(users: [UserSummary]) { self.users = users }
+}
+
+/// The result of `user.show`. `recoveryCodes` and `roomsJoined` are counts.
+package struct UserResponse: Codable, Sendable {
+    @Flattened package var summary: UserSummary
+    package let recoveryCodes: Int64
+    package let appPasswords: [String]
+    package let linkedIdentities: [String]
+    package let devices: [String]
+    package let roomsJoined: Int64
+    package init(
+        summary: UserSummary,
+        recoveryCodes: Int64,
+        appPasswords: [String],
+        linkedIdentities: [String],
+        devices: [String],
+        roomsJoined: Int64
+    ) {
+        (self.summary, self.recoveryCodes) = (summary, recoveryCodes)
+        (self.appPasswords, self.linkedIdentities) = (appPasswords, linkedIdentities)
+        (self.devices, self.roomsJoined) = (devices, roomsJoined)
+    }
+}
+
+/// The result of `user.recover`: a recovery link or, on a server without a login page, the user ID
+/// and a new password.
+package struct AccountRecoveryResponse: Codable, Sendable {
+    package let link: String?
+    package let userID: String?
+    package let password: String?
+    package init(link: String? = nil, userID: String? = nil, password: String? = nil) {
+        (self.link, self.userID, self.password) = (link, userID, password)
+    }
+}
+
+/// The result of `user.lock` and `user.unlock`.
+package struct UserLockResponse: Codable, Sendable {
+    package let userID: String
+    package let locked: Bool
+    package let lockedByLDAP: Bool
+    package init(userID: String, locked: Bool, lockedByLDAP: Bool) {
+        (self.userID, self.locked, self.lockedByLDAP) = (userID, locked, lockedByLDAP)
+    }
+}
+
+/// The result of `user.link` and `user.unlink`. Each identity has the form `PROVIDER SUBJECT`.
+package struct UserLinkResponse: Codable, Sendable {
+    package let userID: String
+    package let linkedIdentities: [String]
+    package init(userID: String, linkedIdentities: [String]) {
+        (self.userID, self.linkedIdentities) = (userID, linkedIdentities)
+    }
+}
+
+/// The result of `user.deactivate`. Only an erasure sets `erasure` and `pendingNodes`, which have
+/// the same meaning as in `ApproveResponse`.
+package struct DeactivationResponse: Codable, Sendable {
+    package let userID: String
+    package let erasure: String?
+    package let pendingNodes: [Int64]?
+    package init(userID: String, erasure: String? = nil, pendingNodes: [Int64]? = nil) {
+        (self.userID, self.erasure, self.pendingNodes) = (userID, erasure, pendingNodes)
+    }
+}
+
+/// An uploaded file in the result of `media.list`.
+package struct MediaFileSummary: Codable, Sendable {
+    package let uri: String
+    package let uploadedAt: Int64
+    package let sizeBytes: Int64
+    package let quarantined: Bool
+    package init(uri: String, uploadedAt: Int64, sizeBytes: Int64, quarantined: Bool) {
+        (self.uri, self.uploadedAt, self.sizeBytes) = (uri, uploadedAt, sizeBytes)
+        self.quarantined = quarantined
+    }
+}
+
+/// The result of `media.list`.
+package struct MediaListResponse: Codable, Sendable {
+    package let files: [MediaFileSummary]
+    package init(files: [MediaFileSummary]) { self.files = files }
+}
+
+/// The result of `media.quarantine`.
+package struct MediaQuarantineResponse: Codable, Sendable {
+    package let uri: String
+    package let quarantined: Bool
+    package init(uri: String, quarantined: Bool) {
+        (self.uri, self.quarantined) = (uri, quarantined)
+    }
+}
+
+/// The result of `media.purge`, which repeats either the user name or the URI of the request.
+package struct MediaPurgeResponse: Codable, Sendable {
+    package let name: String?
+    package let uri: String?
+    package let filesRemoved: Int64
+    package init(name: String? = nil, uri: String? = nil, filesRemoved: Int64) {
+        (self.name, self.uri, self.filesRemoved) = (name, uri, filesRemoved)
+    }
+}
+
+/// An open abuse report, which concerns either the user `userID` or the room `roomID`.
+package struct AbuseReportSummary: Codable, Sendable {
+    package let id: String
+    package let reportedAt: Int64
+    package let reportedBy: String
+    @Nullable package var userID: String?
+    @Nullable package var roomID: String?
+    @Nullable package var eventID: String?
+    @Nullable package var sender: String?
+    @Nullable package var reason: String?
+    package init(id: String, reportedAt: Int64, reportedBy: String) {
+        (self.id, self.reportedAt, self.reportedBy) = (id, reportedAt, reportedBy)
+    }
+}
+
+/// The result of `report.list`.
+package struct ReportListResponse: Codable, Sendable {
+    package let reports: [AbuseReportSummary]
+    package init(reports: [AbuseReportSummary]) { self.reports = reports }
+}
+
+/// The result of `report.close` and `approval.cancel`. Only the latter has a `state`.
+package struct IDResponse: Codable, Sendable {
+    package let id: String
+    package let state: String?
+    package init(id: String, state: String? = nil) { (self.id, self.state) = (id, state) }
+}
