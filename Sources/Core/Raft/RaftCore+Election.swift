@@ -18,7 +18,7 @@ extension RaftCore {
 
     mutating func campaign(_ reason: CampaignReason) {
         guard role != .leader, isPromotable, graceTicks == 0 || reason == .transfer else { return }
-        guard rollbackCheckTicksLeft == 0 else { return }
+        guard startsElections, rollbackCheckTicksLeft == 0 else { return }
         // The configuration may be about to change, so the replica could win with the wrong quorum.
         guard !mayHaveUnappliedChange else { return }
         // Without support the replica could not remain leader, and it would depose one that can.

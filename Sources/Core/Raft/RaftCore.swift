@@ -34,6 +34,8 @@ struct RaftCore {
     var now: UInt64 = 0
     /// If false, every proposal is rejected. Existing entries are still replicated.
     var acceptsProposals = true
+    /// If false, the replica never campaigns. It still votes, and a leader remains leader.
+    var startsElections = true
     /// No membership change may be proposed before this index is applied.
     var pendingChangeIndex = LogIndex.zero
     /// The payload bytes proposed here and not yet applied. The value may be too low but is never

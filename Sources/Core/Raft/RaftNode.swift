@@ -152,6 +152,13 @@ extension RaftNode {
         set { core.acceptsProposals = newValue }
     }
 
+    /// Whether the replica may campaign. If false, it also declines a leadership transfer. It still
+    /// votes, and a leader remains leader.
+    package var startsElections: Bool {
+        get { core.startsElections }
+        set { core.startsElections = newValue }
+    }
+
     /// Appends a membership change to the leader's log. If `command` is given, it is appended
     /// atomically, directly before the change.
     ///

@@ -1,5 +1,5 @@
 package import Homeserver
-import Partitions
+package import Partitions
 package import Primitives
 
 /// Reports the node's free disk space and requests leadership transfers.
@@ -14,5 +14,14 @@ extension Node {
     /// node.
     package func transferLeads(to node: NodeID) {
         scheduler.inbox.put(.control { $0.transferLeaderships(to: node) })
+    }
+
+    /// Starts to transfer all leaderships to other nodes because this node is about to stop. The
+    /// node continues to serve, but never becomes a leader again.
+    package func beginHandover() { scheduler.inbox.put(.control { $0.beginHandover() }) }
+
+    /// The progress of the handover. Blocks on the scheduler thread.
+    package var handoverProgress: HandoverProgress {
+        inspect { $0.handoverProgress() } ?? .impossible
     }
 }

@@ -539,7 +539,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
     /// once the node is stopping.
     package func cluster() -> ClusterStatus? { inspect { $0.clusterStatus() } ?? nil }
 
-    private func inspect<Found: Sendable>(
+    func inspect<Found: Sendable>(
         _ body: @escaping @Sendable (inout ReplicaScheduler) -> Found
     ) -> Found? {
         let done = Semaphore()

@@ -64,6 +64,7 @@ package final class SteppedNode<Store: KeyValueStore> {
     /// Returns the status of every replica, in partition order.
     package func partitionStatuses() -> [PartitionStatus] { scheduler.partitionStatuses() }
     package func clusterStatus() -> ClusterStatus? { scheduler.clusterStatus() }
+    package func handoverProgress() -> HandoverProgress { scheduler.handoverProgress() }
 
     // MARK: Liveness
 

@@ -112,6 +112,7 @@ struct SchedulerLoop {
     /// Returns the status of every replica, in partition order.
     mutating func partitionStatuses() -> [PartitionStatus] { scheduler.statuses() }
     mutating func clusterStatus() -> ClusterStatus? { scheduler.clusterStatus() }
+    mutating func handoverProgress() -> HandoverProgress { scheduler.handoverProgress() }
 
     /// Runs one scheduler iteration over `items` and performs its effects.
     ///

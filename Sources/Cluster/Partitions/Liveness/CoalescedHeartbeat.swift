@@ -22,6 +22,8 @@ package struct CoalescedHeartbeat: Hashable, Sendable {
     package var floor: HybridTimestamp
     /// The sender's free disk space.
     package var space: StorageSpace
+    /// Whether the sender is about to stop, so that no leadership should be transferred to it.
+    package var isStopping: Bool
     package var replicas: [ReplicaHeartbeat]
 
     package init(
@@ -31,6 +33,7 @@ package struct CoalescedHeartbeat: Hashable, Sendable {
         wallTime: WallTime,
         floor: HybridTimestamp,
         space: StorageSpace = .enough,
+        isStopping: Bool = false,
         replicas: [ReplicaHeartbeat]
     ) {
         self.from = from
@@ -39,6 +42,7 @@ package struct CoalescedHeartbeat: Hashable, Sendable {
         self.wallTime = wallTime
         self.floor = floor
         self.space = space
+        self.isStopping = isStopping
         self.replicas = replicas
     }
 }

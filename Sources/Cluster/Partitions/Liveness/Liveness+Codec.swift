@@ -61,6 +61,8 @@ extension CoalescedHeartbeat: PeerPayload {
 
     /// A decoding limit that exceeds the possible number of partitions.
     private static let replicasMax = 1 << 17
+    /// The bit of the disk space field that holds `isStopping`.
+    private static let stoppingFlag: UInt8 = 0x80
 
     package func encode(into writer: inout ByteWriter) {
         writer.u32(from.raw)
@@ -68,7 +70,7 @@ extension CoalescedHeartbeat: PeerPayload {
         writer.u64(lastReceived)
         writer.varint(wallTime)
         writer.u64(floor.raw)
-        writer.u8(UInt8(space.rawValue))
+        writer.u8(UInt8(space.rawValue) | (isStopping ? Self.stoppingFlag : 0))
         writer.varint(replicas.count)
         for replica in replicas { replica.encode(into: &writer) }
     }
@@ -80,7 +82,7 @@ extension CoalescedHeartbeat: PeerPayload {
         let wallTime = try reader.wallTime()
         let floor = HybridTimestamp(try reader.u64())
         let level = try reader.u8()
-        guard let space = StorageSpace(rawValue: Int(level)) else {
+        guard let space = StorageSpace(rawValue: Int(level & ~Self.stoppingFlag)) else {
             throw .unknownKind(UInt64(level))
         }
         let count = try reader.count(limit: min(Self.replicasMax, reader.remaining))
@@ -94,6 +96,7 @@ extension CoalescedHeartbeat: PeerPayload {
             wallTime: wallTime,
             floor: floor,
             space: space,
+            isStopping: level & Self.stoppingFlag != 0,
             replicas: replicas
         )
     }

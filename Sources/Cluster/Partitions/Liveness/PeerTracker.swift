@@ -44,6 +44,12 @@ struct PeerTracker: Sendable {
     var isUnfit = false
     /// Whether the local clock disagrees with the majority.
     var isClockSkewed = false
+    /// Whether this node is handing over its leaderships because it is about to stop.
+    var isStopping = false
+    /// The peers that have announced that they are about to stop.
+    var stopping: Set<NodeID> = []
+    /// The target of each partition's most recent transfer during the handover.
+    var lastSuccessors: [PartitionID: ReplicaID] = [:]
 
     mutating func noteSent(_ heartbeat: UInt64, _ tick: UInt64) {
         sent = (sent?.lowerBound ?? heartbeat)...heartbeat
@@ -77,10 +83,13 @@ struct PeerTracker: Sendable {
 
     /// Returns whether `node` is live and has more disk space than `space`.
     func hasMoreSpace(_ node: NodeID, than space: StorageSpace) -> Bool {
-        isLive(node) && spaces[node].map { $0.rawValue < space.rawValue } == true
+        isStaying(node) && spaces[node].map { $0.rawValue < space.rawValue } == true
     }
 
-    func hasEnoughSpace(_ node: NodeID) -> Bool { isLive(node) && spaces[node] == .enough }
+    func hasEnoughSpace(_ node: NodeID) -> Bool { isStaying(node) && spaces[node] == .enough }
+
+    /// Returns whether `node` is live and is not about to stop.
+    func isStaying(_ node: NodeID) -> Bool { isLive(node) && !stopping.contains(node) }
 
     func isLive(_ node: NodeID) -> Bool {
         support?.given.contains { $0.to == node } ?? false

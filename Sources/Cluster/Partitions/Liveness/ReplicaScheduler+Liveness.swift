@@ -19,6 +19,11 @@ extension ReplicaScheduler {
         peerTracker.lastHeartbeats[heartbeat.from] = heartbeat.replicas
         peerTracker.ended.remove(heartbeat.from)
         peerTracker.spaces[heartbeat.from] = heartbeat.space
+        if heartbeat.isStopping {
+            peerTracker.stopping.insert(heartbeat.from)
+        } else {
+            peerTracker.stopping.remove(heartbeat.from)
+        }
         noteFreshness(heartbeat, &output)
         for other in heartbeat.replicas {
             guard hasReplica(of: other.partition) else {
@@ -58,6 +63,7 @@ extension ReplicaScheduler {
         if off != 0 || peerTracker.isClockSkewed { output.aheadMilliseconds = off }
         peerTracker.isClockSkewed = off != 0
         guard !peerTracker.nodes.isEmpty, peerTracker.support != nil else { return }
+        if peerTracker.isStopping { handOver() }
         checkFitness(reading)
         closeTimestamps(floor, settled, reading, &output)
         sendHeartbeats(floor, reading, &output)
@@ -107,9 +113,14 @@ extension ReplicaScheduler {
     /// then no other node can win an election.
     private mutating func isSpare(_ reading: ClockReading) -> Bool {
         let healthy = peerTracker.nodes.filter { peerTracker.isLive($0) && isTimely($0, reading) }
-        return partitions.allSatisfy { id in
+        return hasMajorityInAllPartitions(healthy)
+    }
+
+    /// Returns whether `nodes` hold a majority of the votes in every partition.
+    mutating func hasMajorityInAllPartitions(_ nodes: [NodeID]) -> Bool {
+        partitions.allSatisfy { id in
             let voters = with(id) { $0.raft.configuration.voters } ?? []
-            return voters.isEmpty || 2 * voters.count { healthy.contains($0.node) } > voters.count
+            return voters.isEmpty || 2 * voters.count { nodes.contains($0.node) } > voters.count
         }
     }
 
@@ -126,7 +137,7 @@ extension ReplicaScheduler {
             let isTouched = with(id) { [peerTracker] replica -> Bool in
                 if !wasUnfit { replica.loseSupport() }
                 return replica.transferLeadership(to: peerTracker.hasEnoughSpace)
-                    || replica.transferLeadership(to: peerTracker.isLive)
+                    || replica.transferLeadership(to: peerTracker.isStaying)
             }
             if isTouched == true { touch(id) }
         }
@@ -203,6 +214,7 @@ extension ReplicaScheduler {
                 // A node that must not lead reports no space, so that no peer transfers leadership
                 // to it.
                 space: peerTracker.isUnfit ? .critical : space,
+                isStopping: peerTracker.isStopping,
                 replicas: heartbeats
             )
             output.peerMessages.append((node, .heartbeat(heartbeat)))

@@ -11,8 +11,8 @@ package struct ClusterStatus: Hashable, Sendable {
         /// The ticks since the last two-way contact with the node, or `nil` if there has been none
         /// since this node started.
         package var silentTicks: UInt64?
-        /// Whether the node's machine reported that its process has exited, and no new process has
-        /// made contact since.
+        /// Whether the node's process is stopping or is known to have exited, and no new process
+        /// has made contact since.
         package var hasEnded = false
         /// The number of partitions in which the node votes.
         package var votes = 0
@@ -150,7 +150,7 @@ extension ReplicaScheduler {
         for peer in membership.peers { nodes[peer] = node(peer) }
         for (id, records) in behind { nodes[id]?.behind = records }
         for (id, space) in peerTracker.spaces { nodes[id]?.space = space }
-        for id in peerTracker.ended { nodes[id]?.hasEnded = true }
+        for id in peerTracker.ended.union(peerTracker.stopping) { nodes[id]?.hasEnded = true }
         var this = node(own)
         this.silentTicks = 0
         this.space = space

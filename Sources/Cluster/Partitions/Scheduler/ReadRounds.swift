@@ -17,6 +17,8 @@ struct ReadRounds: Sendable {
         /// The tick at which to resend the request, because the request or its response may have
         /// been lost.
         var retryTick: UInt64
+        /// The local replica's term when the request was last sent.
+        var term = Term.zero
     }
 
     private var rounds: [UInt64: Round] = [:]
@@ -87,9 +89,20 @@ struct ReadRounds: Sendable {
         rounds.filter { tick - $0.value.sinceTick >= ticks }.keys.sorted()
     }
 
-    /// Returns the requests to resend now, and schedules their next retry after `pause`.
-    mutating func repeated(_ tick: UInt64, againAfter pause: UInt64) -> [IndexRequest] {
-        let due = rounds.filter { tick >= $0.value.retryTick }.keys.sorted()
+    mutating func noteSent(_ number: UInt64, in term: Term) { rounds[number]?.term = term }
+
+    /// Returns the requests to resend now, and schedules their next retry after `pause`. A request
+    /// of an earlier term is always due, because the leader of that term will not respond.
+    ///
+    /// - Parameter terms: The current term of each local replica.
+    mutating func repeated(
+        _ tick: UInt64,
+        againAfter pause: UInt64,
+        terms: [PartitionID: Term]
+    ) -> [IndexRequest] {
+        let due = rounds.filter { _, round in
+            tick >= round.retryTick || round.term < terms[round.partition] ?? .zero
+        }.keys.sorted()
         return due.map { number in
             rounds[number]!.retryTick = tick + pause
             return IndexRequest(partition: rounds[number]!.partition, number: number)

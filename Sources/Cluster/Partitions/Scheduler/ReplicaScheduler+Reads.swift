@@ -26,7 +26,11 @@ extension ReplicaScheduler {
 
     private mutating func requestReadIndexes(_ indexRequests: [ReadRounds.IndexRequest]) {
         for one in indexRequests {
-            with(one.partition) { $0.raft.readIndex(token: one.number) }
+            let term = with(one.partition) { replica in
+                replica.raft.readIndex(token: one.number)
+                return replica.raft.term
+            }
+            reads.noteSent(one.number, in: term ?? .zero)
             touch(one.partition)
         }
     }
@@ -38,7 +42,9 @@ extension ReplicaScheduler {
         for number in reads.late(tick, after: settings.readTicks) {
             output.responses += reads.fail(number).map { .read(token: $0, nil) }
         }
-        requestReadIndexes(reads.repeated(tick, againAfter: settings.readRetryTicks))
+        var terms: [PartitionID: Term] = [:]
+        for id in partitions { terms[id] = with(id) { $0.raft.term } }
+        requestReadIndexes(reads.repeated(tick, againAfter: settings.readRetryTicks, terms: terms))
     }
 
     /// Handles a round for which the replica has either caught up or could not obtain a read index.
