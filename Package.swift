@@ -69,7 +69,6 @@ let arguments = Target.Dependency.product(
     name: "ArgumentParser",
     package: "swift-argument-parser"
 )
-let yams = Target.Dependency.product(name: "Yams", package: "Yams")
 let sockets: [Target.Dependency] = [
     .product(name: "NIOCore", package: "swift-nio"),
     .product(name: "NIOPosix", package: "swift-nio"),
@@ -104,7 +103,6 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-crypto.git", exact: "4.5.2"),
         .package(url: "https://github.com/apple/swift-log.git", exact: "1.16.2"),
         .package(url: "https://github.com/apple/swift-argument-parser.git", exact: "1.8.2"),
-        .package(url: "https://github.com/jpsim/Yams.git", exact: "6.2.2"),
     ],
     targets: [
         // MARK: Core
@@ -126,7 +124,12 @@ let package = Package(
         // MARK: System
         .target(name: "CSemaphore", path: "Sources/System/CSemaphore"),
         effectful("Platform", in: "System", ["Primitives", "CSemaphore"]),
-        effectful("Configuration", in: "System", ["Primitives", yams]),
+        .target(
+            name: "CLibYAML",
+            path: "Sources/System/CLibYAML",
+            linkerSettings: [.linkedLibrary("yaml")]
+        ),
+        effectful("Configuration", in: "System", ["Primitives", "Platform", "CLibYAML"]),
         effectful("AdminProtocol", in: "System", ["MatrixModel"]),
         effectful("AdminDefinitions", in: "System", ["AdminProtocol", "Homeserver"]),
         .target(name: "CBuildInfo", path: "Sources/System/CBuildInfo"),
@@ -698,8 +701,9 @@ if variant == "fuzz" {
     )
 }
 
+// `-z now` resolves all symbols at start-up, so that the loader can make their table read-only.
 for target in package.targets where target.type == .executable {
-    target.linkerSettings = [.unsafeFlags(linkerFlags)]
+    target.linkerSettings = [.unsafeFlags(linkerFlags + ["-Xlinker", "-z", "-Xlinker", "now"])]
 }
 
 // All test targets link into one program. `Deploy/check --only` keeps a single one, so that the

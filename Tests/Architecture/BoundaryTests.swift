@@ -156,7 +156,7 @@ struct BoundaryRulesTests {
             .target(name: "CFace", path: "Sources/Store/CFace"),
             .executableTarget(
                 name: "daemon",
-                dependencies: ["Log", yams],
+                dependencies: ["Log", logging],
                 path: "Sources/Server/Daemon",
             """
         func found(_ path: String) -> Set<String>? {
@@ -165,7 +165,7 @@ struct BoundaryRulesTests {
         #expect(found("Core/Raft") == [])
         #expect(found("Store/Log") == Set(["Raft", "KeyValue"] + PackageManifest.products["nio"]!))
         #expect(found("Store/CFace") == [])
-        #expect(found("Server/Daemon") == ["Log", "Yams"])
+        #expect(found("Server/Daemon") == ["Log", "Logging"])
         #expect(found("Core/Log") == nil)
         #expect(found("Core/Absent") == nil)
     }

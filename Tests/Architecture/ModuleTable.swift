@@ -56,7 +56,8 @@ enum ModuleTable {
     private static let system = [
         Module("System/CSemaphore", .foreign),
         Module("System/Platform", .effectful, ["Primitives", "CSemaphore"]),
-        Module("System/Configuration", .effectful, ["Primitives", "Yams"]),
+        Module("System/CLibYAML", .foreign),
+        Module("System/Configuration", .effectful, ["Primitives", "Platform", "CLibYAML"]),
         Module("System/AdminProtocol", .effectful, ["MatrixModel"]),
         Module("System/AdminDefinitions", .effectful, ["AdminProtocol", "Homeserver"]),
         Module("System/CBuildInfo", .foreign),

@@ -4,6 +4,7 @@ import functools
 import re
 
 import reference
+from harness.node import binary
 from reference import ROOT
 
 #: A command ends at the end of a line or code span, at a shell operator or comment, or with its sentence.
@@ -11,6 +12,8 @@ _ARGUMENTS = r"((?:(?! [|#] | &&|[.,:] |[;`\n]).)*)"
 _FILE_EXTENSION = re.compile(r"\.(?:md|py|sh|swift|json|jsonl|yaml|yml|txt|pem|crt|key|sock|log|org|com|net|example)\b")
 #: These only resemble a command or a setting: the first line of the file `peers`, and a field of a Matrix pusher.
 _LOOKALIKES = {"warbler peers", "data.url"}
+#: In the arguments of other programs, `warbler` names a package, a Helm release or a Compose service.
+_OTHER_PROGRAMS = re.compile(r"\b(?:apt-get|helm) [^`\n]*|\bcompose (?:exec|run) [^`\n]*?warbler ")
 
 
 def _options(command):
@@ -38,11 +41,15 @@ def _command_errors(program, arguments):
 
 @functools.cache
 def _script_options(script):
-    return {"--help", *re.findall(r"--[a-z][a-z-]*", reference.output(ROOT / script, "--help"))}
+    text = reference.output(ROOT / script, "--help")
+    if script == "Deploy/run":
+        text += reference.output(binary("warbler"), "setup", "--help")
+    return {"--help", *re.findall(r"--[a-z][a-z-]*", text)}
 
 
 def _commands(text):
-    for program, arguments in re.findall(rf"(?:(?<![\w/.=-])|(?<=release/))(warblerd?) (?={_ARGUMENTS})", text):
+    text = _OTHER_PROGRAMS.sub("", text)
+    for program, arguments in re.findall(rf"(?:(?<![\w/.=-])|(?<=bin/))(warblerd?) (?={_ARGUMENTS})", text):
         yield from _command_errors(program, arguments)
     # A code span may omit the name of the program: `backup start`.
     groups = "|".join(sub["commandName"] for sub in reference.command_tree("warbler")["subcommands"])

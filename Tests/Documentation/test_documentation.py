@@ -68,7 +68,7 @@ def test_documents_name_only_commands_and_settings_that_exist():
 
 def test_messages_name_only_commands_and_settings_that_exist():
     texts = [(path, text) for path in (ROOT / "Sources").rglob("*.swift") for text in _messages(path)]
-    for path in (ROOT / "Deploy").iterdir():
+    for path in (path for path in (ROOT / "Deploy").iterdir() if path.is_file()):
         script = path.read_text().replace('"$CLI" ', "warbler ").replace('"$DAEMON" ', "warblerd ")
         texts.append((path, script.replace("\\n", "\n")))
     _assert_none([(path, name) for path, text in texts for name in names.unknown(text)])
@@ -93,6 +93,7 @@ def test_configuration_examples_use_only_settings_that_exist():
     [
         ("Run `warbler doctor`.", "warbler doctor"),
         ("Run `warbler cluster add|explode NAME`.", "warbler cluster explode"),
+        ("docker compose exec -T warbler warbler doctor\nhelm install warbler --wait", "warbler doctor"),
         ("Run `backup explode`.", "warbler backup explode"),
         ("warbler backup start /mnt \\\n  --json --quickly", "warbler backup start --quickly"),
         ("warblerd --config FILE --quickly", "warblerd --quickly"),

@@ -54,6 +54,7 @@ package struct AdminDispatcher: Sendable {
                     dispatcher: self,
                     ready: ready,
                     caller: caller,
+                    outputFile: request.outputFile,
                     progress: progress
                 )
                 return Result { try call(context) }.mapError {

@@ -72,7 +72,7 @@ package struct CommandHandlers: Sendable {
         add(\.backupNoteDrill) { try $0.server.recordDrill($1) }
         add(\.backupReport) { try $0.server.drillReport($1) }
         add(\.messagesSample) { try $0.server.sampleMessages() }
-        add(\.snapshotExport) { try $0.server.exportSnapshot($1, $0.progress) }
+        add(\.snapshotExport) { try $0.server.exportSnapshot($1, to: $0.outputFile, $0.progress) }
         add(\.clusterAdd) { try $0.server.addNode($1) }
         add(\.clusterDrain) { try $0.server.drainNode($1, $0.progress) }
         add(\.clusterUndrain) { try $0.server.undrainNode($1) }
@@ -131,6 +131,7 @@ package struct CommandContext {
     let dispatcher: AdminDispatcher
     let ready: AdminCommands?
     let caller: AdminCaller
+    let outputFile: Int32?
     let progress: (AdminValue) -> Void
 
     var server: AdminCommands { get throws { try started(ready) } }

@@ -2,7 +2,7 @@ import Crypto
 import Dispatch
 package import Encryption
 import FoundationEssentials
-import KeyFiles
+package import KeyFiles
 import Primitives
 import Synchronization
 
@@ -200,6 +200,17 @@ package struct ArchiveWriter: ~Copyable {
         and servers: SecretKey? = nil,
         signedBy signer: BackupSigner
     ) throws {
+        try self.init(FileDraft(path), as: name, for: recipient, and: servers, signedBy: signer)
+    }
+
+    /// Writes the header to an empty draft.
+    package init(
+        _ draft: consuming FileDraft,
+        as name: String = "",
+        for recipient: RecoveryRecipient,
+        and servers: SecretKey? = nil,
+        signedBy signer: BackupSigner
+    ) throws {
         let prefix = ArchiveFormat.prefix(recipient)
         let sender = try HPKE.Sender(
             recipientKey: recipient.key,
@@ -211,7 +222,6 @@ package struct ArchiveWriter: ~Copyable {
         let shared = servers.map { ArchiveFormat.seal(content, for: $0, in: prefix) } ?? []
         header.append(UInt8(shared.count))
         header += shared
-        var draft = try FileDraft(path)
         try draft.append(header)
         encryptor = FrameEncryptor(draft, ArchiveFormat.digest(of: header, as: name), content)
         count = header.count

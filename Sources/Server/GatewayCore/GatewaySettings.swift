@@ -48,7 +48,7 @@ package struct GatewaySettings: Sendable {
     package var accessTokenLifetimeMilliseconds: UInt64 = 3_600_000
 
     package var passwordCharactersMin = 8
-    package var passwordBytesMax = 512
+    package static let passwordBytesMax = 512
     package var passwordCost = PasswordCost.user
     package var passwordThreads = 2
     package var passwordWaitingMax = 64

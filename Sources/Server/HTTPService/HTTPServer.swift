@@ -100,10 +100,14 @@ package final class HTTPServer: Sendable {
     /// The validity period of the current certificate, or nil without TLS.
     package var certificateDates: CertificateDates? { certificates?.dates }
 
+    /// Closes each HTTP/1.1 connection after its next response. New connections are still accepted.
+    package func endKeepAlive() { service.allowsKeepAlive.store(false, ordering: .relaxed) }
+
     /// Stops listening, closes idle connections, and closes the others after their responses.
     package func beginDrain() {
         let wasDraining = service.draining.exchange(true, ordering: .sequentiallyConsistent)
         guard !wasDraining else { return }
+        endKeepAlive()
         for channel in channels.withLock({ $0 }) { channel.close(promise: nil) }
         loops.forEach { context in
             context.batch { for entry in context.wheel.all { entry.drain() } }

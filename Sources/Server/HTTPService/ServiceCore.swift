@@ -26,6 +26,7 @@ final class ServiceCore: Sendable {
     /// The common header fields for HTTP/2.
     let commonHeaders: HPACKHeaders
     let draining = Atomic<Bool>(false)
+    let allowsKeepAlive = Atomic<Bool>(true)
     private let bodies: ByteBudget
     private let responses: ByteBudget
     private let hasWarnedAboutProxy = Atomic(false)
@@ -88,7 +89,7 @@ final class ServiceCore: Sendable {
         _ = refusal.storeIfNil(SetOnce(Refusal(templates: templates, response: response)))
     }
 
-    var isDraining: Bool { draining.load(ordering: .relaxed) }
+    var keepsAlive: Bool { allowsKeepAlive.load(ordering: .relaxed) }
 
     /// The action for a request, decided from its head alone.
     enum Plan {

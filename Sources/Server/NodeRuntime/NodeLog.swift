@@ -39,10 +39,19 @@ package struct NodeLog: Sendable {
         logger = Logger(label: "warblerd")
     }
 
-    /// Applies the level of a reloaded configuration, and reopens the file in case it was rotated.
+    /// Applies the level of a reloaded configuration.
     package func reload(_ configuration: Configuration) {
         threshold.level = Self.level(configuration.logging)
-        sink.reopen()
+    }
+
+    /// Reopens the log file in case it was rotated.
+    package func reopen() {
+        guard !sink.reopen(), let path = sink.path else { return }
+        logger.log(
+            .error,
+            "cannot reopen the log file; check its permissions and those of its directory",
+            [.file: LogValue(path)]
+        )
     }
 
     private static func level(_ settings: Configuration.Logging) -> Logger.Level {

@@ -1,7 +1,9 @@
-import Glibc
+import Logging
+import Observability
 
-/// Writes `text` and a newline to standard error.
+/// Writes `text` and a newline to standard error. In the journal, each line has the priority `err`.
 package func writeError(_ text: String) {
-    let bytes = Array((text + "\n").utf8)
-    _ = bytes.withUnsafeBytes { Glibc.write(STDERR_FILENO, $0.baseAddress, $0.count) }
+    for line in text.split(separator: "\n", omittingEmptySubsequences: false) {
+        LogSink.standardError.write(line: line + "\n", level: .error)
+    }
 }

@@ -23,6 +23,10 @@ final class HTTPFrontend: Sendable {
     private let metrics: Metrics
     private let logger: Logger
     private let probes: Probes
+    private let certificateWatcher: CertificateWatcher?
+    /// The server of `metrics.listen`. It has its own thread and connection limit, so that busy
+    /// client listeners cannot delay a probe.
+    private let monitoring: HTTPServer?
 
     /// Listens on every configured address.
     init(
@@ -50,6 +54,8 @@ final class HTTPFrontend: Sendable {
             HTTPListener(host: $0.address, port: $0.port, isTLS: $0.usesTLS)
         }
         let meter = RequestMeter(metrics)
+        certificateWatcher = Self.tls(configuration).map { CertificateWatcher($0, logger) }
+        monitoring = try Self.makeMonitoringServer(configuration, probes, logger)
         do {
             server = try HTTPServer(
                 listeners: listeners,
@@ -64,7 +70,9 @@ final class HTTPFrontend: Sendable {
         } catch {
             throw StartFailure("E-TLS", "\(error)", exitStatus: 78)
         }
-        try listen()
+        try listen(on: server, logging: "listening")
+        if let monitoring { try listen(on: monitoring, logging: "serving metrics and probes") }
+        certificateWatcher?.start(server)
         metrics.gauge(.httpConnections) { [server] in
             Double(server.statistics.connectionsOpen)
         }
@@ -74,6 +82,29 @@ final class HTTPFrontend: Sendable {
             Double(server.statistics.connectionsRefused)
         }
     }
+
+    private static func makeMonitoringServer(
+        _ configuration: Configuration,
+        _ probes: Probes,
+        _ logger: Logger
+    ) throws -> HTTPServer? {
+        guard let (address, port) = configuration.metrics.listener else { return nil }
+        var settings = HTTPSettings()
+        settings.eventLoops = 1
+        settings.connectionsMax = 1_024
+        settings.connectionsPerAddressMax = 64
+        // Without CORS headers, a web page cannot read the metrics through a visitor's browser.
+        settings.commonHeaders = []
+        return try HTTPServer(
+            listeners: [HTTPListener(host: address, port: port)],
+            settings: settings,
+            router: probes.monitoringRouter(),
+            logger: logger
+        )
+    }
+
+    /// Reloads the TLS certificate and key, if there are any, and logs the result.
+    func reloadCertificate() { certificateWatcher?.reload(server) }
 
     private static let certificateWarningSeconds = 21 * 86_400
 
@@ -86,7 +117,7 @@ final class HTTPFrontend: Sendable {
         guard !isGood || dates.end < now + Self.certificateWarningSeconds else { return }
         logger.log(
             isGood ? .warning : .error,
-            "TLS certificate is invalid or expires soon; replace it and send SIGHUP",
+            "TLS certificate is invalid or expires soon; replace it",
             [
                 .code: "E-TLS",
                 .notBefore: LogValue(
@@ -111,10 +142,10 @@ final class HTTPFrontend: Sendable {
         return TLSSettings(certificateChainPath: chain, privateKeyPath: key)
     }
 
-    private func listen() throws {
+    private func listen(on server: HTTPServer, logging message: StaticString) throws {
         let started = DispatchSemaphore(value: 0)
         let outcome = Mutex<Result<[HTTPServer.Address], any Error>?>(nil)
-        Task { [server] in
+        Task {
             do {
                 let addresses = try await server.start()
                 outcome.withLock { $0 = .success(addresses) }
@@ -129,7 +160,7 @@ final class HTTPFrontend: Sendable {
             for address in addresses {
                 logger.log(
                     .info,
-                    "listening",
+                    message,
                     [.address: LogValue(address.host), .port: LogValue(address.port)]
                 )
             }
@@ -145,6 +176,7 @@ final class HTTPFrontend: Sendable {
         probes.addRoutes(to: &router, behind: gateway)
         add(&router)
         server.serve(router)
+        monitoring?.serve(probes.monitoringRouter(behind: gateway))
     }
 
     /// Rejects new requests, waits up to the time limit for requests in flight, then closes the
@@ -158,7 +190,7 @@ final class HTTPFrontend: Sendable {
         )
         releaseWaiters()
         let done = DispatchSemaphore(value: 0)
-        Task { [server] in
+        Task { [server, monitoring] in
             let began = ContinuousClock.now
             let limit = Duration.milliseconds(withinMilliseconds)
             while server.statistics.requestsInFlight > 0, ContinuousClock.now - began < limit {
@@ -168,9 +200,11 @@ final class HTTPFrontend: Sendable {
             await server.stop(
                 withinMilliseconds: max(0, Int(left.components.seconds * 1_000))
             )
+            await monitoring?.stop(withinMilliseconds: 0)
             done.signal()
         }
         done.wait()
+        certificateWatcher?.stop()
     }
 
     private static func unavailable(_ text: String) -> HTTPResponse {
@@ -180,63 +214,5 @@ final class HTTPFrontend: Sendable {
         )
         response.headers.append(HTTPHeader("Retry-After", "2"))
         return response
-    }
-}
-
-/// The routes `/livez`, `/readyz` (also `/health`) and `/metrics`.
-private struct Probes: Sendable {
-    let health: Health
-    let metrics: Metrics
-    let audience: Configuration.MetricsAudience
-
-    /// Adds the routes.
-    ///
-    /// - Parameter gateway: Nil while the log is replayed and the IP rules are not yet known.
-    func addRoutes(to router: inout Router<HTTPRoute>, behind gateway: Gateway? = nil) {
-        let (health, metrics, audience) = (self.health, self.metrics, self.audience)
-        router.add(
-            .get,
-            "/livez",
-            for: .discover,
-            HTTPRoute { _, responder in
-                responder.respond(HTTPResponse(json: Array(#"{"live":true}"#.utf8)))
-            }
-        )
-        for path in ["/readyz", "/health"] {
-            router.add(
-                .get,
-                path,
-                for: .discover,
-                HTTPRoute { _, responder in responder.respond(health.httpResponse) }
-            )
-        }
-        router.add(
-            .get,
-            "/metrics",
-            for: .discover,
-            HTTPRoute { request, responder in
-                let isOpen =
-                    switch audience {
-                    case .off: false
-                    case .loopback: request.remoteAddress.isLoopback
-                    case .everyone: true
-                    }
-                guard isOpen else {
-                    responder.respond(
-                        HTTPResponse(status: 404, json: HTTPFault.unknownPath.matrixErrorBody)
-                    )
-                    return
-                }
-                if let gateway, !gateway.admits(request.remoteAddress, as: nil, at: .metrics) {
-                    return gateway.rejectBlockedAddress(responder)
-                }
-                var response = HTTPResponse(
-                    status: 200,
-                    body: Array(metrics.prometheusText().utf8)
-                )
-                response.headers.append(HTTPHeader("Content-Type", Metrics.contentType))
-                responder.respond(response)
-            }
-        )
     }
 }

@@ -2,12 +2,9 @@ import Accounts
 import AdminAPI
 import AdminProtocol
 import BackupService
-import Blobs
 import ChangeFeeds
 import ClientAPI
 import Configuration
-import Dispatch
-import Egress
 import Encryption
 import GatewayCore
 import Glibc
@@ -17,7 +14,6 @@ import KeyFiles
 import KeyValue
 import Keyspace
 import Logging
-import Media
 import MultiRaft
 import NodeRuntime
 import Observability
@@ -25,7 +21,6 @@ import Partitions
 import Primitives
 import Projections
 import PushDelivery
-import Queries
 import RocksKeyValue
 import Platform
 import WebUI
@@ -39,13 +34,14 @@ final class Service: Sendable {
     let logger: Logger
     let metrics = Metrics()
     private let health = Health()
+    private let notifier: ServiceNotifier
     /// This is also set while the node waits for its peers, which is when administrators need it.
     private let clusterView = Shared<ClusterView?>(nil)
     private let commands = Shared<AdminCommands?>(nil)
     private let recovery = Shared<ClusterRecovery?>(nil)
     private let quorum = Shared<QuorumMonitor?>(nil)
     private let keysErased = Shared<@Sendable () -> Void>({})
-    private let replicator = Shared<BlobReplicator?>(nil)
+    let replicator = Shared<BlobReplicator?>(nil)
     private let reread: @Sendable () throws -> Configuration
     /// The number of threads that read the store. They block on the disk, not on each other.
     private static let requestThreads = 4
@@ -64,6 +60,7 @@ final class Service: Sendable {
         self.configuration = configuration
         self.mode = mode
         self.reread = reread
+        notifier = ServiceNotifier(health)
         log = try NodeLog(configuration)
         logger = log.logger
     }
@@ -104,25 +101,35 @@ final class Service: Sendable {
             _exit(failure.exitStatus)
         }
         try SecurityStatus.checkCertificateFiles(of: configuration)
-        try NodeFiles.claim(configuration, mode)
         metrics.registerProcess(version: BuildInfo.version)
         metrics.gauge(.ready) { health.isReady ? 1 : 0 }
         metrics.gauge(.replayEntriesRemaining) { Double(health.replay.remaining) }
         metrics.gauge(.partitionsUnavailable) { Double(health.faults.count) }
+        // A node that waits for its seeds must answer probes. Any other node opens no port until
+        // its data directory is valid.
+        var listeners: Listeners?
+        try NodeFiles.claim(configuration, mode) {
+            listeners = try listen(signals)
+            try SeedBootstrap(configuration, mode, health, logger).run(reread: reread)
+        }
+        let (frontend, admin) = try listeners ?? listen(signals)
+        let files = try openFiles(fatal)
+        notifier.reportStarted()
+        try serve(files, frontend, admin, signals, fatal)
+    }
+
+    private typealias Listeners = (frontend: HTTPFrontend, admin: AdminSocketServer)
+
+    /// Starts the HTTP server and the admin socket, and installs the SIGHUP handler.
+    private func listen(_ signals: Signals) throws -> Listeners {
+        let directory = configuration.data.directory
         let frontend = try HTTPFrontend(configuration, health, metrics, logger)
-        let reload = Reload(
-            running: configuration,
-            read: reread,
-            log: log,
-            server: frontend.server,
-            usesTLS: configuration.listen.contains(where: \.usesTLS)
-        )
+        let reload = Reload(running: configuration, read: reread, log: log, frontend: frontend)
         signals.onHangUp {
             try? AuditSpool(in: directory).add(AuditEvent("config.reload"))
             reload.run()
         }
-        let admin = try adminSocket()
-        try serve(try openFiles(fatal), frontend, admin, signals, fatal)
+        return (frontend, try adminSocket())
     }
 
     private func openFiles(
@@ -173,6 +180,7 @@ final class Service: Sendable {
         )
         let feed = ChangeFeed { batch in pool.submit(all: batch) }
         let cluster = try ClusterLinks(files, configuration, logger)
+        let conflicts = SeedConflictMonitor(cluster, health, logger)
         let (node, keyRings) = try startNode(files, feed, cluster, fatal)
         let disk = DiskReserve(configuration)
         let replicator = try makeReplicator(node, cluster, disk)
@@ -259,16 +267,27 @@ final class Service: Sendable {
                 MembersRoute(accounts).add(to: &router)
             }
         }
+        let seeds = SeedMembership(
+            ClusterView(node: node, links: cluster),
+            health,
+            logger,
+            reread: reread
+        )
         signals.serve()
         health.remove(.replaying)
         logger.log(.info, "ready", [.version: LogValue(BuildInfo.version)])
         signals.waitForStop()
         logger.log(.info, "stopping")
+        notifier.reportStopping(dataDirectory: configuration.data.directory)
         health.add(.draining)
+        Handover(node: node, server: frontend.server, logger: logger)
+            .run(withinMilliseconds: UInt64(configuration.server.shutdownGraceSeconds) * 1_000)
         frontend.drain(withinMilliseconds: configuration.server.shutdownGraceSeconds * 1_000) {
             client.releaseLongPolls()
         }
         admin.stop()
+        seeds?.stop()
+        conflicts?.stop()
         audit.stop()
         directory?.stop()
         shipper.stop()
@@ -384,173 +403,6 @@ final class Service: Sendable {
                 .reason: LogValue("the latest log entry has the timestamp \(utc(newest))"),
             ]
         )
-    }
-
-    private func register(
-        _ node: RocksNode,
-        _ files: NodeFiles,
-        _ gateway: Gateway,
-        _ client: ClientServices,
-        _ disk: DiskReserve
-    ) {
-        metrics.counter(.logSyncs) { Double(node.storageStatistics.syncs) }
-        metrics.counter(.logEntries) { Double(node.storageStatistics.entries) }
-        metrics.counter(.logAppendedBytes) { Double(node.storageStatistics.bytes) }
-        metrics.gauge(.syncWaiters) { Double(client.waitingSyncs) }
-        metrics.counter(.messagesDropped) { Double(gateway.reading.messagesDropped) }
-        metrics.gauge(.diskFreeBytes) { Double(disk.freeBytes) }
-        metrics.gauge(.diskState) { Double(disk.level.rawValue) }
-        metrics.gauge(.keyEpoch) { Double(files.nodeRing.ring.current(.data).epoch) }
-    }
-
-    private func makeReplicator(
-        _ node: RocksNode,
-        _ cluster: ClusterLinks,
-        _ disk: DiskReserve
-    ) throws -> BlobReplicator {
-        let mediaDirectory: BlobDirectory
-        let thumbnailDirectory: BlobDirectory
-        do {
-            mediaDirectory = try BlobDirectory(configuration.data.directory + "/media")
-            thumbnailDirectory = try BlobDirectory(configuration.data.directory + "/thumbnails")
-        } catch { throw StartFailure("E-DISK-IO", "\(error)", exitStatus: 74) }
-        let exchange = BlobExchange(
-            of: node.number,
-            mediaDirectory,
-            others: { cluster.reachable.filter(\.isUp).map(\.node) },
-            hasSpace: { disk.level != .critical },
-            send: { cluster.send([($1, .blob($0))]) }
-        )
-        let thumbnails = Thumbnailer(
-            in: thumbnailDirectory,
-            under: SecretKey(drawnBy: Entropy.bytes),
-            protecting: configuration.secretPaths
-        )
-        SecurityStatus(configuration, thumbnails: thumbnails.status).logWarnings(to: logger)
-        let replicator = BlobReplicator(
-            node,
-            mediaDirectory,
-            exchange,
-            others: { Set(cluster.reachable.map(\.node)) },
-            thumbnails,
-            disk,
-            configuration.media,
-            logger
-        )
-        let inventory = BlobInventory(
-            of: node.number,
-            count: { [weak replicator] done in
-                if let replicator { replicator.count(done) } else { done(nil) }
-            },
-            send: { cluster.send([($1, .filesHeld($0))]) }
-        )
-        cluster.use(exchange, inventory)
-        self.replicator.withLock { $0 = replicator }
-        return replicator
-    }
-
-    private func makeGateway(
-        _ node: RocksNode,
-        _ feed: ChangeFeed,
-        _ pool: WorkerPool,
-        _ fatal: @escaping @Sendable (any Error) -> Void
-    ) -> Gateway {
-        let logger = self.logger
-        let interval = UInt64(configuration.testing.presenceIntervalMilliseconds)
-        let reading = ReadService(
-            node,
-            settings: ReadSettings(configuration, timelineNumber: node.timeline.number),
-            feed: feed,
-            presence: configuration.server.presence
-                ? PresenceTracker(node, intervalMilliseconds: interval) : nil,
-            // Nothing more may be served from a corrupt state store.
-            onCorruption: { fatal($0) },
-            failed: { error in
-                logger.log(
-                    .error,
-                    "cannot read the state store",
-                    [.reason: LogValue("\(error)")]
-                )
-            }
-        )
-        return Gateway(
-            settings: GatewaySettings(configuration, isBench: mode.isBench),
-            node: GatewayNode(node),
-            pool: pool,
-            reading: reading,
-            report: { error, template in
-                logger.log(
-                    .error,
-                    "request failed",
-                    [.route: LogValue(template), .reason: LogValue("\(error)")]
-                )
-            }
-        )
-    }
-
-    private func startPushing(
-        _ node: RocksNode,
-        _ feed: ChangeFeed,
-        _ gateway: Gateway,
-        _ maintenance: NodeMaintenance
-    ) -> PushService {
-        let pushing = PushService(
-            PushService.Settings(configuration),
-            readService: gateway.reading,
-            feed: feed,
-            client: EgressClient(EgressClient.Settings(configuration)),
-            leads: { Set(maintenance.partitions.filter(\.isLeader).map(\.partition)) },
-            isSingleNode: { node.isSingleNode },
-            perform: { (try? await gateway.perform($0, in: $1)) != nil }
-        )
-        metrics.counter(.pushRequests) { Double(pushing.requests) }
-        metrics.counter(.pushFailures) { Double(pushing.failures) }
-        return pushing
-    }
-
-    // MARK: =
-
-    private func makeKeyRings(
-        _ node: RocksNode,
-        _ files: NodeFiles,
-        _ cluster: ClusterLinks
-    ) -> ClusterKeyRingService {
-        let logger = self.logger
-        let keyRings = ClusterKeyRingService(
-            node,
-            files,
-            noteRemoval: { try cluster.noteRemoval() }
-        ) { error in
-            logger.log(
-                .error,
-                "key erasure is incomplete",
-                [.code: "E-KEY-ERASURE-PENDING", .reason: LogValue("\(error)")]
-            )
-        }
-        _ = keyRings.thread.addObserver { step in
-            switch step {
-            case .epochsDropped(let epoch):
-                logger.log(
-                    .notice,
-                    "key erasure completed on this node",
-                    [.status: LogValue("deleted the wrap keys of all epochs before \(epoch)")]
-                )
-            case .keyRingsDestroyed:
-                logger.log(
-                    .critical,
-                    "node removed from the cluster; key rings destroyed",
-                    [.code: "E-NODE-REMOVED"]
-                )
-                // The other nodes wait for the confirmation. The node then stops after completing
-                // requests in flight, because it can no longer decrypt anything.
-                DispatchQueue.global().async {
-                    cluster.awaitDestructionAck()
-                    kill(getpid(), SIGTERM)
-                }
-            default: break
-            }
-        }
-        return keyRings
     }
 
     private var adminDispatcher: AdminDispatcher {

@@ -1,7 +1,6 @@
 import Configuration
 import Dispatch
 import Glibc
-import HTTPService
 import Logging
 import NodeRuntime
 import Observability
@@ -66,11 +65,11 @@ struct Reload: Sendable {
     let running: Configuration
     let read: @Sendable () throws -> Configuration
     let log: NodeLog
-    let server: HTTPServer
-    let usesTLS: Bool
+    let frontend: HTTPFrontend
 
     func run() {
         let logger = log.logger
+        log.reopen()
         do {
             let fresh = try read()
             log.reload(fresh)
@@ -94,16 +93,6 @@ struct Reload: Sendable {
                 [.code: "E-CONFIG", .reason: LogValue("\(error)")]
             )
         }
-        guard usesTLS else { return }
-        do {
-            try server.reloadTLS()
-            logger.log(.notice, "TLS certificate reloaded")
-        } catch {
-            logger.log(
-                .error,
-                "TLS certificate reload failed; keeping the previous certificate",
-                [.code: "E-TLS", .reason: LogValue("\(error)")]
-            )
-        }
+        frontend.reloadCertificate()
     }
 }

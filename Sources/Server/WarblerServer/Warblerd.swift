@@ -18,7 +18,7 @@ struct Warblerd: ParsableCommand {
         discussion: """
             On SIGTERM or SIGINT, the node completes the requests in flight and stops. On SIGHUP, \
             it reloads the TLS certificate, its private key and `logging.level`, and reopens the \
-            log file.
+            log file. The node also reloads the certificate and key when their files change.
 
             Exit status:
               0   The node stopped normally, or the command succeeded.
@@ -56,6 +56,15 @@ struct Warblerd: ParsableCommand {
     var printDefaultConfig = false
 
     @Flag(
+        name: .customLong("init"),
+        help: """
+            Initialise an empty data directory as a new server and exit. A directory that is \
+            already initialised is not changed.
+            """
+    )
+    var initialise = false
+
+    @Flag(
         help: """
             Run in benchmark mode, which lifts the rate limits, connection limits and daily \
             quotas, and listens only on loopback addresses. A data directory created in this mode \
@@ -80,8 +89,8 @@ struct Warblerd: ParsableCommand {
     @Option(
         help: ArgumentHelp(
             "With --join: the address at which other nodes connect to this node.",
-            discussion: "The default is the source address of the join request. The installation "
-                + "script Deploy/run passes its --address option to this option.",
+            discussion: "The default is the source address of the join request. "
+                + "`warbler setup` passes its --address option to this option.",
             valueName: "host[:port]"
         )
     )
@@ -125,8 +134,9 @@ struct Warblerd: ParsableCommand {
         help: ArgumentHelp(
             "With --restore: also restore the encryption keys that were destroyed "
                 + "after this time (UTC), which makes all messages that were erased since then "
-                + "readable again. Set --to to a time before the erasure too. Deleted media "
-                + "files are not restored, and an erased user remains deactivated. A backup "
+                + "readable again. You do not need --to, which would discard all later writes. "
+                + "Deleted media files are not restored. An erased user remains deactivated "
+                + "even with --to, because a restore applies later deactivations again. A backup "
                 + "target retains destroyed keys for 7 days.",
             valueName: "time"
         )
@@ -144,7 +154,9 @@ struct Warblerd: ParsableCommand {
     @Option(
         help: ArgumentHelp(
             "Run one administration command on the data directory of a stopped node and exit. "
-                + "The warbler CLI uses this option internally.",
+                + "The warbler CLI uses this option internally for log.verify, log.inspect, "
+                + "log.accept-loss, rebuild and ldap.check. Use the CLI instead, for example "
+                + "`warbler log verify --config FILE`.",
             valueName: "command"
         )
     )
@@ -152,7 +164,9 @@ struct Warblerd: ParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "With --offline: the arguments of the command, as a JSON object.",
+            "With --offline: the arguments of the command, as a JSON object such as "
+                + "{\"partition\":3}. The warbler CLI builds this internal value from its own "
+                + "options, so you do not need to write it.",
             valueName: "json"
         )
     )
@@ -174,7 +188,11 @@ struct Warblerd: ParsableCommand {
         hardenProcess()
         let mode = StoreMode(isBench: bench, isPlain: benchPlain)
         do {
-            if let join {
+            let isServing = !initialise && (join ?? restore ?? offline) == nil
+            try switchToOwnerOfData(loaded, isServing: isServing)
+            if initialise {
+                try NodeFiles.claim(loaded, mode, initialises: true)
+            } else if let join {
                 var cluster = JoinCluster(
                     configuration: loaded,
                     mode: mode,
@@ -185,7 +203,7 @@ struct Warblerd: ParsableCommand {
                     guard let recoveryFile else {
                         throw ValidationError("--join with --from requires --recovery-file.")
                     }
-                    cluster.seed = (from, recoveryFile)
+                    cluster.snapshot = (from, recoveryFile)
                 }
                 print(AdminReply.result(try cluster.run()).line)
             } else if let restore {

@@ -6,7 +6,7 @@ import Homeserver
 /// A page or an OAuth endpoint.
 typealias Endpoint = ServiceEndpoint<AccountService>
 
-/// The routes of the login and account pages, OAuth, and the remote CLI login.
+/// The routes of the landing, login and account pages, OAuth, and the remote CLI login.
 package enum WebRoutes {
     /// Every endpoint of this module.
     package static let endpoints = EndpointTable([
@@ -28,6 +28,6 @@ extension Endpoint {
     fileprivate static let pages: [Endpoint] = [
         loginPage, loginForm, registrationForm, singleSignOn, namedSingleSignOn, legacyLoginPage,
         confirmationPage, confirmPage, accountPage, accountForm, accountLink, accountLinkForm,
-        toProvider, fromProvider, afterProvider, providerLogout,
+        toProvider, fromProvider, afterProvider, providerLogout, landingPage,
     ]
 }

@@ -27,6 +27,14 @@ struct OpenFile: ~Copyable, Sendable {
         self.path = path
     }
 
+    /// Duplicates a descriptor. `path` is used only in errors.
+    init(duplicating original: Int32, _ path: String) throws(SystemFailure) {
+        let copy = fcntl(original, F_DUPFD_CLOEXEC, 0)
+        guard copy >= 0 else { throw SystemFailure("dup", path) }
+        descriptor = copy
+        self.path = path
+    }
+
     deinit { _ = close(descriptor) }
 
     borrowing func status() throws(SystemFailure) -> stat {

@@ -1,5 +1,6 @@
 package import Encryption
 internal import Glibc
+internal import Platform
 internal import Primitives
 
 /// The source of a root key. Warbler never stores the root key itself.
@@ -7,7 +8,8 @@ internal import Primitives
 /// Each source supplies 64 hexadecimal digits, Base64 or 32 raw bytes. White space around text is
 /// ignored.
 package enum RootKeySource: Sendable, Equatable {
-    /// A file that only its owner can read, preferably on a different file system from the data.
+    /// A file that passes the check of `SecretFile`, preferably on a different file system from the
+    /// data.
     case file(path: String)
     /// The output of a program, run without a shell. Its environment contains only `PATH` and the
     /// variables named in `passing`.
@@ -92,13 +94,12 @@ extension RootKeySource {
             )
         }
         defer { Cipher.wipe(&bytes) }
-        guard status.st_mode & 0o077 == 0 else {
+        if let exposure = SecretFile.exposure(of: path) {
             throw KeyError(
                 .rootExposed,
-                "The root key \(path) has mode "
-                    + "\(String(status.st_mode & 0o777, radix: 8)), so other users can access it",
-                remedy:
-                    "Run `chmod 600 \(path)`, and check whether another user could have copied the key"
+                "The root key \(path) is accessible to other users: \(exposure)",
+                remedy: SecretFile.remedy(for: path)
+                    + ". Check whether another user could have copied the key"
             )
         }
         guard status.st_uid == geteuid() || status.st_uid == 0 else {

@@ -4,7 +4,8 @@ internal import Glibc
 /// An unpublished draft is deleted.
 package struct FileDraft: ~Copyable, Sendable {
     private let file: OpenFile
-    private let path: String
+    /// The final name, or nil if another process owns the draft and renames it.
+    private let path: String?
     package private(set) var count = 0
     private var isPublished = false
 
@@ -25,6 +26,32 @@ package struct FileDraft: ~Copyable, Sendable {
         file = opened
     }
 
+    /// Creates a draft for a file that must not exist yet.
+    ///
+    /// An existing draft is never reused, because another user may have placed it, or a link, in a
+    /// shared directory.
+    package init(new path: String) throws(SystemFailure) {
+        var status = stat()
+        guard lstat(path, &status) != 0 else { throw SystemFailure("create", path, code: EEXIST) }
+        file = try OpenFile(Self.draft(of: path), O_WRONLY | O_CREAT | O_EXCL)
+        self.path = path
+    }
+
+    /// Writes to a draft that another process has created and will publish.
+    ///
+    /// - Parameter name: The name of the file in errors.
+    package init(writingTo descriptor: Int32, name: String) throws(SystemFailure) {
+        file = try OpenFile(duplicating: descriptor, name)
+        path = nil
+    }
+
+    /// The descriptor through which another process can write the draft. It is valid for the
+    /// lifetime of this value.
+    package var descriptor: Int32 { file.descriptor }
+
+    /// Returns the size of the draft in bytes, including what another process has written.
+    package func size() throws(SystemFailure) -> Int { Int(try file.status().st_size) }
+
     package mutating func append(_ bytes: [UInt8]) throws(SystemFailure) {
         try file.write(bytes, at: count)
         count += bytes.count
@@ -32,12 +59,13 @@ package struct FileDraft: ~Copyable, Sendable {
 
     package consuming func publish() throws(SystemFailure) {
         try file.sync()
+        guard let path else { return }
         try Files.rename(Self.draft(of: path), to: path)
         isPublished = true
         try Files.syncDirectory(Files.parent(of: path))
     }
 
-    deinit { if !isPublished { try? Files.remove(Self.draft(of: path)) } }
+    deinit { if !isPublished, let path { try? Files.remove(Self.draft(of: path)) } }
 }
 
 /// A large file that is read sequentially.
@@ -82,10 +110,22 @@ package func ensureDirectory(_ path: String) throws(SystemFailure) {
 package func removeFile(_ path: String) throws(SystemFailure) { try Files.remove(path) }
 
 /// Removes a file, or a directory with its contents. Does nothing if the path does not exist.
+///
+/// A symbolic link below `path` is never followed, even if another user replaces a directory with
+/// one during the removal.
 package func removeTree(_ path: String) throws(SystemFailure) {
-    if unlink(path) == 0 || errno == ENOENT { return }
-    for name in try fileNames(in: path) { try removeTree("\(path)/\(name)") }
-    guard rmdir(path) == 0 else { throw SystemFailure("rmdir", path) }
+    func remove(_ name: String, in parent: Int32, path: String) throws(SystemFailure) {
+        if unlinkat(parent, name, 0) == 0 || errno == ENOENT { return }
+        let directory = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+        guard directory >= 0 else { throw SystemFailure("open", path) }
+        defer { close(directory) }
+        // The names only suggest what to remove. Each is resolved relative to the open directory.
+        for child in try fileNames(in: path) {
+            try remove(child, in: directory, path: "\(path)/\(child)")
+        }
+        guard unlinkat(parent, name, AT_REMOVEDIR) == 0 else { throw SystemFailure("rmdir", path) }
+    }
+    try remove(path, in: AT_FDCWD, path: path)
 }
 
 /// Returns the sorted names in a directory, or none if the directory does not exist.

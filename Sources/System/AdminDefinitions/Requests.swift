@@ -258,7 +258,8 @@ package struct DrillResultRequest: Codable, Sendable {
 }
 
 /// The arguments of `snapshot.export`. `recipient` is a public key in hexadecimal, and `to` is an
-/// optional point in time (UTC).
+/// optional point in time (UTC). The node writes to `AdminRequest.outputFile`, and uses `file` only
+/// as a name in its response and errors.
 package struct SnapshotRequest: Codable, Sendable {
     package let file: String
     package let recipient: String

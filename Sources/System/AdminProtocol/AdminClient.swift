@@ -29,7 +29,7 @@ package struct AdminClient: Sendable {
             throw .unreachable(error)
         }
         do throws(SocketError) {
-            try socket.send(request.line)
+            try socket.send(request.line, passing: request.outputFile)
         } catch {
             throw .interrupted(error.description)
         }

@@ -102,7 +102,7 @@ package final class AdminSocketServer: Sendable {
         var lines = LineReader(connection)
         while let line = try? lines.next() {
             if line.isEmpty { continue }
-            let reply = respond(line, of: caller, on: connection)
+            let reply = respond(line, of: caller, file: lines.takeFile(), on: connection)
             guard (try? connection.send(reply.line)) != nil else { return }
         }
     }
@@ -110,8 +110,10 @@ package final class AdminSocketServer: Sendable {
     private func respond(
         _ line: [UInt8],
         of caller: AdminCaller,
+        file: PassedFile?,
         on connection: UnixSocket
     ) -> AdminReply {
+        defer { withExtendedLifetime(file) {} }
         var request: AdminRequest
         do throws(AdminParseError) {
             request = try AdminRequest(line: line)
@@ -119,6 +121,7 @@ package final class AdminSocketServer: Sendable {
             return .failure(.badArgument("Malformed request: \(error)"))
         }
         request.caller = caller
+        request.outputFile = file?.descriptor
         do throws(AdminFailure) {
             return .result(
                 try handler(request) { try? connection.send(AdminReply.progress($0).line) }

@@ -65,12 +65,18 @@ package final class UnixSocket: Sendable {
         )
     }
 
-    package func send(_ line: String) throws(SocketError) {
-        let bytes = Array((line + "\n").utf8)
+    /// Sends a line.
+    ///
+    /// - Parameter file: A descriptor of which the peer receives a copy with the line's first byte.
+    package func send(_ line: String, passing file: Int32? = nil) throws(SocketError) {
+        var bytes = Array((line + "\n").utf8)
         var sent = 0
         while sent < bytes.count {
-            let count = bytes[sent...].withUnsafeBytes {
-                Glibc.send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL))
+            var control = DescriptorMessage(file ?? -1)
+            let hasControl = file != nil && sent == 0
+            let count = control.withHeader(for: &bytes, from: sent) { header in
+                if !hasControl { header.msg_controllen = 0 }
+                return sendmsg(descriptor, &header, Int32(MSG_NOSIGNAL))
             }
             if count < 0, errno == EINTR { continue }
             guard count > 0 else { throw .last("cannot write to the socket") }
@@ -111,11 +117,15 @@ package struct LineReader {
     private let socket: UnixSocket
     private let lineBytesMax: Int
     private var buffer: [UInt8] = []
+    private var file: PassedFile?
 
     package init(_ socket: UnixSocket, lineBytesMax: Int = 16 << 20) {
         self.socket = socket
         self.lineBytesMax = lineBytesMax
     }
+
+    /// Removes and returns the file that the peer has passed most recently, if any.
+    mutating func takeFile() -> PassedFile? { file.take() }
 
     /// Returns the next line without its terminator, or nil if the peer closed the connection.
     package mutating func next() throws(SocketError) -> [UInt8]? {
@@ -131,9 +141,13 @@ package struct LineReader {
                 throw SocketError(number: EMSGSIZE, action: "cannot read the message")
             }
             var chunk = [UInt8](repeating: 0, count: 64 << 10)
-            let count = recv(socket.descriptor, &chunk, chunk.count, 0)
+            var control = DescriptorMessage(-1)
+            let count = control.withHeader(for: &chunk, from: 0) { [socket] header in
+                recvmsg(socket.descriptor, &header, Int32(MSG_CMSG_CLOEXEC))
+            }
             if count < 0, errno == EINTR { continue }
             guard count >= 0 else { throw .last("cannot read from the socket") }
+            if control.descriptor >= 0 { file = PassedFile(adopting: control.descriptor) }
             if count == 0 { return nil }
             buffer += chunk[..<count]
         }

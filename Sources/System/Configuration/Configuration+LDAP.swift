@@ -75,9 +75,9 @@ extension ConfigurationSchema {
                 "ldap.bind_password_file",
                 \.ldap.bindPasswordFile,
                 """
-                A file whose first line is the password of the service account. The file must be
-                accessible only to its owner (mode 0600). Do not set both this setting and
-                `bind_password`.
+                A file whose first line is the password of the service account. The file must have
+                mode 0600, or mode 0640 with the owner root and a group of the server. Do not set
+                both this setting and `bind_password`.
                 """
             ),
             .optionalText(

@@ -90,8 +90,9 @@ extension ConfigurationSchema {
                 "client_secret_file",
                 \.clientSecretFile,
                 """
-                A file whose first line is the client secret. The file must be accessible only to
-                its owner (mode 0600). Do not set both this setting and `client_secret`.
+                A file whose first line is the client secret. The file must have mode 0600, or
+                mode 0640 with the owner root and a group of the server. Do not set both this
+                setting and `client_secret`.
                 """
             ),
             .texts(

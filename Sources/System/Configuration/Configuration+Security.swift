@@ -19,7 +19,7 @@ extension Configuration {
         let optional =
             [
                 server.registrationTokenFile, calls.turnSecretFile, ldap.bindPasswordFile,
-                audit.syslogIdentityFile,
+                audit.syslogIdentityFile, cluster.joinSecretFile,
             ] + listen.map(\.tlsKeyFile) + openIDProviders.map(\.clientSecretFile)
         return [data.directory, keys.path] + optional.compactMap { $0 }
     }
@@ -31,7 +31,7 @@ extension Configuration {
         }
         var changed = Set(old.keys).union(new.keys).filter { old[$0] != new[$0] }
         if keys.command != running.keys.command { changed.insert("keys.command") }
-        return changed.subtracting(["logging.level"]).sorted()
+        return changed.subtracting(["logging.level", "cluster.seeds"]).sorted()
     }
 }
 

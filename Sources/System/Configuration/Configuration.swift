@@ -142,6 +142,11 @@ package struct Configuration: Sendable, Equatable {
     /// The settings that apply only to multi-node clusters.
     package struct Cluster: Sendable, Equatable {
         package var authStalenessSecondsMax = 10
+        package var seeds: [String] = []
+        package var advertiseAddress: String?
+        package var joinSecretFile: String?
+        /// The first line of `joinSecretFile`.
+        package var joinSecret: Secret?
     }
 
     /// The sizes of the database buffers and the disk space reserves.
@@ -233,6 +238,7 @@ package struct Configuration: Sendable, Equatable {
     /// The settings for the metrics endpoint.
     package struct Metrics: Sendable, Equatable {
         package var serve = MetricsAudience.loopback
+        package var listen: String?
     }
 
     /// The clients that may read the metrics endpoint.

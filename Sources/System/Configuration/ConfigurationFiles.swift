@@ -1,7 +1,6 @@
 import Glibc
 
-/// An error from reading a configuration file or a file that it names. The functions below read
-/// such files and check their permissions.
+/// An error from reading a configuration file or a file that it names.
 struct FileProblem: Error {
     let message: String
 }
@@ -32,11 +31,6 @@ func readText(_ path: String) -> Result<String, FileProblem> {
 
 private func cannotRead(_ path: String) -> String {
     "cannot read \(path): \(String(cString: strerror(errno)))"
-}
-
-func isReadableByOthers(_ path: String) -> Bool {
-    var status = stat()
-    return stat(path, &status) == 0 && status.st_mode & 0o077 != 0
 }
 
 func parentDirectory(_ path: String) -> String {

@@ -1,6 +1,6 @@
 import Glibc
+import Platform
 import Primitives
-import Yams
 
 extension Configuration {
     /// Loads the configuration from the defaults, the file, `WARBLER_SECTION__KEY` variables and
@@ -56,14 +56,14 @@ struct ConfigurationLoader {
     }
 
     mutating func read(yaml text: String, named file: String) {
-        let root: Node?
+        let root: YAMLNode?
         do {
-            root = try Yams.compose(yaml: text)
+            root = try YAMLNode.parse(text)
         } catch {
-            addError(yamlLocation(error, file), yamlMessage(error))
+            addError("\(file):\(error.line)", error.message)
             return
         }
-        guard let root, !isNull(root) else { return }
+        guard let root, !root.isNull else { return }
         guard let sections = root.mapping else {
             addError(
                 location(root, file),
@@ -89,8 +89,8 @@ struct ConfigurationLoader {
         }
     }
 
-    private mutating func readSection(_ section: String, _ node: Node, file: String) {
-        if isNull(node) { return }
+    private mutating func readSection(_ section: String, _ node: YAMLNode, file: String) {
+        if node.isNull { return }
         guard let mapping = node.mapping else {
             addError(location(node, file), "`\(section)` must be a mapping of keys to values")
             return
@@ -100,8 +100,8 @@ struct ConfigurationLoader {
         }
     }
 
-    private mutating func read(_ list: ListSection, _ node: Node, file: String) {
-        if isNull(node), list.isEmptyAllowed { return }
+    private mutating func read(_ list: ListSection, _ node: YAMLNode, file: String) {
+        if node.isNull, list.isEmptyAllowed { return }
         guard let items = node.sequence, !items.isEmpty || list.isEmptyAllowed else {
             let least = list.isEmptyAllowed ? "" : " with at least one entry"
             addError(location(node, file), "`\(list.name)` must be a list\(least)")
@@ -267,6 +267,7 @@ struct ConfigurationLoader {
         resolvePaths(directory: directory)
         checkRegistration()
         checkCalls()
+        checkSeeds()
         checkProviders()
         checkLDAP()
         checkListeners()
@@ -294,6 +295,7 @@ struct ConfigurationLoader {
         configuration.admin.socketPath = configuration.admin.socketPath.map(resolved)
         configuration.server.registrationTokenFile =
             configuration.server.registrationTokenFile.map(resolved)
+        configuration.cluster.joinSecretFile = configuration.cluster.joinSecretFile.map(resolved)
         configuration.calls.turnSecretFile = configuration.calls.turnSecretFile.map(resolved)
         for index in configuration.openIDProviders.indices {
             configuration.openIDProviders[index].clientSecretFile =
@@ -351,10 +353,11 @@ struct ConfigurationLoader {
     /// Returns the first line of a secret file, or records an error and returns nil. It is also an
     /// error if other users can access the file.
     mutating func firstLine(of file: String, _ location: String) -> Secret? {
-        if isReadableByOthers(file) {
+        if let exposure = SecretFile.exposure(of: file) {
             addError(
                 location,
-                "the secret file \(file) is accessible to other users. Run `chmod 600 \(file)`."
+                "the secret file \(file) is accessible to other users: \(exposure). "
+                    + SecretFile.remedy(for: file) + "."
             )
         }
         switch readText(file) {
@@ -433,24 +436,17 @@ struct ConfigurationLoader {
 
 // MARK: =
 
-private func raw(_ node: Node) -> RawValue {
-    if isNull(node) { return .null }
-    if let scalar = node.scalar { return .scalar(scalar.string) }
+private func raw(_ node: YAMLNode) -> RawValue {
+    if node.isNull { return .null }
+    if let text = node.string { return .scalar(text) }
     if let items = node.sequence { return .list(items.map(raw)) }
     return .mapping
 }
 
 /// Parses a YAML list such as `[a, "b, c"]`. Returns nil if `text` is not a list.
 func parseList(_ text: String) -> RawValue? {
-    guard let node = try? Yams.compose(yaml: text), node.sequence != nil else { return nil }
+    guard let node = try? YAMLNode.parse(text), node.sequence != nil else { return nil }
     return raw(node)
-}
-
-private func isNull(_ node: Node) -> Bool {
-    guard let scalar = node.scalar, scalar.style == .plain || scalar.style == .any else {
-        return false
-    }
-    return ["", "~", "null", "Null", "NULL"].contains(scalar.string)
 }
 
 /// Converts the value of a variable or flag. An empty string and `null` mean no value.
@@ -458,29 +454,8 @@ private func plain(_ text: String) -> RawValue {
     text.isEmpty || text == "null" ? .null : .scalar(text)
 }
 
-private func location(_ node: Node, _ file: String) -> String {
-    node.mark.map { "\(file):\($0.line)" } ?? file
-}
-
-private func yamlLocation(_ error: any Error, _ file: String) -> String {
-    switch error as? YamlError {
-    case .scanner(_, _, let mark, _), .parser(_, _, let mark, _), .composer(_, _, let mark, _):
-        "\(file):\(mark.line)"
-    case .duplicatedKeysInMapping(_, let context): "\(file):\(context.mark.line)"
-    default: file
-    }
-}
-
-private func yamlMessage(_ error: any Error) -> String {
-    switch error as? YamlError {
-    case .scanner(_, let problem, _, _), .parser(_, let problem, _, _),
-        .composer(_, let problem, _, _):
-        "invalid YAML: \(problem)"
-    case .duplicatedKeysInMapping(let keys, _):
-        "duplicate keys in a mapping: \(keys.sorted().joined(separator: ", "))"
-    case .reader: "invalid YAML: the file is not valid UTF-8"
-    default: "invalid YAML"
-    }
+private func location(_ node: YAMLNode, _ file: String) -> String {
+    "\(file):\(node.line)"
 }
 
 private func separated(_ text: String, by separator: String) -> [String] {

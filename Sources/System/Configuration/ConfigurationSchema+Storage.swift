@@ -35,9 +35,10 @@ extension ConfigurationSchema {
                 "keys.path",
                 \.keys.path,
                 """
-                The root key file, if `provider` is file. The file must be accessible only to its
-                owner (mode 0600). Deploy/run creates the file for a new server, but warblerd does
-                not. To create a key yourself, run `openssl rand -hex 32`.
+                The root key file, if `provider` is file. The file must have mode 0600, or mode
+                0640 with the owner root and a group of the server. `warbler setup` creates the
+                file for a new server, but warblerd does not. To create a key yourself, run
+                `openssl rand -hex 32`.
                 """
             ),
             .texts(

@@ -74,16 +74,16 @@ package enum ConfigurationSchema {
                 \.tlsCertificateFile,
                 """
                 A PEM file with the TLS certificate, followed by its intermediate certificates.
-                All TLS listeners must use the same certificate and key. SIGHUP reloads both
-                files. With null, the listener serves plain HTTP.
+                All TLS listeners must use the same certificate and key. The server reloads both
+                files when they change. With null, the listener serves plain HTTP.
                 """
             ),
             .optionalText(
                 "tls_key_file",
                 \.tlsKeyFile,
                 """
-                A PEM file with the private key of the certificate. Make the file accessible only
-                to its owner (mode 0600).
+                A PEM file with the private key of the certificate. Give the file mode 0600, or
+                mode 0640 with the owner root and a group of the server.
                 """
             ),
         ]
@@ -145,9 +145,9 @@ package enum ConfigurationSchema {
                 "server.registration_token_file",
                 \.server.registrationTokenFile,
                 """
-                A file whose first line is the registration token. The file must be accessible
-                only to its owner (mode 0600). Do not set both this setting and
-                `registration_token`.
+                A file whose first line is the registration token. The file must have mode 0600,
+                or mode 0640 with the owner root and a group of the server. Do not set both this
+                setting and `registration_token`.
                 """
             ),
             .integer(
@@ -299,8 +299,8 @@ package enum ConfigurationSchema {
     private static let cluster = Section(
         name: "cluster",
         documentation:
-            "Settings for clusters of several nodes. They have no effect on a single node.",
-        settings: [
+            "Settings for clusters of several nodes.",
+        settings: seedSettings + [
             .integer(
                 "cluster.max_auth_staleness_seconds",
                 \.cluster.authStalenessSecondsMax,
@@ -401,9 +401,9 @@ package enum ConfigurationSchema {
                 "calls.turn_shared_secret_file",
                 \.calls.turnSecretFile,
                 """
-                A file whose first line is the TURN shared secret. The file must be accessible
-                only to its owner (mode 0600). Do not set both this setting and
-                `turn_shared_secret`.
+                A file whose first line is the TURN shared secret. The file must have mode 0600,
+                or mode 0640 with the owner root and a group of the server. Do not set both this
+                setting and `turn_shared_secret`.
                 """
             ),
             .integer(
@@ -446,28 +446,11 @@ package enum ConfigurationSchema {
                 "logging.file",
                 \.logging.file,
                 """
-                The file to which the log is appended. SIGHUP reopens the file for log rotation.
-                With null, the log is written to standard error.
+                The file to which the log is appended. With null, the log is written to standard
+                error. For log rotation, SIGHUP reopens this file, or the file to which standard
+                error is redirected.
                 """
             ),
-        ]
-    )
-
-    private static let metrics = Section(
-        name: "metrics",
-        documentation: "Prometheus metrics, served at /metrics on the client listeners.",
-        settings: [
-            .choice(
-                "metrics.serve",
-                \.metrics.serve,
-                """
-                The clients that can read /metrics. The endpoint has no authentication.
-                  off: The endpoint is disabled.
-                  loopback: Only clients on this machine. A reverse proxy on this machine must be
-                    trusted and must send X-Forwarded-For, or all of its clients count as local.
-                  everyone: Any client that the IP rules allow.
-                """
-            )
         ]
     )
 

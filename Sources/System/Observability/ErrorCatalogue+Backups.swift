@@ -55,12 +55,13 @@ extension ErrorCatalogue {
             "The snapshot cannot be written",
             """
             The output file already exists, or its directory is missing, full or not writable. \
-            The server writes the file, so the user that runs the server needs write permission. \
-            No partial file remains.
+            The user who runs the command needs write permission. The snapshot is written to \
+            FILE.part and renamed when it is complete. FILE.part remains only if the command is \
+            killed, and must then be removed.
             """,
             """
             Run `warbler snapshot export FILE` with a new file name, in a directory that has \
-            enough space and that the server can write to.
+            enough space and that you can write to.
             """
         ),
         Entry(
@@ -86,7 +87,7 @@ extension ErrorCatalogue {
             """,
             """
             If the backup has moved, specify its location: \
-            `Deploy/run --restore RECOVERY-FILE --from SOURCE`. Check a snapshot with \
+            `warbler setup --restore RECOVERY-FILE --from SOURCE`. Check a snapshot with \
             `warbler snapshot check FILE`, or a backup with `warbler backup verify`. If it is \
             corrupt, use another copy. See Specs/HowTo/DisasterRecovery.md.
             """
@@ -133,10 +134,10 @@ extension ErrorCatalogue {
             """,
             """
             If the directory contains a restore that has just completed, start the node with \
-            `Deploy/run`. Otherwise, restore into another directory with \
-            `Deploy/run --restore RECOVERY-FILE --data NEW-DIR`. If you no longer need the \
+            `warbler setup`. Otherwise, restore into another directory with \
+            `warbler setup --restore RECOVERY-FILE --data NEW-DIR`. If you no longer need the \
             existing data, configuration and root key, you can delete them with \
-            `Deploy/run --uninstall --purge`.
+            `warbler setup --uninstall --purge`.
             """
         ),
         Entry(
@@ -145,7 +146,7 @@ extension ErrorCatalogue {
             exit: 78,
             "The data directory contains only part of a backup, so the node cannot start.",
             """
-            Run the same `Deploy/run --restore RECOVERY-FILE` command again. It deletes the \
+            Run the same `warbler setup --restore RECOVERY-FILE` command again. It deletes the \
             partial data and restarts the restore.
             """
         ),

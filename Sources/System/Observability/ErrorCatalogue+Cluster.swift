@@ -33,7 +33,7 @@ extension ErrorCatalogue {
             """
             On the other node, run `warbler cluster recover` to see up to which time its data is \
             complete. Then run `warbler cluster recover --yes` there. After the recovery, delete \
-            the data on this machine with `Deploy/run --uninstall --purge`, and add the machine \
+            the data on this machine with `warbler setup --uninstall --purge`, and add the machine \
             again with `warbler cluster add NAME`. See Specs/HowTo/RecoverFromQuorumLoss.md.
             """
         ),
@@ -86,7 +86,7 @@ extension ErrorCatalogue {
             an IPv4 address or an IPv6 address, with an optional port.
             """,
             """
-            Correct the address in `Deploy/run --join TOKEN --address HOST`. If you omit \
+            Correct the address in `warbler setup --join TOKEN --address HOST`. If you omit \
             `--address`, the cluster uses the address from which this machine connects.
             """
         ),
@@ -102,7 +102,7 @@ extension ErrorCatalogue {
             """,
             """
             Add `--data DIR` to the join command to use another directory. If you no longer need \
-            the existing data, delete it with `Deploy/run --uninstall --purge`, which also \
+            the existing data, delete it with `warbler setup --uninstall --purge`, which also \
             deletes the configuration and the root key. Then run the join command again.
             """
         ),
@@ -144,8 +144,8 @@ extension ErrorCatalogue {
             exit: 78,
             "The data directory is only partly initialised, so the node cannot start.",
             """
-            Run the same `Deploy/run --join TOKEN` command again to complete the join. This works \
-            even if the token has expired since the first attempt.
+            Run the same `warbler setup --join TOKEN` command again to complete the join. This \
+            works even if the token has expired since the first attempt.
             """
         ),
     ]

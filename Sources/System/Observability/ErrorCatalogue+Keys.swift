@@ -25,13 +25,16 @@ extension ErrorCatalogue {
             "The root key file has unsafe permissions",
             exit: 78,
             """
-            The root key file is accessible to its group or to other users, or its owner is \
-            neither root nor the user that runs the server. The node does not start with such a \
-            file.
+            The root key file is accessible to other users, or its owner is neither root nor the \
+            user that runs the server. The node does not start with such a file. A file that root \
+            owns may be readable by a group of the server's process, as a Kubernetes Secret is, \
+            or through an access control list that names the server's user, as a systemd \
+            credential is.
             """,
             """
             Run `chmod 600 FILE` and `chown USER FILE`, where FILE is the value of `keys.path` and \
-            USER runs the server. Then start the node. If another user may have read the key, \
+            USER runs the server. For a Kubernetes Secret, set `defaultMode: 0440` on the volume \
+            and `fsGroup` on the pod. Then start the node. If another user may have read the key, \
             follow Specs/HowTo/RotateKeys.md to create a new data directory with a new root key. \
             Do not overwrite the key file, because a new key cannot decrypt the existing data.
             """
@@ -83,7 +86,7 @@ extension ErrorCatalogue {
             Run the command manually as the user that runs the server, and correct the error that \
             it reports. The server passes no environment variables except a standard PATH and \
             waits only 10 seconds, so test the command with `env -i`. The command prints the root \
-            key, so redirect its output to /dev/null. Then start the node with `Deploy/run`.
+            key, so redirect its output to /dev/null. Then start the node with `warbler setup`.
             """
         ),
         Entry(
@@ -113,7 +116,7 @@ extension ErrorCatalogue {
             """,
             """
             Find out where the file came from. Move it out of the data directory, and start the \
-            node with `Deploy/run`.
+            node with `warbler setup`.
             """
         ),
         Entry(

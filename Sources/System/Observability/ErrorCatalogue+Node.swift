@@ -12,26 +12,25 @@ extension ErrorCatalogue {
             is running.
             """,
             """
-            Stop the running node with `Deploy/run --stop` and try again. If no node is running, \
-            wait for any restore, join or offline command, such as `warbler log verify`, to \
-            finish. To run a second node on this machine, give it its own data directory.
+            Stop the running node with `warbler setup --stop` and try again. If no node is \
+            running, wait for any restore, join or offline command, such as `warbler log verify`, \
+            to finish. To run a second node on this machine, give it its own data directory.
             """
         ),
         Entry(
             "E-NODE-EMPTY",
-            "A data directory that was in use is now empty",
+            "The data directory is empty",
             exit: 78,
             """
-            The node has used this data directory before, but the directory now contains no data. \
-            Usually its disk is not mounted. The node does not start, because it would create a \
-            new server without any accounts or rooms.
+            The data directory has never been initialised, its disk is not mounted, or its data is \
+            lost. The node does not start, because a new server without any accounts or rooms \
+            would answer clients in place of the real one.
             """,
             """
-            Mount the disk and run `Deploy/run`. If the data is lost, replace the node \
-            (Specs/HowTo/ReplaceFailedNode.md) or restore a backup \
-            (Specs/HowTo/DisasterRecovery.md). To create a new, empty server deliberately, delete \
-            the file that the message names. That file is next to the root key, ends in .folders \
-            and lists the data directories that were used.
+            If the directory should contain data, mount its disk and start the node. If the data \
+            is lost, replace the node (Specs/HowTo/ReplaceFailedNode.md) or restore a backup \
+            (Specs/HowTo/DisasterRecovery.md). To create a new, empty server deliberately, run \
+            `warblerd --init` with the node's configuration file, as the user that runs the node.
             """
         ),
         Entry(
@@ -74,7 +73,7 @@ extension ErrorCatalogue {
             """,
             """
             Start `warblerd` in the mode that created the data, or use an empty data directory: \
-            `Deploy/run --data DIR`.
+            `warbler setup --data DIR`.
             """
         ),
         Entry(
@@ -147,7 +146,7 @@ extension ErrorCatalogue {
             operation (`command`) that was running and the account that requested it.
             """,
             """
-            Start the node with `Deploy/run`. If the log message names an account, lock it with \
+            Start the node with `warbler setup`. If the log message names an account, lock it with \
             `warbler user lock NAME` so that it cannot repeat the request, and report the message \
             as a bug. The user did not necessarily intend any harm. If it names no command, check \
             `dmesg` for disk errors.
@@ -166,8 +165,8 @@ extension ErrorCatalogue {
             """,
             """
             Stop any second process that runs on a copy of the data directory. Then start this \
-            node with `Deploy/run`. Do not delete any files. If this node was the only voter, the \
-            next start reports E-CLUSTER-VOTER.
+            node with `warbler setup`. Do not delete any files. If this node was the only voter, \
+            the next start reports E-CLUSTER-VOTER.
             """
         ),
         Entry(
@@ -179,8 +178,8 @@ extension ErrorCatalogue {
             The message contains the error.
             """,
             """
-            Read the log with `Deploy/run --logs`, and start the node with `Deploy/run`. If the \
-            error occurs again, keep a copy of the data directory and report the message as a \
+            Read the log with `warbler setup --logs`, and start the node with `warbler setup`. If \
+            the error occurs again, keep a copy of the data directory and report the message as a \
             bug.
             """
         ),

@@ -15,7 +15,7 @@ extension ErrorCatalogue {
             """
             Check the disk with `dmesg` and `smartctl`. In a cluster, start this node and the \
             other nodes; the repair is automatic. On a single node, run `warbler log verify` to \
-            list the corrupt entries, and restore a backup with `Deploy/run --restore \
+            list the corrupt entries, and restore a backup with `warbler setup --restore \
             RECOVERY-FILE --data NEW-DIR`. If you have no backup, stop the node and run \
             `warbler log accept-loss`, which lets you discard the entries permanently. See \
             Specs/HowTo/RepairCorruptLog.md.
@@ -35,7 +35,7 @@ extension ErrorCatalogue {
             """
             Check the disk with `dmesg` and `smartctl`. In a cluster, the repair is automatic. On \
             a single node, run `warbler log verify` to list the missing entries, and restore a \
-            backup with `Deploy/run --restore RECOVERY-FILE --data NEW-DIR`. If you have no \
+            backup with `warbler setup --restore RECOVERY-FILE --data NEW-DIR`. If you have no \
             backup, stop the node and run `warbler log accept-loss`, which lets you continue \
             without the entries. See Specs/HowTo/RepairCorruptLog.md.
             """
@@ -53,7 +53,7 @@ extension ErrorCatalogue {
             In a cluster, the repair is automatic. On a single node, run `warbler log verify` to \
             check the log. To continue with the log as it is, run `warbler log accept-loss` and \
             confirm the loss IDs that it lists. The ID `watermark` discards no log entries. If you \
-            suspect that entries are missing, restore a backup instead: `Deploy/run --restore \
+            suspect that entries are missing, restore a backup instead: `warbler setup --restore \
             RECOVERY-FILE --data NEW-DIR`. See Specs/HowTo/RepairCorruptLog.md.
             """
         ),
@@ -96,9 +96,10 @@ extension ErrorCatalogue {
             cluster and can fetch them from the other nodes. No data was changed.
             """,
             """
-            Start this node and the other nodes with `Deploy/run`; the repair is automatic. If the \
-            other nodes are permanently lost, start this node and run `warbler cluster recover`. \
-            If this node cannot start, restore a backup. See Specs/HowTo/RecoverFromQuorumLoss.md.
+            Start this node and the other nodes with `warbler setup`; the repair is automatic. If \
+            the other nodes are permanently lost, start this node and run \
+            `warbler cluster recover`. If this node cannot start, restore a backup. See \
+            Specs/HowTo/RecoverFromQuorumLoss.md.
             """
         ),
         Entry(
@@ -108,7 +109,7 @@ extension ErrorCatalogue {
             `warbler log accept-loss` found no corrupt or missing log entries, so there is no \
             loss to accept. No data was changed.
             """,
-            "Start the node with `Deploy/run`."
+            "Start the node with `warbler setup`."
         ),
         Entry(
             "E-DISK-LOW",
@@ -151,7 +152,7 @@ extension ErrorCatalogue {
             """
             Run `df -h`, and free space on the file system that contains the data directory, or \
             enlarge it. Do not delete database files manually. Then start the node with \
-            `Deploy/run`.
+            `warbler setup`.
             """
         ),
         Entry(
@@ -180,7 +181,7 @@ extension ErrorCatalogue {
             """,
             """
             Check the disk with `dmesg` and `smartctl`. For network storage, also check the \
-            connection and the storage server. Then start the node with `Deploy/run`.
+            connection and the storage server. Then start the node with `warbler setup`.
             """
         ),
         Entry(
@@ -192,10 +193,10 @@ extension ErrorCatalogue {
             The message names the file if it is known.
             """,
             """
-            Check the disk with `dmesg` and `smartctl`, and start the node with `Deploy/run`. The \
-            node rebuilds a corrupt state store from the log, and fetches corrupt log entries \
+            Check the disk with `dmesg` and `smartctl`, and start the node with `warbler setup`. \
+            The node rebuilds a corrupt state store from the log, and fetches corrupt log entries \
             from other nodes. If a single node still fails, run `warbler log verify`, and restore \
-            a backup with `Deploy/run --restore RECOVERY-FILE --data NEW-DIR`. See \
+            a backup with `warbler setup --restore RECOVERY-FILE --data NEW-DIR`. See \
             Specs/HowTo/RepairCorruptLog.md.
             """
         ),

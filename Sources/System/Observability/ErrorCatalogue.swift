@@ -66,9 +66,9 @@ package enum ErrorCatalogue {
             """,
             """
             Run `ss -ltnp` to find the process that uses the port, and stop that process. \
-            Alternatively, choose another client address with `Deploy/run --listen ADDRESS:PORT`. \
-            For the admin socket, check that its directory exists and that the server can write \
-            to it.
+            Alternatively, choose another client address with \
+            `warbler setup --listen ADDRESS:PORT`. For the admin socket, check that its directory \
+            exists and that the server can write to it.
             """
         ),
         Entry(
@@ -77,16 +77,16 @@ package enum ErrorCatalogue {
             exit: 78,
             """
             The certificate or its private key cannot be loaded. At startup, the node exits. \
-            During a reload (SIGHUP), the node keeps the previous certificate. The node also logs \
+            A running node keeps the previous certificate and retries. The node also logs \
             this code daily if the certificate is not yet valid, has expired or expires within \
             three weeks. It continues to run in that case, but clients reject an invalid \
             certificate.
             """,
             """
             Check that `tls_certificate_file` and `tls_key_file` name matching PEM files that the \
-            server can read, and that only the owner can read the key. Check the validity period \
-            with `openssl x509 -noout -dates -in FILE`. After you replace the files, send SIGHUP \
-            to `warblerd`, or start the node if it has exited. See \
+            server can read. Check the validity period \
+            with `openssl x509 -noout -dates -in FILE`. A running node loads corrected files \
+            automatically. Start the node if it has exited. See \
             Specs/HowTo/TLSAndReverseProxy.md.
             """
         ),
@@ -142,7 +142,7 @@ package enum ErrorCatalogue {
             and the server may be from different releases.
             """,
             """
-            Read the server log with `Deploy/run --logs`. Compare the output of \
+            Read the server log with `warbler setup --logs`. Compare the output of \
             `warbler --version` and `warblerd --version`, and use the CLI from the same release \
             as the server.
             """

@@ -1,16 +1,26 @@
 import Glibc
+package import Logging
 import Synchronization
 
 /// The destination of log lines: standard error, or a file that is opened for appending with mode
 /// 0600. Each line is one write, so lines from different threads and processes do not interleave.
 package final class LogSink: Sendable {
-    private let path: String?
+    /// The file that `reopen` opens. For standard error, this is the file to which it is
+    /// redirected, if any.
+    package let path: String?
+    private let isStandardError: Bool
+    /// Whether the lines go to the systemd journal, which reads a priority from each line.
+    private let isJournal: Bool
     private let descriptor: Mutex<Int32>
 
     package static let standardError = LogSink()
 
     private init() {
-        path = nil
+        let identity = Self.identity(of: STDERR_FILENO)
+        // A child of a service inherits the variable even if its standard error is redirected.
+        isJournal = getenv("JOURNAL_STREAM").map { String(cString: $0) == identity } ?? false
+        path = Self.regularFile(of: STDERR_FILENO)
+        isStandardError = true
         descriptor = Mutex(STDERR_FILENO)
     }
 
@@ -18,25 +28,44 @@ package final class LogSink: Sendable {
     package init?(file path: String) {
         guard let opened = Self.open(path) else { return nil }
         self.path = path
+        isStandardError = false
+        isJournal = false
         descriptor = Mutex(opened)
     }
 
     deinit {
-        if path != nil { _ = descriptor.withLock { close($0) } }
+        if !isStandardError { _ = descriptor.withLock { close($0) } }
     }
 
-    /// Reopens the file after a log rotation. If that fails, the old file remains in use.
-    package func reopen() {
-        guard let path, let opened = Self.open(path) else { return }
-        descriptor.withLock {
-            close($0)
-            $0 = opened
+    /// Reopens the file if a log rotation has renamed or deleted it.
+    ///
+    /// - Returns: False if the file cannot be opened. The old file then remains in use.
+    @discardableResult
+    package func reopen() -> Bool {
+        guard let path else { return true }
+        return descriptor.withLock { descriptor in
+            let old = Self.identity(of: descriptor)
+            var status = stat()
+            if stat(path, &status) == 0, Self.identity(status) == old { return true }
+            // The path of standard error contained no symbolic link at startup.
+            guard let opened = Self.open(path, isStandardError ? O_NOFOLLOW : 0) else {
+                return false
+            }
+            if isStandardError {
+                if Self.identity(of: STDOUT_FILENO) == old { dup2(opened, STDOUT_FILENO) }
+                dup2(opened, STDERR_FILENO)
+                close(opened)
+            } else {
+                close(descriptor)
+                descriptor = opened
+            }
+            return true
         }
     }
 
     /// Writes one line. Errors are ignored, because a logging failure must not stop the server.
-    package func write(line: String) {
-        let bytes = Array(line.utf8)
+    package func write(line: String, level: Logger.Level = .info) {
+        let bytes = Array((isJournal ? "<\(Self.priority(of: level))>" + line : line).utf8)
         descriptor.withLock { descriptor in
             var sent = 0
             while sent < bytes.count {
@@ -50,8 +79,40 @@ package final class LogSink: Sendable {
         }
     }
 
-    private static func open(_ path: String) -> Int32? {
-        let descriptor = Glibc.open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
+    /// Returns the syslog severity (RFC 5424, section 6.2.1).
+    private static func priority(of level: Logger.Level) -> Int {
+        switch level {
+        case .trace, .debug: 7
+        case .info: 6
+        case .notice: 5
+        case .warning: 4
+        case .error: 3
+        case .critical: 2
+        }
+    }
+
+    private static func open(_ path: String, _ flags: Int32 = 0) -> Int32? {
+        let descriptor = Glibc.open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | flags, 0o600)
         return descriptor < 0 ? nil : descriptor
+    }
+
+    /// Returns the device and inode numbers in the format of `JOURNAL_STREAM`.
+    private static func identity(_ status: stat) -> String { "\(status.st_dev):\(status.st_ino)" }
+
+    private static func identity(of descriptor: Int32) -> String? {
+        var status = stat()
+        return fstat(descriptor, &status) == 0 ? identity(status) : nil
+    }
+
+    /// Returns the path of an open regular file, or nil for a deleted file or another kind of file.
+    private static func regularFile(of descriptor: Int32) -> String? {
+        var status = stat()
+        guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG,
+            status.st_nlink > 0
+        else { return nil }
+        var name = [CChar](repeating: 0, count: Int(PATH_MAX))
+        let count = readlink("/proc/self/fd/\(descriptor)", &name, name.count)
+        guard count > 0 else { return nil }
+        return String(decoding: name[..<count].map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 }

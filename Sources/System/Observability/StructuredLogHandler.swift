@@ -75,7 +75,8 @@ package struct StructuredLogHandler: LogHandler {
         sink.write(
             line: format == .json
                 ? jsonLine(event.level, event.message.description, fields)
-                : textLine(event.level, event.message.description, fields)
+                : textLine(event.level, event.message.description, fields),
+            level: event.level
         )
     }
 

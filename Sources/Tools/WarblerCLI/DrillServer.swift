@@ -145,11 +145,14 @@ final class DrillServer {
 
     private func start(_ arguments: [String], output: String) throws -> Subprocess {
         try Self.checkInterruption()
-        setenv(Self.keyVariable, rootKey, 1)
-        defer { unsetenv(Self.keyVariable) }
+        // In a container, WARBLER_ variables configure the real node. They would override the drill's
+        // own file with that node's ports, data directory and seeds.
+        var variables = environment().filter { !$0.key.hasPrefix("WARBLER_") }
+        variables[Self.keyVariable] = rootKey
         do throws(Subprocess.Failure) {
             return try Subprocess(
                 [OfflineNode.daemonPath, "--config", directory + "/warbler.yaml"] + arguments,
+                environment: variables.map { "\($0.key)=\($0.value)" },
                 output: .outputFile(output),
                 error: .outputFile(messages),
                 diesWithThread: true

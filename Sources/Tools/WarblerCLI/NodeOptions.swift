@@ -86,11 +86,16 @@ struct NodeOptions: ParsableArguments {
     }
 
     /// Sends a command to the node and waits for its response.
+    ///
+    /// - Parameter outputFile: The descriptor of an open file to which a local node writes.
     func call<Request, Response>(
         _ key: CommandKey<Request, Response>,
-        _ request: Request
+        _ request: Request,
+        outputFile: Int32? = nil
     ) throws -> Response {
-        try Self.decode(send(AdminRequest(key, request)))
+        var request = AdminRequest(key, request)
+        request.outputFile = outputFile
+        return try Self.decode(send(request))
     }
 
     func call<Response>(_ key: CommandKey<NoArguments, Response>) throws -> Response {

@@ -25,7 +25,7 @@ struct Warbler: ParsableCommand {
             Only root and the operating system user that runs a node can use its local socket. On \
             a remote server, your role determines which commands you can run.
 
-            Paths that begin with Specs/ or Deploy/ are relative to the Warbler source directory.
+            Paths that begin with Specs/ refer to the documentation in the Warbler source directory.
 
             Exit statuses:
               0   The command succeeded.
@@ -38,9 +38,9 @@ struct Warbler: ParsableCommand {
             """,
         version: BuildInfo.versionLine(of: "warbler"),
         subcommands: [
-            LoginCommand.self, LogoutCommand.self,
+            SetupCommand.self, LoginCommand.self, LogoutCommand.self,
             UserCommands.self, ReportCommands.self, MediaCommands.self, LDAPCommands.self,
-            AuditCommands.self, StatusCommand.self,
+            AuditCommands.self, StatusCommand.self, HealthCommand.self,
             ClusterCommands.self,
             RoleCommands.self, AccessCommands.self, ApprovalCommands.self,
             BackupCommands.self, SnapshotCommands.self, KeysCommands.self,

@@ -11,6 +11,25 @@ from .prerequisites import needs_root
 ROOT = Path(__file__).resolve().parents[3]
 
 
+def create_checkout(root):
+    """Creates the copy in the new directory `root`, which only its owner can enter."""
+    root.mkdir(mode=0o700)
+    for name in ("Sources", ".build-server"):
+        (root / name).mkdir()
+    shutil.copytree(ROOT / "Deploy", root / "Deploy")
+    (root / "Package.swift").touch()
+    for name in ("warblerd", "warbler"):
+        # The user may have no access to the real checkout, so a symbolic link would not work.
+        shutil.copy(binary(name), root / ".build-server" / name)
+
+
+def printed_link(output):
+    """Returns the link on the last line of the output of `warbler setup`."""
+    link = output.split()[-1]
+    assert link.startswith("http"), output
+    return link
+
+
 class Checkout:
     """The copy belongs to an unprivileged user who has an empty home directory and no login session."""
 
@@ -20,14 +39,8 @@ class Checkout:
         if os.geteuid() != 0:
             raise needs_root("run programs as another user")
         self.root, self.home = context.scratch / "checkout", context.scratch / "home"
-        built = self.root / ".build-server" / "release"
-        for directory in (self.root / "Sources", built, self.home):
-            directory.mkdir(parents=True)
-        shutil.copytree(ROOT / "Deploy", self.root / "Deploy")
-        (self.root / "Package.swift").touch()
-        for name in ("warblerd", "warbler"):
-            # The user may have no access to the real checkout, so a symbolic link would not work.
-            shutil.copy(binary(name), built / name)
+        create_checkout(self.root)
+        self.home.mkdir()
         for path in (context.scratch, *context.scratch.rglob("*")):
             os.chown(path, self.user, self.user)
         #: The prefix that runs a command as the user, with a minimal environment.
@@ -36,7 +49,14 @@ class Checkout:
             "env", "-i", f"HOME={self.home}", "PATH=/usr/bin:/bin", "SHELL=/bin/sh",
         ]  # fmt: skip
 
-    def run(self, *arguments):
+    def run(self, *arguments, stdin=subprocess.DEVNULL):
         """Runs `Deploy/run` and returns the completed process."""
-        command = [*self.as_user, str(self.root / "Deploy" / "run"), *arguments]
-        return subprocess.run(command, capture_output=True, text=True, timeout=150, cwd="/")
+        command = [*self.as_user, self.root / "Deploy" / "run", *arguments]
+        return subprocess.run(command, stdin=stdin, capture_output=True, text=True, timeout=150, cwd="/")
+
+    def cli(self, *arguments):
+        """Runs the installed `warbler`, which must succeed, and returns its output."""
+        command = [*self.as_user, self.home / ".local/bin/warbler", *arguments]
+        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=150, cwd="/")
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout

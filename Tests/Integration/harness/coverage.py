@@ -301,7 +301,8 @@ def _requests(names):
         for path in names.expression(text, starts[0]) if starts else ():
             path = path.split("?")[0]
             if path.startswith("/"):
-                path = path if path.startswith(("/_matrix", "/.well-known")) else RELEASES[-1] + path
+                is_complete = path == "/" or path.startswith(("/_matrix", "/.well-known"))
+                path = path if is_complete else RELEASES[-1] + path
                 yield from ((method, path) for method in methods)
 
 

@@ -1,8 +1,13 @@
 """Debian's HAProxy, as an ordinary process."""
 
+import re
 import subprocess
+from pathlib import Path
 
+from .matrix import Client, Refused
 from .prerequisites import unpacked_command
+
+PAGE = Path(__file__).resolve().parents[3] / "Specs" / "HowTo" / "TLSAndReverseProxy.md"
 
 # HAProxy drops log lines when it runs with several threads.
 _BASE_CONFIG = """global
@@ -38,3 +43,29 @@ class HAProxy:
     def served(self, path):
         """Returns the ports of the backends that responded with 200 to `path`, in request order."""
         return [int(line.split()[0]) for line in self.log.read_text().splitlines() if line.endswith(f" 200 {path}")]
+
+
+def _documented_configuration(nodes, port):
+    """Returns the example from the page, changed to serve plain HTTP on `port` and to forward to `nodes`."""
+    block = re.search(r"^```haproxy\n(.*?)^```", PAGE.read_text(), re.MULTILINE | re.DOTALL).group(1)
+    block, binds = re.subn(r"(?m)^( +bind) .+", rf"\1 127.0.0.1:{port}", block)
+    ports = iter(node.port for node in nodes)
+    block, servers = re.subn(r"(?m)^( +server \S+) \S+", lambda line: f"{line[1]} 127.0.0.1:{next(ports)}", block)
+    assert (binds, servers) == (1, len(nodes)), "the example needs one listener and one server for each node"
+    # Extend the harness's `defaults` section, because a second one would reset its log settings.
+    return block.removeprefix("defaults\n")
+
+
+class Balancer(HAProxy):
+    """An HAProxy process that listens on `port` and forwards to `nodes`, as the reverse proxy guide describes."""
+
+    def __init__(self, context, nodes, port):
+        super().__init__(context.scratch, _documented_configuration(list(nodes), port))
+        self.port = port
+
+    def responds(self):
+        try:
+            with Client(self.port) as client:
+                return client.get("/_matrix/client/versions")
+        except (OSError, Refused):
+            return None

@@ -119,6 +119,8 @@ class Node:
         self.flags = list(flags)
         #: A command prefix for the daemon. It must exec the daemon.
         self.wrapper = []
+        #: Whether `launch` first initialises an empty data directory.
+        self.initialises = True
         self.settings = settings or {}
         self.listen = [{"address": "127.0.0.1", "port": self.port}]
         self.process = None
@@ -181,6 +183,9 @@ class Node:
         """Starts the daemon and does not wait for it."""
         assert not self.is_running(), "the node already runs"
         command = [*self.wrapper, binary("warblerd"), "--config", str(self.config), *self.flags]
+        if self.initialises and not (self.data / "identity").exists():
+            # If this fails, the start fails for the same reason and the test sees that failure.
+            subprocess.run([*command, "--init"], stdin=subprocess.DEVNULL, capture_output=True, cwd=self.root)
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(
                 command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.root

@@ -371,7 +371,7 @@ def _lose_keys(node):
     loss_ids = [row["loss_id"] for row in found]
     assert any(word.startswith("keys:") for word in loss_ids), loss_ids
     stderr = node.cli("log", "accept-loss", *offline, check=False).stderr
-    assert "Deploy/run --restore" in stderr, stderr
+    assert "warbler setup --restore" in stderr, stderr
     node.cli("log", "accept-loss", "--confirm-loss", *loss_ids, *offline)
 
 

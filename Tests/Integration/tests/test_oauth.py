@@ -22,6 +22,7 @@ from harness.chromium import Chromium
 from harness.cluster import Cluster
 from harness.remote_cli import totp_code
 from harness.matrix import Client, Refused
+from harness.haproxy import Balancer
 from harness.node import free_port
 from harness.window import Window
 from harness.wire import Connection
@@ -30,7 +31,6 @@ from .test_backups import _shipped
 from .test_conversation import expect_ok
 from .test_element_x import environment
 from .test_encryption import nio
-from .test_load_balancer import Balancer
 from .test_snapshots import FEW, restore
 
 PASSWORD = "correct horse battery"

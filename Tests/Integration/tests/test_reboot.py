@@ -6,7 +6,6 @@ import re
 import select
 import shutil
 import signal
-from pathlib import Path
 
 import pytest
 
@@ -14,6 +13,7 @@ from harness.checkout import Checkout
 from harness.node import free_port
 
 
+@pytest.mark.ci
 @pytest.mark.timeout(60)
 def test_unmounted_data_directory_does_not_start_a_new_server(context):
     node = context.node().start()
@@ -22,6 +22,7 @@ def test_unmounted_data_directory_does_not_start_a_new_server(context):
     moved = node.data.with_name("away")
     node.data.rename(moved)
     node.data.mkdir(mode=0o700)
+    node.initialises = False
     node.launch()
     assert node.wait_exit() == 78, node.log_tail()
     assert "E-NODE-EMPTY" in node.log_tail(3), node.log_tail()
@@ -33,7 +34,7 @@ def test_unmounted_data_directory_does_not_start_a_new_server(context):
     # An administrator can still create a new server deliberately.
     node.stop()
     shutil.rmtree(node.data)
-    Path(f"{node.key}.folders").unlink()
+    node.initialises = True
     node.start()
 
 
@@ -58,7 +59,7 @@ def test_deploy_run_starts_from_cron_without_swift_or_a_login_session(context):
         text, before = config.read_text(), run("--status").stdout.splitlines()[0]
         assert "no restart is needed" in run().stdout
         config.write_text(text + "unknown_section: 1\n")
-        assert run().returncode == 1
+        assert run().returncode == 78
         config.write_text(text)
         assert run("--status").stdout.splitlines()[0] == before
         assert run().returncode == 0
@@ -67,7 +68,7 @@ def test_deploy_run_starts_from_cron_without_swift_or_a_login_session(context):
         assert run("--stop").returncode == 0
         (home / "recovery").write_text("not a recovery key\n")
         done = run("--restore", str(home / "recovery"), "--data", str(home / "restored"))
-        assert done.returncode == 1 and "Updated the configuration" in done.stdout, done.stdout + done.stderr
+        assert done.returncode == 1 and "E-SNAPSHOT-KEY" in done.stderr, done.stdout + done.stderr
         assert config.read_text() == text
     finally:
         run("--stop")

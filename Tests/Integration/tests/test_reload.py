@@ -1,4 +1,4 @@
-"""Reloading on SIGHUP: a new certificate for new connections, a new log level, and rejection of invalid input."""
+"""Reloading without a restart: the certificate, the log level and the log file, and rejection of invalid input."""
 
 import shutil
 import signal
@@ -159,3 +159,59 @@ def test_sighup_changes_the_log_level_and_rejects_an_invalid_configuration(conte
     node.stop()
     assert "stopping" not in node.log_text()[length:], "lines below the new level are written"
     assert node.log_text()[:length].count("stopping") == 0
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(90)
+def test_changed_certificate_files_are_loaded_without_a_signal(context):
+    pairs = {}
+    for name in ("first", "second", "third"):
+        (context.scratch / name).mkdir()
+        pairs[name] = _make_certificate(context.scratch / name, "server")
+    expected = {name: ssl.PEM_cert_to_DER_cert(chain.read_text()) for name, (chain, _) in pairs.items()}
+    current = context.scratch / "current"
+    current.symlink_to("first")
+    chain, key = current / "server.pem", current / "server.key"
+    node = context.node()
+    node.listen[0].update(tls_certificate_file=str(chain), tls_key_file=str(key))
+    node.write_config()
+    node.launch()
+    _wait_ready(node)
+
+    def presented():
+        with closing(TLSConnection(node.port)) as connection:
+            return connection.certificate
+
+    # Kubernetes and certbot replace a symbolic link.
+    (context.scratch / "next").symlink_to("second")
+    (context.scratch / "next").rename(current)
+    length = _wait_log(node, ["TLS certificate reloaded"], 0)
+    assert presented() == expected["second"]
+
+    # Other programs overwrite the files one after the other.
+    shutil.copy(pairs["third"][0], chain)
+    length = _wait_log(node, ["TLS certificate reload failed", "E-TLS"], length)
+    assert presented() == expected["second"], "a certificate without its key replaced the valid one"
+    shutil.copy(pairs["third"][1], key)
+    _wait_log(node, ["TLS certificate reloaded"], length)
+    assert presented() == expected["third"]
+    node.stop()
+    assert node.log_text().count("TLS certificate reloaded") == 2, "unchanged files were loaded again"
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(60)
+@pytest.mark.parametrize("destination", ["standard error", "logging.file"])
+def test_sighup_reopens_a_rotated_log_even_if_the_configuration_is_invalid(context, destination):
+    node = context.node()
+    if destination == "logging.file":
+        node.settings["logging"] = {"file": str(node.log)}
+        node.write_config()
+    node.start()
+    rotated = node.log.rename(node.log.with_suffix(".log.1"))
+    node.config.write_text("unknown: true\n")
+    node.process.send_signal(signal.SIGHUP)
+    _wait_log(node, ["configuration reload failed"], 0)
+    node.stop()
+    assert "stopped" in node.log_text() and "stopping" not in rotated.read_text()
+    assert node.log.stat().st_mode & 0o777 == 0o600

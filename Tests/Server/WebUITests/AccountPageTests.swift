@@ -1,4 +1,5 @@
 import GatewayTestSupport
+import Homeserver
 import MatrixModel
 import Primitives
 import Testing
@@ -55,6 +56,28 @@ struct AccountPageTests {
         }
     }
 
+    @Test(
+        "The errors for a long password and for too many app passwords use the page's language",
+        arguments: [("de", "zu lang", "höchstens 50 App-Passwörter"), ("zh", "过长", "最多只能创建 50 个")]
+    )
+    func limits(language: String, tooLong: String, tooMany: String) async throws {
+        try await TestServer.run { server in
+            _ = try await server.user("alice")
+            var browser = Browser(server)
+            browser.fields = ["Accept-Language: \(language)"]
+            try await browser.logIn("alice")
+            let long = String(repeating: "x", count: 513)
+            try await browser.send(["do": "changePassword", "new": long], to: "account")
+            browser.page.expect(400)
+            #expect(browser.text.contains(tooLong))
+            for _ in 0...Factors.appPasswordsMax {
+                try await browser.send(["do": "addAppPassword", "name": "Bot"], to: "account")
+            }
+            browser.page.expect(400)
+            #expect(browser.text.contains(tooMany))
+        }
+    }
+
     @Test("A form is rejected without the cookie, from another origin, or without a valid action")
     func forged() async throws {
         try await TestServer.run { server in
@@ -75,6 +98,7 @@ struct AccountPageTests {
             browser.page.expect(400)
             try await alice.ask("GET", "/account/whoami").expect(200)
             try await browser.send(["do": "close", "sure": alice.id], to: "account")
+            #expect(browser.text.contains("<h1>Your account has been deactivated</h1>"))
             try await alice.ask("GET", "/account/whoami").expect(401)
         }
     }

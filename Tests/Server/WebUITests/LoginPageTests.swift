@@ -135,6 +135,21 @@ struct LoginPageTests {
         }
     }
 
+    @Test("Registration with a password over 512 bytes reports that the password is too long")
+    func longPassword() async throws {
+        try await TestServer.run { server in
+            var browser = Browser(server)
+            try await browser.open(try await OAuthApp(at: server).request(["prompt": "create"]))
+            let long = String(repeating: "x", count: 513)
+            try await browser.send(
+                ["answer": "register", "user": "bob", "password": long],
+                to: "register"
+            )
+            browser.page.expect(400)
+            #expect(browser.text.contains("This password is too long."))
+        }
+    }
+
     @Test("Failed logins on the page and at POST /login share one rate limit")
     func guesses() async throws {
         let slow = GatewaySettings.Rate(perSecond: 0.01, burst: 3)

@@ -101,7 +101,9 @@ struct OAuthTests {
             try await server.ask("GET", "/_matrix/client/v1/auth_metadata")
                 .expect(404, "M_UNRECOGNIZED")
             for method in ["GET", "POST"] {
-                try await server.ask(method, "/_matrix/client/unstable/warbler/login").expect(404)
+                let page = try await server.ask(method, "/_matrix/client/unstable/warbler/login")
+                page.expect(404)
+                #expect(page.text.contains("The sign-in pages of this server are disabled."))
             }
             _ = try await server.user("alice")
             let issued = try await server.ask(

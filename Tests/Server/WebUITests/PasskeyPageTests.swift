@@ -34,6 +34,9 @@ struct PasskeyPageTests {
             try await browser.begin(app, "alice")
             let policy = try #require(browser.header("Content-Security-Policy"))
             #expect(policy.contains("script-src 'sha256-") && !policy.contains("unsafe"))
+            // An error that the script reveals has the same colour as an error from the server.
+            #expect(browser.text.contains(#"<p role="alert" hidden>"#))
+            #expect(browser.text.contains("[role=alert]{border-color:var(--bad)}"))
             let options = try browser.passkeyOptions()
             try await browser.send(["answer": "allow"])
             browser.page.expect(403)

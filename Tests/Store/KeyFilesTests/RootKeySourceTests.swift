@@ -50,6 +50,8 @@ struct RootKeySourceTests {
     )
     func exposed(mode: mode_t) {
         directory.write("root", RootKeyText.encode(key), mode: mode)
+        // Mode 0640 is valid if root owns the file.
+        if mode == 0o640, geteuid() == 0 { chown(directory.file("root"), 1, 1) }
         let source = RootKeySource.file(path: directory.file("root"))
         #expect(code { _ = try source.load(separateDevicePolicy) } == .rootExposed)
     }

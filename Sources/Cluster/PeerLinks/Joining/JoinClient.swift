@@ -6,9 +6,15 @@ import Synchronization
 
 /// The client side of the protocol with which a new node joins a cluster.
 package enum JoinClient {
+    /// A reply and the public key of the server that sent it.
+    package typealias Answer = (reply: JoinReply, server: PeerKey)
+
     private static let connectTimeout = TimeAmount.seconds(5)
     /// The timeout is long because the cluster may be electing a leader.
     private static let responseTimeout = TimeAmount.seconds(60)
+    /// The group is never shut down, because a slow DNS lookup can complete after its connection
+    /// attempt has timed out.
+    private static let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
 
     /// Checks that a joining node is reachable, as it must be for all members. That node keeps its
     /// port open during the join (`JoinCluster`).
@@ -39,9 +45,19 @@ package enum JoinClient {
         of host: PeerKey,
         with key: NodeKey
     ) async throws -> JoinReply {
+        try await exchange(at: address, with: key) { $0 == host ? request : nil }.reply
+    }
+
+    /// Sends a request that depends on the server's public key, and returns the reply and that key.
+    ///
+    /// - Parameter request: Returns the request for a server, or nil to reject the server's key.
+    package static func exchange(
+        at address: PeerAddress,
+        with key: NodeKey,
+        request: @escaping @Sendable (PeerKey) -> JoinRequest?
+    ) async throws -> Answer {
         let tls = try PeerTLS(key, PeerCertificate.Validity())
-        let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-        let response = group.next().makePromise(of: JoinReply.self)
+        let response = group.next().makePromise(of: Answer.self)
         let connection = ClientBootstrap(group: group)
             .connectTimeout(connectTimeout)
             .channelInitializer { channel in
@@ -49,17 +65,16 @@ package enum JoinClient {
                     let handler = try tls.dialer()
                     let pipeline = channel.pipeline.syncOperations
                     try pipeline.addHandler(handler)
-                    try pipeline.addHandler(JoiningHandler(request, host, handler, response))
+                    try pipeline.addHandler(JoiningHandler(request, handler, response))
                 }
             }
             .connect(host: address.host, port: Int(address.port))
         connection.whenFailure { response.fail(LinkFailure.unreachable(String(describing: $0))) }
-        let result: Result<JoinReply, any Error>
+        let result: Result<Answer, any Error>
         do { result = .success(try await response.futureResult.get()) } catch {
             result = .failure(error)
         }
         try? await connection.get().close()
-        try? await group.shutdownGracefully()
         return try result.get()
     }
 
@@ -67,22 +82,19 @@ package enum JoinClient {
         typealias InboundIn = ByteBuffer
         typealias OutboundOut = ByteBuffer
 
-        private let request: JoinRequest
-        private let host: PeerKey
+        private let request: @Sendable (PeerKey) -> JoinRequest?
         private let tls: NIOSSLHandler
-        private let response: EventLoopPromise<JoinReply>
+        private let response: EventLoopPromise<Answer>
         private var reader = FrameReader(bodyBytesMax: JoinReply.bytesMax)
         private var deadline: Scheduled<Void>?
         private var isDone = false
 
         init(
-            _ request: JoinRequest,
-            _ host: PeerKey,
+            _ request: @escaping @Sendable (PeerKey) -> JoinRequest?,
             _ tls: NIOSSLHandler,
-            _ response: EventLoopPromise<JoinReply>
+            _ response: EventLoopPromise<Answer>
         ) {
             self.request = request
-            self.host = host
             self.tls = tls
             self.response = response
         }
@@ -96,7 +108,7 @@ package enum JoinClient {
 
         func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
             if case .handshakeCompleted = event as? TLSUserEvent {
-                guard PeerKey(of: tls.peerCertificate) == host else {
+                guard let request = PeerKey(of: tls.peerCertificate).flatMap(request) else {
                     return end(.failure(.keyMismatch))
                 }
                 var bytes = context.channel.allocator.buffer(capacity: 128)
@@ -112,7 +124,10 @@ package enum JoinClient {
                 guard let frame = try reader.next() else { return }
                 let reply = try JoinReply(frame)
                 reader.wipeRead()
-                end(.success(reply))
+                guard let server = PeerKey(of: tls.peerCertificate) else {
+                    return end(.failure(.keyMismatch))
+                }
+                end(.success((reply, server)))
             } catch { end(.failure(error)) }
         }
 
@@ -125,7 +140,7 @@ package enum JoinClient {
             context.fireChannelInactive()
         }
 
-        private func end(_ result: Result<JoinReply, LinkFailure>) {
+        private func end(_ result: Result<Answer, LinkFailure>) {
             guard !isDone else { return }
             isDone = true
             deadline?.cancel()

@@ -4,7 +4,7 @@ package import Primitives
 /// A request to join a cluster. The TLS handshake supplies the new node's public key.
 package struct JoinRequest: Hashable, Sendable {
     package static let secretCount = 32
-    /// The secret of the join token.
+    /// The secret of the join token, or a proof of the join secret.
     package var secret: [UInt8]
     /// The advertised address of the new node. An empty host means the source address of the
     /// connection.
@@ -138,6 +138,8 @@ package enum JoinReply: Hashable, Sendable {
     case rejected(String)
     /// A temporary rejection. The request should be retried shortly.
     case retryLater(String)
+    /// The answer to a seed query. The MAC states whether the node is empty or a member.
+    case seedState(proof: [UInt8])
 
     static var bytesMax: Int { 8 << 20 }
 
@@ -153,6 +155,9 @@ package enum JoinReply: Hashable, Sendable {
         case .retryLater(let reason):
             writer.u8(2)
             writer.string(reason)
+        case .seedState(let proof):
+            writer.u8(3)
+            writer.blob(proof)
         }
         return Frame(kind: .joined, body: writer.bytes)
     }
@@ -166,6 +171,7 @@ package enum JoinReply: Hashable, Sendable {
             case 0: self = .rejected(try reader.string())
             case 1: self = .admitted(try JoinAcceptance(from: &reader))
             case 2: self = .retryLater(try reader.string())
+            case 3: self = .seedState(proof: Array(try reader.blob()))
             case let other: throw DecodeError.unknownKind(UInt64(other))
             }
             try reader.expectEnd()

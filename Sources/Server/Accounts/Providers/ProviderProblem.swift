@@ -3,7 +3,7 @@ package import Providers
 /// The reason that is shown to a user when a login through an external provider fails.
 package enum ProviderProblem: String, Sendable {
     case unavailable, refused, declined
-    case taken, unknown, linked
+    case taken, unknown, linked, tooManyLinks
 
     package init(_ failure: OpenIDFailure) {
         switch failure {

@@ -6,12 +6,16 @@ package import MatrixModel
 package import Primitives
 package import Queries
 
+extension MatrixError {
+    package static let passwordTooLong = invalidParam(
+        "The password must not be longer than \(GatewaySettings.passwordBytesMax) bytes"
+    )
+}
+
 /// Validates new passwords, verifies local passwords and limits the rate of guesses.
 extension GatewaySettings {
     package func checkPasswordSize(_ password: String) throws(MatrixError) {
-        guard password.utf8.count <= passwordBytesMax else {
-            throw .invalidParam("The password must not be longer than \(passwordBytesMax) bytes")
-        }
+        guard password.utf8.count <= Self.passwordBytesMax else { throw .passwordTooLong }
     }
 
     /// Validates the password of a new account or a password change.

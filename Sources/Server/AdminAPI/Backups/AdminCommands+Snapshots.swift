@@ -3,7 +3,6 @@ import AdminProtocol
 import BackupService
 import Backups
 import Encryption
-import Glibc
 import KeyFiles
 import MultiRaft
 import NodeRuntime
@@ -25,23 +24,20 @@ extension AdminCommands {
 
     /// Writes all data, up to now or the requested time, to one file that only the recovery key can
     /// decrypt.
+    ///
+    /// - Parameter outputFile: The file that the CLI has opened. The node never opens the path,
+    ///   because a sandboxed service sees another file system than the administrator does.
     func exportSnapshot(
         _ request: SnapshotRequest,
+        to outputFile: Int32?,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> SnapshotResponse {
         let path = request.file
         let recipient = try recipient(from: request.recipient)
-        guard path.hasPrefix("/") else {
-            throw AdminFailure(
-                code: "E-ADMIN-ARGUMENT",
-                message: "The snapshot file must be an absolute path."
-            )
-        }
-        guard access(path, F_OK) != 0 else {
-            throw AdminFailure(
-                code: "E-SNAPSHOT-WRITE",
-                message: "Cannot write the snapshot: \(path) already exists. Choose another "
-                    + "file name."
+        guard let outputFile else {
+            throw .badArgument(
+                "The request contains no open file for the snapshot. Check that `warbler` and the "
+                    + "node have the same version."
             )
         }
         do {
@@ -65,7 +61,8 @@ extension AdminCommands {
                 cut = try cut.ending(at: end)
             }
             let manifest = try source.manifest(at: cut.clock)
-            var archive = try ArchiveWriter(path, for: recipient, signedBy: source.signer)
+            let draft = try FileDraft(writingTo: outputFile, name: path)
+            var archive = try ArchiveWriter(draft, for: recipient, signedBy: source.signer)
             try archive.write(SnapshotItem.manifest(manifest).encoded)
             try source.writeKeys(1..<manifest.nextKeyID, into: &archive)
             let totalEntries = max(cut.entryCount, 1)

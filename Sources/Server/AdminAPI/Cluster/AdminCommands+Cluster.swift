@@ -1,5 +1,6 @@
 import AdminDefinitions
 import AdminProtocol
+import Configuration
 import Encryption
 import Glibc
 import Homeserver
@@ -29,6 +30,12 @@ extension AdminCommands {
     // MARK: Adding nodes
 
     func addNode(_ request: NodeAddRequest) throws(AdminFailure) -> JoinTokenResponse {
+        guard configuration.cluster.seeds.isEmpty else {
+            throw .badArgument(
+                "This cluster takes its members from `cluster.seeds`. Add the address of the new "
+                    + "node to that list (Specs/HowTo/BootstrapWithSeeds.md)."
+            )
+        }
         let name = request.name
         let this = try listen(request)
         guard let address = this.peer.address else {
@@ -256,7 +263,7 @@ extension AdminCommands {
                 code: "E-CLUSTER-QUORUM",
                 message:
                     "Cannot remove node \(found.name), because no other node is up. To uninstall "
-                    + "the server, run `Deploy/run --uninstall`."
+                    + "the server, run `warbler setup --uninstall`."
             )
         }
         let losing = clusterState.withoutQuorum + clusterState.losingQuorum(without: found.id)

@@ -112,7 +112,7 @@ package final class BackupDrills: Sendable {
         do {
             try RebuildCheck(files).exclusively { try restore(target, plan, &drill, progress) }
         } catch let error as Stopped { throw error } catch let error as AdminFailure
-            where error.code == "unavailable"
+            where error.code == "unavailable" || error.code == "E-ADMIN-BUSY"
         { throw error } catch ArchiveError.unreachable(let why) {
             throw CutFailure(description: why)
         } catch let error as RcloneError { throw CutFailure(description: "\(error)") } catch let

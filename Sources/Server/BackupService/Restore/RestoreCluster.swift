@@ -214,7 +214,7 @@ package struct RestoreCluster {
                 """
                 Cannot restore into \(directory), because it already contains server data. \
                 Nothing was changed. To start the server with the existing data, run \
-                `Deploy/run`. To delete that data permanently, run `Deploy/run --uninstall \
+                `warbler setup`. To delete that data permanently, run `warbler setup --uninstall \
                 --purge`.
                 """,
                 exitStatus: 78

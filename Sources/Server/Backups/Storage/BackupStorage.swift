@@ -1,3 +1,4 @@
+import Glibc
 import KeyFiles
 
 /// A file store that holds a backup target. Names have at most one directory component, and files
@@ -32,12 +33,14 @@ package struct DirectoryStorage: BackupStorage {
     package init(_ path: String) { self.path = path }
 
     package func prepare(_ directories: [String]) throws {
-        try ensureDirectory(path)
-        for directory in directories { try ensureDirectory("\(path)/\(directory)") }
+        try writing {
+            try ensureDirectory(path)
+            for directory in directories { try ensureDirectory("\(path)/\(directory)") }
+        }
     }
 
     package func write(_ bytes: [UInt8], as name: String) throws {
-        try replaceFile(bytes, at: "\(path)/\(name)")
+        try writing { try replaceFile(bytes, at: "\(path)/\(name)") }
     }
 
     package func read(_ name: String) throws -> [UInt8]? { try readSmallFile("\(path)/\(name)") }
@@ -61,10 +64,29 @@ package struct DirectoryStorage: BackupStorage {
     package func put<Result>(
         _ name: String,
         _ body: (_ path: String) throws -> Result
-    ) throws -> Result { try body("\(path)/\(name)") }
+    ) throws -> Result { try writing { try body("\(path)/\(name)") } }
+
+    /// Runs `body`, and adds the remedy to the error if the directory is read-only.
+    private func writing<Result>(_ body: () throws -> Result) throws -> Result {
+        do { return try body() } catch let failure as SystemFailure where failure.code == EROFS {
+            throw ReadOnlyDirectory(path: path, failure: failure)
+        }
+    }
 
     package func get<Result>(
         _ name: String,
         _ body: (_ path: String) throws -> Result
     ) throws -> Result { try body("\(path)/\(name)") }
+}
+
+/// The error for a backup directory that is read-only, which is the default in a hardened service.
+private struct ReadOnlyDirectory: Error, CustomStringConvertible {
+    let path: String
+    let failure: SystemFailure
+
+    var description: String {
+        "\(failure). Under systemd, create the directory for the user \"warbler\", run "
+            + "`systemctl edit warbler`, add `ReadWritePaths=\(path)` in a `[Service]` section and "
+            + "restart the service. In a container, mount a writable volume at this path."
+    }
 }

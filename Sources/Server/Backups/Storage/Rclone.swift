@@ -18,6 +18,8 @@ package final class Rclone: Sendable {
     /// The name of the remote within the rclone process.
     static let remote = "target:"
     private static let startSeconds = 20
+    /// The amount of error output that a startup error includes.
+    private static let errorBytesMax = 500
 
     /// The HTTP client for all rclone processes. It calls only the loopback interface.
     private static let client = {
@@ -143,18 +145,27 @@ package final class Rclone: Sendable {
         }
         let spawned = Mutex<Subprocess?>(nil)
         let didSpawn = Semaphore()
+        let exitReport = Mutex<String?>(nil)
+        let errors = try Subprocess.makePipe()
         // rclone is killed when the thread that started it ends, so that thread waits for rclone.
         let thread = DedicatedThread { [variables] in
             // A SIGHUP that reloads the node's configuration must not abort a transfer.
             let child = try? Subprocess(
                 commandLine,
                 environment: variables,
+                error: .descriptor(errors.writer),
                 preservedSignals: [SIGHUP],
                 diesWithThread: true
             )
             spawned.withLock { $0 = child }
             didSpawn.signal()
-            child?.wait()
+            close(errors.writer)
+            let output = Self.forwardErrors(from: errors.reader)
+            close(errors.reader)
+            guard let status = child?.wait() else { return }
+            exitReport.withLock {
+                $0 = "\(status) during startup" + (output.isEmpty ? "" : ": \(output)")
+            }
         }
         thread.start()
         thread.detach()
@@ -170,16 +181,31 @@ package final class Rclone: Sendable {
             if let (status, _) = try? send(process, "rc/noop", "{}"), status == 200 {
                 return process
             }
-            guard child.exists else {
+            if let report = exitReport.withLock({ $0 }) {
                 throw RcloneError(
-                    message: "rclone exited during startup; check that rclone is installed "
-                        + "(`apt-get install rclone`)"
+                    message: "rclone \(report); check that rclone is installed "
+                        + "(`apt-get install rclone`) and that the service may run it"
                 )
             }
             usleep(50_000)
         }
         child.send(SIGKILL)
         throw RcloneError(message: "rclone did not start within \(Self.startSeconds) seconds")
+    }
+
+    /// Copies the error output of rclone to standard error until the output ends, and returns its
+    /// beginning as one line.
+    private static func forwardErrors(from pipe: Int32) -> String {
+        var kept: [UInt8] = []
+        var buffer = [UInt8](repeating: 0, count: 4_096)
+        while case let count = read(pipe, &buffer, buffer.count), count != 0 {
+            if count < 0, errno == EINTR { continue }
+            guard count > 0 else { break }
+            _ = write(STDERR_FILENO, buffer, count)
+            kept += buffer[..<count].prefix(errorBytesMax - kept.count)
+        }
+        return String(decoding: kept, as: UTF8.self).split(whereSeparator: \.isWhitespace)
+            .joined(separator: " ")
     }
 
     /// Returns a loopback TCP port that is currently unused.

@@ -90,7 +90,7 @@ extension HTTP1Connection: ExchangeCarrier, Flushable {
         lingers: Bool = false
     ) {
         guard let channelContext else { return }
-        let keepsAlive = keepsAlive && !context.service.isDraining && !response.isOpenEnded
+        let keepsAlive = keepsAlive && context.service.keepsAlive && !response.isOpenEnded
         let body = response.allowsBody && method != .head ? response.bodyCount : 0
         let first = response.source == nil ? min(body, Self.chunkBytes) : 0
         var buffer = ResponseWriter.head(

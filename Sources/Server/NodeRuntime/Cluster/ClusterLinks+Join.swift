@@ -20,6 +20,7 @@ extension ClusterLinks {
         _ machine: PeerKey,
         _ reply: @escaping @Sendable (JoinReply) -> Void
     ) {
+        if let seeds = seeds.withLock({ $0 }) { return admitSeed(request, machine, seeds, reply) }
         guard let node = state.withLock({ $0.node }) else {
             return reply(.retryLater("the node is still starting"))
         }
@@ -38,14 +39,15 @@ extension ClusterLinks {
                     .rejected(
                         "The cluster cannot connect to this machine at \(address) "
                             + "(\(failure)). Open that port in the firewall, or specify a "
-                            + "reachable address with `Deploy/run --join TOKEN --address HOST`."
+                            + "reachable address with `warbler setup --join TOKEN --address HOST`."
                     )
                 )
             }
         }
     }
 
-    private func admit(
+    /// Admits the machine that holds the token with this hash.
+    func admit(
         _ token: [UInt8],
         _ machine: PeerKey,
         at address: PeerAddress,

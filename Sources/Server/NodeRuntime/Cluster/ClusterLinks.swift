@@ -77,6 +77,10 @@ package final class ClusterLinks: Sendable {
     private let addressPublisher = NodeAddressPublisher()
     /// The gateway that records joins in the audit log. It is nil until the node serves requests.
     package let recorder = Shared<Gateway?>(nil)
+    /// The current list of seeds, or nil if nodes join with tokens.
+    let seeds: Shared<SeedList?>
+    /// Whether `SeedConflictMonitor` has found a competing cluster.
+    let hasSeedConflict = Shared(false)
 
     package init(_ files: NodeFiles, _ configuration: Configuration, _ logger: Logger) throws {
         directory = files.directory
@@ -85,6 +89,7 @@ package final class ClusterLinks: Sendable {
         clusterRing = files.clusterRing
         key = Self.key(of: files.nodeRing.ring)
         self.logger = logger
+        seeds = Shared(try SeedList(configuration.cluster))
         state = Mutex(State(file: try PeersFile.read(in: files.directory)))
     }
 
@@ -510,7 +515,7 @@ package final class ClusterLinks: Sendable {
 
     /// Returns true at most once per second, so that unauthenticated callers cannot flood the
     /// diagnostic log.
-    private func mayLogRejection() -> Bool {
+    func mayLogRejection() -> Bool {
         let now = WallTime.now
         return state.withLock { state in
             guard now >= state.refusedAt.adding(milliseconds: 1_000) || now < state.refusedAt else {

@@ -20,7 +20,28 @@ package struct JoinCluster {
     /// the member uses the source address of the connection.
     let host: String
     /// A snapshot to load initially, and the file that contains its recovery key.
-    package var seed: (snapshot: String, recoveryFile: String)?
+    package var snapshot: (path: String, recoveryFile: String)?
+
+    /// The seeds, if the join secret takes the place of the token's secret.
+    private var seeds: SeedList?
+
+    /// Prepares a join through a seed that has proved that it knows the join secret.
+    init(
+        configuration: Configuration,
+        mode: StoreMode,
+        _ seeds: SeedList,
+        through member: (address: PeerAddress, key: PeerKey)
+    ) {
+        let unused = [UInt8](repeating: 0, count: JoinRequest.secretCount)
+        let token = EncodedJoinToken(host: member.key, secret: unused, address: member.address)
+        self.init(
+            configuration: configuration,
+            mode: mode,
+            token: token.description,
+            host: seeds.own.description
+        )
+        self.seeds = seeds
+    }
 
     package init(configuration: Configuration, mode: StoreMode, token: String, host: String) {
         self.configuration = configuration
@@ -36,7 +57,7 @@ package struct JoinCluster {
 
     private static func markerPath(in directory: String) -> String { directory + "/joining" }
 
-    private static func isInterrupted(_ directory: String) -> Bool {
+    static func isInterrupted(_ directory: String) -> Bool {
         access(markerPath(in: directory), F_OK) == 0
     }
 
@@ -55,9 +76,16 @@ package struct JoinCluster {
 
     // MARK: =
 
+    /// Locks the data directory and joins the cluster.
     package func run() throws -> AdminValue {
+        try NodeFiles.claimDirectory(configuration.data.directory)
+        return try join()
+    }
+
+    /// Joins the cluster. The data directory must be locked.
+    @discardableResult
+    func join() throws -> AdminValue {
         let directory = configuration.data.directory
-        try NodeFiles.claimDirectory(directory)
         let keys = directory + "/keys"
         let cluster = ClusterKeyRingFile(directory: keys)
         let isInterrupted = Self.isInterrupted(directory)
@@ -86,7 +114,7 @@ package struct JoinCluster {
             )
         }
         // Validate the snapshot before the single-use token is consumed.
-        if let seed { _ = try open(seed) }
+        if let snapshot { _ = try open(snapshot) }
         let root = try NodeFiles.rootKey(configuration)
         try NodeFiles.createDirectory(keys)
         let ring = try KeyRingService<KeyRing>(keys, root: root.secret, isNew: true).ring
@@ -130,7 +158,7 @@ package struct JoinCluster {
         _ = try cluster.create(
             ClusterKeyRing(joining: admission.keyRing, root: root.secret, random: Entropy.bytes)
         )
-        if let seed { try fill(from: seed, admission, root) }
+        if let snapshot { try fill(from: snapshot, admission, root) }
         try removeFile(Self.markerPath(in: directory))
         try NodeFiles.syncParentDirectory(of: Self.markerPath(in: directory))
         return result(identity, own, isNew: true)
@@ -161,32 +189,33 @@ package struct JoinCluster {
                 "\(directory) contains the data of a cluster member, but the join token "
                     + "was issued by a node outside that cluster. Nothing was changed. If the "
                     + "cluster was restored or recovered without this node, delete the node's "
-                    + "data with `Deploy/run --uninstall --purge` and run the join command again.",
+                    + "data with `warbler setup --uninstall --purge` and run the join command "
+                    + "again.",
                 exitStatus: 78
             )
         }
-        if seed != nil {
+        if snapshot != nil {
             writeError("This machine is already a cluster member, so the snapshot is ignored.")
         }
         return result(try DataDirectoryIdentity.read(in: directory), own, isNew: false)
     }
 
     private func open(
-        _ seed: (snapshot: String, recoveryFile: String)
+        _ snapshot: (path: String, recoveryFile: String)
     ) throws -> SnapshotReader {
         do {
-            guard let text = try readSmallFile(seed.recoveryFile),
+            guard let text = try readSmallFile(snapshot.recoveryFile),
                 let recovery = RecoveryFile(String(decoding: text, as: UTF8.self))
             else {
                 throw ArchiveError.unrecognized(
-                    "\(seed.recoveryFile) does not contain a recovery key"
+                    "\(snapshot.recoveryFile) does not contain a recovery key"
                 )
             }
-            return try SnapshotReader(seed.snapshot, with: recovery.credentials)
+            return try SnapshotReader(snapshot.path, with: recovery.credentials)
         } catch {
             throw StartFailure(
                 ArchiveError.versionCode(of: error) ?? "E-SNAPSHOT-READ",
-                "Cannot read the snapshot \(seed.snapshot): \(error)",
+                "Cannot read the snapshot \(snapshot.path): \(error)",
                 exitStatus: 78
             )
         }
@@ -195,13 +224,13 @@ package struct JoinCluster {
     /// Loads the snapshot. If that fails, the machine is still a member and copies all data from
     /// its peers.
     private func fill(
-        from seed: (snapshot: String, recoveryFile: String),
+        from snapshot: (path: String, recoveryFile: String),
         _ admission: JoinAcceptance,
         _ root: RootKey
     ) throws {
         let seeded = SeededDirectory(configuration: configuration, mode: mode, root: root)
         do {
-            var reader = try open(seed)
+            var reader = try open(snapshot)
             let manifest = reader.manifest
             guard manifest.cluster == ClusterID(bytes: admission.keyRing.clusterID),
                 manifest.history == admission.history
@@ -212,13 +241,13 @@ package struct JoinCluster {
                 )
             }
             let entryCount = try seeded.fill(from: &reader, as: admission.node)
-            writeError("Loaded \(entryCount) log entries from \(seed.snapshot).")
+            writeError("Loaded \(entryCount) log entries from \(snapshot.path).")
         } catch {
             for name in ["state", "log"] {
                 try DatabaseCopy.empty(configuration.data.directory + "/" + name)
             }
             writeError(
-                "Cannot use the snapshot \(seed.snapshot): \(error). This node will copy all "
+                "Cannot use the snapshot \(snapshot.path): \(error). This node will copy all "
                     + "data from the other nodes instead."
             )
         }
@@ -233,9 +262,12 @@ package struct JoinCluster {
             host: given?.host ?? "",
             port: given?.port ?? ClusterLinks.freePort()
         )
-        let listener = try startListener(at: own, with: key)
+        let listener = try Self.startListener(at: own, with: key) { _, _, reply in
+            reply(.retryLater("the node is joining a cluster"))
+        }
         defer { try? blocking { await listener.stop() } }
-        let request = JoinRequest(secret: token.secret, address: own)
+        let proof = seeds?.proof(of: .join, client: key.peerKey, at: own, server: token.host)
+        let request = JoinRequest(secret: proof ?? token.secret, address: own)
         var reason = ""
         for attempt in 1...Self.attemptsMax {
             let reply: JoinReply
@@ -255,7 +287,10 @@ package struct JoinCluster {
             case .rejected(let why):
                 throw StartFailure("E-JOIN-REFUSED", why, exitStatus: 77)
             case .retryLater(let why): reason = why
+            case .seedState: reason = "the reply is not a join reply"
             }
+            // `SeedBootstrap` reports the reason and tries the other seeds.
+            guard seeds == nil else { break }
             writeError("\(token.address) cannot add this node yet (\(reason)). Retrying.")
             if attempt < Self.attemptsMax { sleep(1) }
         }
@@ -268,12 +303,17 @@ package struct JoinCluster {
 
     /// Listens for the connection that the member makes before it admits this machine. An
     /// unreachable node would never receive its replicas.
-    private func startListener(at own: PeerAddress, with key: NodeKey) throws -> PeerLinks {
+    static func startListener(
+        at own: PeerAddress,
+        with key: NodeKey,
+        admit: @escaping PeerLinks.Admit
+    ) throws -> PeerLinks {
         let listener = try PeerLinks(
             of: NodeID(0),
             in: ClusterID(high: 0, low: 0),
             key: key,
-            receive: { _, _, _ in }
+            receive: { _, _, _ in },
+            admit: admit
         )
         let host = ClusterLinks.listeningHost(for: own.host)
         do {

@@ -44,10 +44,23 @@ package struct NodeFiles: Sendable {
 
     /// Locks and validates the data directory. Call this once per process, before opening any of
     /// its files.
-    package static func claim(_ configuration: Configuration, _ mode: StoreMode) throws {
+    ///
+    /// - Parameters:
+    ///   - initialises: Whether an empty directory becomes a new server.
+    ///   - bootstrap: Called if seeds are configured and the directory belongs to no cluster.
+    package static func claim(
+        _ configuration: Configuration,
+        _ mode: StoreMode,
+        initialises: Bool = false,
+        bootstrap: () throws -> Void = {}
+    ) throws {
         try claimDirectory(configuration.data.directory)
         try RecoveredDirectory.finish(in: configuration.data.directory)
         RecoveredDirectory.removeOld(in: configuration.data.directory)
+        try RestoreMarker.checkIsAbsent(in: configuration.data.directory)
+        if !configuration.cluster.seeds.isEmpty, try needsCluster(configuration.data.directory) {
+            try bootstrap()
+        }
         guard try !isLeftOver(configuration.data.directory) else {
             // A crash may have occurred between the destruction of the two key rings.
             let ring = ClusterKeyRingFile(directory: configuration.data.directory + "/keys")
@@ -61,15 +74,17 @@ package struct NodeFiles: Sendable {
                 exitStatus: 78
             )
         }
-        try RestoreMarker.checkIsAbsent(in: configuration.data.directory)
         try JoinCluster.checkNotInterrupted(configuration.data.directory)
         // Benchmarks routinely start with an emptied directory.
-        let known = mode.isBench ? nil : KnownDirectories(configuration.keys)
-        try DataDirectoryIdentity(configuration, mode).check(
-            in: configuration.data.directory,
-            willBegin: { try known?.checkIsNew($0) }
-        )
-        known?.add(configuration.data.directory)
+        try DataDirectoryIdentity(configuration, mode).check(in: configuration.data.directory) {
+            guard !initialises, !mode.isBench else { return }
+            throw StartFailure(
+                "E-NODE-EMPTY",
+                "The data directory \($0) is empty. If it should contain data, check that its disk "
+                    + "is mounted. To create a new server, run `warbler setup` or `warblerd --init`.",
+                exitStatus: 78
+            )
+        }
         try RebuildCheck.removeLeftovers(in: configuration.data.directory)
     }
 
@@ -91,6 +106,12 @@ package struct NodeFiles: Sendable {
         let keys = directory + "/keys"
         return try PeersFile.read(in: directory)?.isRemoved == true
             && !(KeyRingFile(directory: keys).exists && ClusterKeyRingFile(directory: keys).exists)
+    }
+
+    /// Returns whether a directory has neither data nor a membership through which to fetch data.
+    private static func needsCluster(_ directory: String) throws -> Bool {
+        try isLeftOver(directory) || JoinCluster.isInterrupted(directory)
+            || !hasLog(directory) && PeersFile.read(in: directory) == nil
     }
 
     package static func hasLog(_ directory: String) -> Bool { exists(directory + "/log/CURRENT") }

@@ -53,6 +53,7 @@ package enum RecoveredDirectory {
             if let open = Int32(name), open > STDERR_FILENO { _ = fcntl(open, F_SETFD, FD_CLOEXEC) }
         }
         if let (variable, key) = rootKey.withLock({ $0 }) { setenv(variable, key, 1) }
+        ServiceNotifier.restoreEnvironment()
         execv("/proc/self/exe", CommandLine.unsafeArgv)
     }
 

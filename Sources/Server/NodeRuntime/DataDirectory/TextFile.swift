@@ -5,7 +5,7 @@ package enum TextFile {
     private static let bytesMax = 1 << 20
 
     /// Returns the contents of the file, or nil if it cannot be opened.
-    static func read(_ path: String) -> String? {
+    package static func read(_ path: String) -> String? {
         guard let file = fopen(path, "r") else { return nil }
         defer { fclose(file) }
         var text: [UInt8] = []

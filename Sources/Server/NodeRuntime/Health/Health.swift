@@ -10,6 +10,12 @@ import Synchronization
 package final class Health: Sendable {
     /// The reasons why a node is not ready.
     package enum Reason: String, Sendable, CaseIterable {
+        /// The node has no data and has not yet joined or created a cluster.
+        case waitingForSeeds = "waiting_for_seeds"
+        /// Other seeds belong to a different cluster that has at least as many running nodes.
+        case seedConflict = "seed_conflict"
+        /// The node has not yet taken over its vote.
+        case joining
         /// The node is applying the newest log entries.
         case replaying
         /// Most partitions have no leader that this node can reach.
@@ -18,12 +24,13 @@ package final class Health: Sendable {
         case faulty = "storage_failure"
         /// Free disk space is below the reserve, so writes are rejected.
         case outOfSpace = "out_of_space"
-        /// The node is stopping. It completes requests in flight and rejects new ones.
+        /// The node is stopping. It hands over its leaderships, then rejects new requests.
         case draining
     }
 
     private struct State: Sendable {
         var reasons: [Reason] = [.replaying]
+        var hints: [Reason: String] = [:]
         var replay: (@Sendable () -> ReplayProgress)?
         var faults: (@Sendable () -> [PartitionFault])?
     }
@@ -36,6 +43,12 @@ package final class Health: Sendable {
     }
     package func remove(_ reason: Reason) {
         state.withLock { $0.reasons.removeAll { $0 == reason } }
+    }
+
+    /// Adds a reason together with the explanation that the readiness report gives for it.
+    func add(_ reason: Reason, hint: String) {
+        state.withLock { $0.hints[reason] = hint }
+        add(reason)
     }
 
     /// Sets the source of the replay progress.
@@ -52,6 +65,7 @@ package final class Health: Sendable {
 
     package var reasons: [Reason] {
         let reasons = state.withLock { $0.reasons }
+        if reasons.contains(.waitingForSeeds) { return [.waitingForSeeds] }
         // Without a quorum, the remaining entries cannot be applied because other nodes have not
         // confirmed them.
         return reasons.contains(.noQuorum) ? reasons.filter { $0 != .replaying } : reasons
@@ -74,7 +88,7 @@ package final class Health: Sendable {
                 entriesRemaining: Int64(replay.remaining)
             )
         }
-        var hints: [String] = []
+        var hints = state.withLock { state in reasons.compactMap { state.hints[$0] } }
         if reasons.contains(.noQuorum) { hints.append(Self.noQuorumHint) }
         if reasons.contains(.outOfSpace) { hints.append(Self.lowDiskSpaceHint) }
         if !hints.isEmpty { report.hint = hints.joined(separator: " ") }

@@ -2,6 +2,7 @@ import Accounts
 import Encryption
 import GatewayCore
 import HTTPService
+import Homeserver
 import Identity
 import MatrixModel
 import Primitives
@@ -123,13 +124,16 @@ struct Page: Sendable {
         button.grave{color:var(--bad);background:none;border-color:var(--bad)}\
         :focus-visible{outline:3px solid var(--ring);outline-offset:2px}\
         .small{color:var(--soft);font-size:.9375rem}\
-        .note,#problem{margin:1rem 0;padding:.625rem .75rem;border:1px solid var(--line);\
+        .note,[role=alert]{margin:1rem 0;padding:.625rem .75rem;border:1px solid var(--line);\
         border-left-width:.375rem;border-radius:.375rem}\
-        #problem{border-color:var(--bad)}\
+        [role=alert]{border-color:var(--bad)}\
         ul{margin:.5rem 0;padding:0;list-style:none}\
         li{display:flex;flex-wrap:wrap;gap:.25rem 1rem;align-items:center;justify-content:space-between;\
         padding:.625rem 0}\
         li+li{border-top:1px solid var(--rule)}\
+        ol{margin:.5rem 0;padding-left:1.5rem}\
+        ol>li{display:list-item;padding:.25rem 0;border:0}\
+        .address{text-align:center;font-weight:600;user-select:all}\
         li button{width:auto;margin:0;padding:.3125rem .75rem}\
         form{margin:0}\
         footer{margin-top:2rem;border-top:1px solid var(--rule)}\
@@ -142,13 +146,22 @@ struct Page: Sendable {
 extension LoginStrings {
     /// Returns the error box of a form. An error that has no translation shows its own message.
     func alert(for problem: MatrixError) -> HTML {
-        let text =
-            switch problem.status {
-            case 429: tooManyAttempts.filled(with: String(problem.retryAfterSeconds ?? 1))
-            case 500...: busy
-            default: problem.code == .weakPassword ? weakPassword : problem.message
-            }
-        return "<p id=\"problem\" role=\"alert\">\(text)</p>"
+        "<p id=\"problem\" role=\"alert\">\(translation(of: problem) ?? problem.message)</p>"
+    }
+
+    /// Returns the text for an error that means the same on every form, or nil for other errors.
+    func translation(of problem: MatrixError) -> String? {
+        switch problem {
+        case .passwordTooLong: passwordTooLong
+        case .tooManyPasskeys: tooManyPasskeys.filled(with: String(Factors.passkeysMax))
+        case .tooManyAppPasswords: tooManyAppPasswords.filled(with: String(Factors.appPasswordsMax))
+        case .tooManyLinkedAccounts:
+            tooManyLinkedAccounts.filled(with: String(Factors.identitiesMax))
+        case _ where problem.status == 429:
+            tooManyAttempts.filled(with: String(problem.retryAfterSeconds ?? 1))
+        case _ where problem.status >= 500: busy
+        default: problem.code == .weakPassword ? weakPassword : nil
+        }
     }
 }
 
@@ -174,6 +187,8 @@ enum PageError: Error, Sendable {
     case noRole
     /// The link has expired or has already been used.
     case linkExpired
+    /// The server's configuration disables the login pages.
+    case pagesDisabled
     /// The client sent an invalid request. The details are in English.
     case badRequest(String)
 
@@ -187,6 +202,11 @@ enum PageError: Error, Sendable {
             case .addressNotAllowed: "<p>\(strings.addressNotAllowed)</p>"
             case .noRole: "<p>\(CLILoginStrings.of(language).noRole)</p>"
             case .linkExpired: "<p>\(strings.linkExpired)</p>"
+            case .pagesDisabled:
+                """
+                <p>\(strings.pagesDisabled)</p>
+                <p lang="en"><code>server.public_base_url is not set, or OAuth is turned off</code></p>
+                """
             case .badRequest(let details):
                 "<p>\(strings.badRequest)</p><p lang=\"en\"><code>\(details)</code></p>"
             }
@@ -200,18 +220,24 @@ enum PageError: Error, Sendable {
 }
 
 extension EndpointWork where Services == AccountService {
-    /// Creates the handler of a web page, which shows errors as HTML pages.
+    /// Creates the handler of a web page that exists only if the login pages are enabled.
     static func page(
+        _ handler: @escaping @Sendable (AccountCall) async throws -> HTTPResponse
+    ) -> Self {
+        .anyPage { call in
+            guard call.settings.oauth != nil else {
+                return PageError.pagesDisabled.response(status: 404, in: PageLanguage(call))
+            }
+            return try await handler(call)
+        }
+    }
+
+    /// Creates the handler of a web page, which shows errors as HTML pages.
+    static func anyPage(
         _ handler: @escaping @Sendable (AccountCall) async throws -> HTTPResponse
     ) -> Self {
         .raw { call, accounts in
             let language = PageLanguage(call)
-            guard call.settings.oauth != nil else {
-                return PageError.badRequest(
-                    "Sign-in pages are disabled: server.public_base_url is not set, or OAuth is turned off"
-                )
-                .response(status: 404, in: language)
-            }
             do {
                 return try await handler(AccountCall(call, accounts))
             } catch let refusal as OAuthError {

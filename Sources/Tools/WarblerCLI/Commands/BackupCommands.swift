@@ -19,7 +19,7 @@ struct BackupCommands: ParsableCommand {
             recovery file and not in the cluster. To restore the latest data, or the data as of \
             an earlier time (UTC), run this command on a machine with an empty data directory:
 
-              Deploy/run --restore RECOVERY-FILE [--to "2026-12-24 17:30"]
+              warbler setup --restore RECOVERY-FILE [--to "2026-12-24 17:30"]
             """,
         subcommands: [
             BackupStart.self, BackupStatus.self, BackupVerify.self, BackupDrillCommand.self,

@@ -60,6 +60,9 @@ struct ClusterAdd: ParsableCommand {
             When you add the second node of a cluster, this node starts to listen for cluster \
             traffic (mutual TLS) on the first free port from 8449 upwards. Allow the other nodes \
             to reach the port.
+
+            The command is refused if `cluster.seeds` is set. In that case, add the address of the \
+            new node to the list of seeds instead. See Specs/HowTo/BootstrapWithSeeds.md.
             """
     )
 
@@ -80,9 +83,9 @@ struct ClusterAdd: ParsableCommand {
         let expiry = Report.time(milliseconds: response.expiresAt)
         Terminal.show(
             """
-            Run this command on the new machine, in a checkout of the same Warbler version:
+            Install the same Warbler version on the new machine, and run this command there:
 
-                Deploy/run --join \(response.token)
+                warbler setup --join \(response.token)
 
             The join token can be used once and expires at \(expiry).
             Keep it secret: it gives access to all data in the cluster.
@@ -154,6 +157,10 @@ struct ClusterRemove: ParsableCommand {
 
             The command is refused if a partition would lose its quorum, or if the remaining nodes \
             do not have enough copies of the uploaded media yet.
+
+            If `cluster.seeds` is set, delete the address of the node from the list of seeds and \
+            stop the node instead. A removed node that is still listed joins again at its next \
+            start. See Specs/HowTo/BootstrapWithSeeds.md.
             """
     )
 

@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 import Backups
+import Configuration
 import Glibc
 import KeyFiles
 import Primitives
@@ -69,6 +70,18 @@ struct BackupDrillCommand: ParsableCommand {
         var key = RecoveryOption()
         key.path = recoveryFile
         _ = try key.readExisting()
+        // The drill may run as root, whose files the service could neither read nor remove.
+        if let file = node.configurationFile,
+            let data = (try? Configuration.load(file: file)).flatMap({
+                resolvedPath($0.data.directory)
+            }),
+            ((resolvedPath(parent) ?? "") + "/").hasPrefix(data + "/")
+        {
+            throw Outcome.fail(
+                "Choose a --work-dir outside the data directory \(data).",
+                Outcome.usage
+            )
+        }
         let server: DrillServer
         do { server = try DrillServer(in: parent) } catch {
             throw Outcome.fail(Self.message(error), Outcome.refused)

@@ -200,13 +200,7 @@ struct ConfigSet: ParsableCommand {
     var changes: [String]
 
     func run() throws {
-        let configuration = try changed(file, changes)
-        guard replaceFile(file, with: configuration.fileText) else {
-            throw Outcome.fail(
-                "Cannot write \(file). Check the permissions of its directory and the free disk space.",
-                Outcome.refused
-            )
-        }
+        try replaceConfiguration(file, with: changed(file, changes))
     }
 }
 
@@ -227,22 +221,6 @@ private func changed(_ file: String?, _ changes: [String]) throws -> Configurati
     } catch {
         throw Outcome.fail("The configuration would be invalid:\n\(error)", Outcome.configuration)
     }
-}
-
-/// Replaces a file atomically by writing a temporary file and renaming it, so that a crash leaves
-/// either the old or the new file complete.
-private func replaceFile(_ path: String, with text: String) -> Bool {
-    let draft = path + ".draft"
-    let before = path + ".before"
-    unlink(draft)
-    let descriptor = open(draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-    guard descriptor >= 0 else { return false }
-    let bytes = Array(text.utf8)
-    let isWritten = write(descriptor, bytes, bytes.count) == bytes.count && fsync(descriptor) == 0
-    close(descriptor)
-    guard isWritten else { return false }
-    unlink(before)
-    return link(path, before) == 0 && rename(draft, path) == 0
 }
 
 private func load(_ named: String?, _ node: NodeOptions) throws -> Configuration {

@@ -152,7 +152,7 @@ struct LogAcceptLoss: ParsableCommand {
         }
         let named = response.corrupt.map(\.lossID).joined(separator: " ")
         throw Outcome.fail(
-            "Nothing was changed. If you have a backup, restore it with `Deploy/run --restore`. "
+            "Nothing was changed. If you have a backup, restore it with `warbler setup --restore`. "
                 + "To discard these entries permanently instead, run:\n"
                 + "    warbler log accept-loss --confirm-loss \(named)",
             Outcome.refused

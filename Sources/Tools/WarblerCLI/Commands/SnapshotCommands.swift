@@ -3,6 +3,8 @@ import AdminProtocol
 import ArgumentParser
 import Backups
 import Encryption
+import Glibc
+import KeyFiles
 import Primitives
 import Platform
 
@@ -18,7 +20,7 @@ struct SnapshotCommands: ParsableCommand {
 
             To restore a snapshot, run this command on a machine with an empty data directory:
 
-              Deploy/run --restore RECOVERY-FILE --from SNAPSHOT
+              warbler setup --restore RECOVERY-FILE --from SNAPSHOT
             """,
         subcommands: [SnapshotExport.self, SnapshotCheck.self]
     )
@@ -35,8 +37,8 @@ struct SnapshotExport: ParsableCommand {
 
     @Argument(
         help: ArgumentHelp(
-            "The snapshot file to create. The node writes the file on its own machine and does "
-                + "not overwrite an existing file."
+            "The snapshot file to create. The command creates the file with your permissions and "
+                + "does not overwrite an existing file."
         )
     )
     var file: String
@@ -63,7 +65,26 @@ struct SnapshotExport: ParsableCommand {
             recipient: hexadecimal(recipient.bytes),
             to: to
         )
-        node.show(try node.call(\.snapshotExport, request))
+        do {
+            let draft = try FileDraft(new: request.file)
+            let response = try node.call(\.snapshotExport, request, outputFile: draft.descriptor)
+            // A node of an older version ignores the descriptor.
+            guard try draft.size() >= response.sizeBytes else {
+                throw Outcome.incompleteResponse("the node did not write to \(request.file)")
+            }
+            try draft.publish()
+            node.show(response)
+        } catch let failure as SystemFailure {
+            let remedy =
+                failure.code == EEXIST
+                ? "Choose another file name, or remove that file."
+                : "Choose a directory that has enough space and that you can write to."
+            let message = "Cannot write the snapshot: \(failure). \(remedy)"
+            throw Outcome.refusal(
+                AdminFailure(code: "E-SNAPSHOT-WRITE", message: message),
+                json: node.json
+            )
+        }
     }
 }
 

@@ -16,7 +16,7 @@ struct StatusCommand: ParsableCommand {
 
             With --json, the output also includes connection counts, key epochs, the effective \
             security policy and all partitions. The command exits with status 0 whenever the node \
-            responds, even if the node is not healthy.
+            responds, even if the node is not healthy. In scripts, use `warbler health`.
             """
     )
 
@@ -44,7 +44,7 @@ struct StatusCommand: ParsableCommand {
 /// A short summary of the result of the `status` command.
 ///
 /// A node that is still starting reports only some sections. The summary omits the others.
-private struct StatusSummary {
+struct StatusSummary {
     let status: StatusResponse
 
     var fields: AdminValue {
@@ -72,7 +72,7 @@ private struct StatusSummary {
         )
     }
 
-    private var health: String {
+    var health: String {
         guard status.ready else {
             return "not ready: " + status.reasons.map(describe).joined(separator: "; ")
         }
@@ -95,6 +95,9 @@ private struct StatusSummary {
         switch reason {
         case "replaying":
             "replaying the log (entries remaining: \(status.replay?.entriesRemaining ?? 0))"
+        case "waiting_for_seeds": "waiting for the seed nodes"
+        case "seed_conflict": "another seed belongs to a different cluster"
+        case "joining": "joining the cluster"
         case "no_quorum": "no quorum"
         case "storage_failure": "storage failure"
         case "out_of_space": "the disk is nearly full"

@@ -32,15 +32,6 @@ package enum FactorChange: Sendable, Hashable {
         let used = MatrixError.forbidden(
             "This credential has already been used or does not belong to this account"
         )
-        func limitError(_ count: Int, _ limit: Int, _ what: String) -> MatrixError? {
-            count < limit
-                ? nil
-                : MatrixError(
-                    .limitExceeded,
-                    "An account may have at most \(limit) \(what). Remove one first.",
-                    status: 400
-                )
-        }
         switch self {
         case .setAuthenticator(let new): factors.authenticator = new
         case .removeAuthenticator: factors.authenticator = nil
@@ -48,9 +39,7 @@ package enum FactorChange: Sendable, Hashable {
             guard let last = factors.authenticator?.lastStep, step > last else { return used }
             factors.authenticator?.lastStep = step
         case .addPasskey(let new):
-            if let error = limitError(factors.passkeys.count, Factors.passkeysMax, "passkeys") {
-                return error
-            }
+            guard factors.passkeys.count < Factors.passkeysMax else { return .tooManyPasskeys }
             guard !factors.passkeys.contains(where: { $0.id == new.id }) else {
                 return .invalidParam("This passkey is already registered")
             }
@@ -75,9 +64,8 @@ package enum FactorChange: Sendable, Hashable {
             factors.recoveryCodes.removeAll { $0 == code }
         case .addAppPassword(let new):
             factors.appPasswords.removeAll { !$0.isValid(at: now) && $0.devices.isEmpty }
-            let count = factors.appPasswords.count
-            if let error = limitError(count, Factors.appPasswordsMax, "app passwords") {
-                return error
+            guard factors.appPasswords.count < Factors.appPasswordsMax else {
+                return .tooManyAppPasswords
             }
             factors.appPasswords.append(new)
         case .removeAppPassword(let mac): factors.appPasswords.removeAll { $0.mac == mac }
@@ -94,9 +82,8 @@ package enum FactorChange: Sendable, Hashable {
             factors.appPasswords[index].devices.append(device)
         case .link(let new, let byUser):
             guard !factors.identities.contains(new) else { return nil }
-            let count = factors.identities.count
-            if let error = limitError(count, Factors.identitiesMax, "linked accounts") {
-                return error
+            guard factors.identities.count < Factors.identitiesMax else {
+                return .tooManyLinkedAccounts
             }
             factors.identities.append(new)
             if byUser { factors.userLinks.append(new) }
@@ -199,4 +186,22 @@ extension Command {
     /// The maximum number of unexpired used challenges, and of unexpired approvals, for one
     /// account.
     static let factorNamesMax = 100
+}
+
+/// The errors for the limits of an account. The web pages recognise and translate them.
+extension MatrixError {
+    package static let tooManyPasskeys = accountLimit(Factors.passkeysMax, "passkeys")
+    package static let tooManyAppPasswords = accountLimit(Factors.appPasswordsMax, "app passwords")
+    package static let tooManyLinkedAccounts = accountLimit(
+        Factors.identitiesMax,
+        "linked accounts"
+    )
+
+    private static func accountLimit(_ limit: Int, _ items: String) -> MatrixError {
+        MatrixError(
+            .limitExceeded,
+            "An account may have at most \(limit) \(items). Remove one first.",
+            status: 400
+        )
+    }
 }

@@ -223,7 +223,7 @@ extension AccountCall {
                 throw MatrixError.invalidParam(strings.lastOwner)
             }
             if end.erase { try await gateway.erase(owner.account) }
-            var page = AccountPages.left(language)
+            var page = AccountPages.deactivated(language)
             page.headers += clearSessionCookies()
             return page
         }

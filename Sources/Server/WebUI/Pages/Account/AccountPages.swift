@@ -198,6 +198,15 @@ struct AccountPages: Sendable {
         ).response
     }
 
+    static func deactivated(_ language: PageLanguage) -> HTTPResponse {
+        let strings = AccountStrings.of(language)
+        return Page(
+            title: strings.deactivated,
+            language: language,
+            content: "<h1>\(strings.deactivated)</h1><p>\(strings.deactivatedEffect)</p>"
+        ).response
+    }
+
     static func authenticator(
         _ form: LoginForm,
         _ userID: UserID,

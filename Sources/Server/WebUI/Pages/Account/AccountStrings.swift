@@ -43,6 +43,8 @@ struct AccountStrings: Sendable {
     let resetAllowed: String
     let deactivate: String
     let deactivationWarning: String
+    let deactivated: String
+    let deactivatedEffect: String
     let lastOwner: String
     let typeName: String
     let erase: String
@@ -106,6 +108,8 @@ struct AccountStrings: Sendable {
         deactivate: "Deactivate account",
         deactivationWarning:
             "Deactivation is permanent. You will leave all rooms, and your username cannot be used again.",
+        deactivated: "Your account has been deactivated",
+        deactivatedEffect: "All your devices have been signed out. You can close this page.",
         lastOwner:
             "You are the last owner of this server. Assign the owner role to another user before you deactivate your account.",
         typeName: "To confirm, enter your full Matrix ID, including the @ and the server name.",
@@ -165,6 +169,8 @@ struct AccountStrings: Sendable {
         deactivate: "Konto deaktivieren",
         deactivationWarning:
             "Die Deaktivierung ist endgültig. Sie verlassen alle Räume, und Ihr Benutzername kann nicht erneut verwendet werden.",
+        deactivated: "Ihr Konto wurde deaktiviert",
+        deactivatedEffect: "Alle Ihre Geräte wurden abgemeldet. Sie können diese Seite schließen.",
         lastOwner:
             "Sie sind der letzte Eigentümer dieses Servers. Weisen Sie die Rolle „owner“ einem anderen Benutzer zu, bevor Sie Ihr Konto deaktivieren.",
         typeName:
@@ -215,6 +221,8 @@ struct AccountStrings: Sendable {
         resetAllowed: "请返回应用，并在 10 分钟内完成加密重置。",
         deactivate: "停用账户",
         deactivationWarning: "账户停用后无法恢复。您将退出所有房间，用户名也无法再次使用。",
+        deactivated: "您的账户已停用",
+        deactivatedEffect: "您的所有设备均已退出登录。您可以关闭此页面。",
         lastOwner: "您是此服务器的最后一位所有者。请先将所有者（owner）角色分配给其他用户，再停用账户。",
         typeName: "请输入完整的 Matrix ID（包括 @ 和服务器名称）以确认。",
         erase: "同时删除我的所有消息和文件",

@@ -157,18 +157,13 @@ struct LoginForm: Sendable {
     }
 
     private func text(of problem: MatrixError) -> String {
-        switch problem.status {
-        case 429: strings.tooManyAttempts.filled(with: String(problem.retryAfterSeconds ?? 1))
-        case 500...: strings.busy
-        default:
-            switch problem.code {
-            case .userInUse: strings.nameTaken
-            case .invalidUsername: strings.nameInvalid
-            case .weakPassword: strings.weakPassword
-            case .unauthorized: strings.wrongToken
-            case .invalidParam where login.user != nil: problem.message
-            default: login.user == nil ? strings.wrongPassword : strings.wrongCode
-            }
+        if let text = strings.translation(of: problem) { return text }
+        return switch problem.code {
+        case .userInUse: strings.nameTaken
+        case .invalidUsername: strings.nameInvalid
+        case .unauthorized: strings.wrongToken
+        case .invalidParam where login.user != nil: problem.message
+        default: login.user == nil ? strings.wrongPassword : strings.wrongCode
         }
     }
 

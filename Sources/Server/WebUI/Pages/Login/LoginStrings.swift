@@ -25,6 +25,7 @@ struct LoginStrings: Sendable {
     let errorTitle: String
     let stale: String
     let badRequest: String
+    let pagesDisabled: String
     let locked: String
     let addressNotAllowed: String
     let linkExpired: String
@@ -39,6 +40,10 @@ struct LoginStrings: Sendable {
     let nameTaken: String
     let nameInvalid: String
     let weakPassword: String
+    let passwordTooLong: String
+    let tooManyPasskeys: String
+    let tooManyAppPasswords: String
+    let tooManyLinkedAccounts: String
     let wrongCode: String
     let confirmQuestion: String
     let confirm: String
@@ -90,6 +95,8 @@ struct LoginStrings: Sendable {
             "This page has expired or was opened in a different browser. Make sure that cookies are enabled, then return to your app and start again.",
         badRequest:
             "The app sent an invalid or unsupported request. Send these details to your administrator or the developer of the app:",
+        pagesDisabled:
+            "The sign-in pages of this server are disabled. Sign in with your password in your app, or send these details to your administrator:",
         locked: "This account is locked. Contact your administrator.",
         addressNotAllowed:
             "Access is not allowed from this network. Connect to your organisation’s network or VPN, or contact your administrator.",
@@ -107,6 +114,10 @@ struct LoginStrings: Sendable {
             "A username can contain only the letters a to z, digits and these characters: . _ - / = +",
         weakPassword:
             "This password is too short or too common. Choose a longer one, such as four unrelated words.",
+        passwordTooLong: "This password is too long. Use a shorter one.",
+        tooManyPasskeys: "You can have at most % passkeys. Remove one first.",
+        tooManyAppPasswords: "You can have at most % app passwords. Revoke one first.",
+        tooManyLinkedAccounts: "You can link at most % accounts. Unlink one first.",
         wrongCode: "The code is incorrect or has already been used. Try again with a new code.",
         confirmQuestion: "Confirm this action",
         confirm: "Confirm",
@@ -152,6 +163,8 @@ struct LoginStrings: Sendable {
             "Diese Seite ist abgelaufen oder wurde in einem anderen Browser geöffnet. Stellen Sie sicher, dass Cookies aktiviert sind, und starten Sie den Vorgang in Ihrer App erneut.",
         badRequest:
             "Die App hat eine ungültige oder nicht unterstützte Anfrage gesendet. Geben Sie diese Details an Ihren Administrator oder die Entwickler der App weiter:",
+        pagesDisabled:
+            "Die Anmeldeseiten dieses Servers sind deaktiviert. Melden Sie sich in Ihrer App mit Ihrem Passwort an oder geben Sie diese Details an Ihren Administrator weiter:",
         locked: "Dieses Konto ist gesperrt. Wenden Sie sich an Ihren Administrator.",
         addressNotAllowed:
             "Der Zugriff aus diesem Netzwerk ist nicht erlaubt. Verbinden Sie sich mit dem Netzwerk oder VPN Ihrer Organisation oder wenden Sie sich an Ihren Administrator.",
@@ -171,6 +184,12 @@ struct LoginStrings: Sendable {
             "Ein Benutzername darf nur die Buchstaben a bis z, Ziffern und diese Zeichen enthalten: . _ - / = +",
         weakPassword:
             "Dieses Passwort ist zu kurz oder zu leicht zu erraten. Wählen Sie ein längeres, zum Beispiel aus vier zufälligen Wörtern.",
+        passwordTooLong: "Dieses Passwort ist zu lang. Verwenden Sie ein kürzeres.",
+        tooManyPasskeys: "Sie können höchstens % Passkeys haben. Entfernen Sie zuerst einen.",
+        tooManyAppPasswords:
+            "Sie können höchstens % App-Passwörter haben. Widerrufen Sie zuerst eines.",
+        tooManyLinkedAccounts:
+            "Sie können höchstens % Konten verknüpfen. Heben Sie zuerst eine Verknüpfung auf.",
         wrongCode:
             "Der Code ist falsch oder wurde bereits verwendet. Versuchen Sie es mit einem neuen Code.",
         confirmQuestion: "Aktion bestätigen",
@@ -213,6 +232,7 @@ struct LoginStrings: Sendable {
         errorTitle: "无法继续",
         stale: "此页面已过期，或是在其他浏览器中打开的。请确认已启用 Cookie，然后返回应用重试。",
         badRequest: "应用发送的请求无效或不受支持。请将以下详细信息提供给管理员或应用开发者：",
+        pagesDisabled: "此服务器已停用登录页面。请在应用中使用密码登录，或将以下详细信息提供给管理员：",
         locked: "此账户已被锁定，请联系管理员。",
         addressNotAllowed: "不允许从当前网络访问。请连接您所在组织的网络或 VPN，或联系管理员。",
         linkExpired: "此链接已过期或已被使用，请重新获取链接。",
@@ -227,6 +247,10 @@ struct LoginStrings: Sendable {
         nameTaken: "此用户名已被使用，请换一个。",
         nameInvalid: "用户名只能包含字母 a 至 z、数字和以下字符：. _ - / = +",
         weakPassword: "此密码太短或过于常见。请设置更长的密码，例如四个互不相关的单词。",
+        passwordTooLong: "此密码过长，请使用较短的密码。",
+        tooManyPasskeys: "最多只能添加 % 个通行密钥，请先移除一个。",
+        tooManyAppPasswords: "最多只能创建 % 个应用专用密码，请先撤销一个。",
+        tooManyLinkedAccounts: "最多只能关联 % 个账户，请先取消一个关联。",
         wrongCode: "您输入的代码不正确或已被使用，请换一个重试。",
         confirmQuestion: "确认此操作",
         confirm: "确认",

@@ -16,7 +16,7 @@ struct PasskeyForm: Sendable {
     func html(_ button: String, to page: String, _ fields: HTML) -> HTML {
         """
         <form method="post" action="\(page)" data-wish="\(String(decoding: options.serialized(), as: UTF8.self))" hidden>
-        <p class="note" role="alert" hidden>\(problem)</p>
+        <p role="alert" hidden>\(problem)</p>
         \(fields)
         <input type="hidden" name="passkey">
         <button>\(button)</button>

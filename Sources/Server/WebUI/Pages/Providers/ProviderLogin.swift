@@ -171,6 +171,8 @@ extension AccountCall {
             return redirectToContinue(with: login, at: client)
         } catch let problem as ExternalIdentityError {
             return redirectToContinue(with: login, after: ProviderProblem(problem), at: client)
+        } catch let error as MatrixError where error == .tooManyLinkedAccounts {
+            return redirectToContinue(with: login, after: .tooManyLinks, at: client)
         }
     }
 

@@ -31,6 +31,8 @@ extension LoginForm {
             case .taken: strings.taken
             case .unknown: strings.unknown
             case .linked: strings.linked
+            case .tooManyLinks:
+                self.strings.tooManyLinkedAccounts.filled(with: String(Factors.identitiesMax))
             }
         let back: HTML =
             login.user == nil

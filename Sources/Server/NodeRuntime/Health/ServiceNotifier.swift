@@ -1,0 +1,105 @@
+import AdminDefinitions
+import Glibc
+import Synchronization
+
+/// A client of systemd's notification socket, which reports the node's state for `Type=notify`. It
+/// does nothing if `NOTIFY_SOCKET` is not set.
+///
+/// - SeeAlso: The manual page sd_notify(3).
+package final class ServiceNotifier: Sendable {
+    private static let variable = "NOTIFY_SOCKET"
+    /// The path of the socket, or `@` and an abstract name. The variable is removed, so that child
+    /// processes do not inherit it.
+    private static let socketName: String? = {
+        defer { unsetenv(variable) }
+        return getenv(variable).map { String(cString: $0) }
+    }()
+    /// The time for which each message during startup postpones the start timeout.
+    private static let extensionMicroseconds = 30_000_000
+
+    private struct State {
+        var isStarted = false
+        /// The last status that systemd received after startup.
+        var status = ""
+    }
+
+    private let health: Health
+    private let state = Mutex(State())
+    private let timer = EverySecond("wbl-notify")
+
+    /// Starts reporting. Call this before the process starts other threads or programs.
+    package init(_ health: Health) {
+        self.health = health
+        guard Self.socketName != nil else { return }
+        timer.start { [self] in update() }
+    }
+
+    /// Ends the startup phase. This must not wait for a quorum, because the first node of a stopped
+    /// cluster would never finish starting.
+    package func reportStarted() {
+        state.withLock { $0.isStarted = true }
+        update()
+    }
+
+    /// Reports the start of a shutdown, unless the process will restart to complete a recovery.
+    /// systemd kills a service that continues to run after it has reported a shutdown.
+    package func reportStopping(dataDirectory: String) {
+        guard !RecoveredDirectory.isPending(in: dataDirectory) else { return }
+        timer.stop()
+        Self.send("STOPPING=1\nSTATUS=Stopping")
+    }
+
+    /// Sets `NOTIFY_SOCKET` again, before the process re-executes itself.
+    static func restoreEnvironment() {
+        if let socketName { setenv(variable, socketName, 1) }
+    }
+
+    private func update() {
+        state.withLock { state in
+            // A node may wait for its seeds for any length of time.
+            if health.reasons.contains(.waitingForSeeds) { state.isStarted = true }
+            guard state.isStarted else {
+                // Validating or repairing a large log can take longer than any fixed timeout.
+                Self.send(
+                    "STATUS=Opening the data directory\n"
+                        + "EXTEND_TIMEOUT_USEC=\(Self.extensionMicroseconds)"
+                )
+                return
+            }
+            let status = Self.describe(health.report)
+            guard status != state.status else { return }
+            let ready = state.status.isEmpty ? "READY=1\n" : ""
+            if Self.send(ready + "STATUS=" + status) { state.status = status }
+        }
+    }
+
+    private static func describe(_ report: StatusResponse) -> String {
+        guard !report.ready else { return "Ready" }
+        var text = "Not ready: " + report.reasons.joined(separator: ", ")
+        if let replay = report.replay { text += " (entries remaining: \(replay.entriesRemaining))" }
+        if let hint = report.hint { text += ". " + hint }
+        // A line break would start another assignment.
+        return String(text.map { $0.isNewline ? " " : $0 })
+    }
+
+    /// Sends one datagram without blocking, and returns whether it was sent.
+    @discardableResult
+    private static func send(_ message: String) -> Bool {
+        var address = sockaddr_un()
+        address.sun_family = sa_family_t(AF_UNIX)
+        guard var name = socketName.map({ Array($0.utf8) }), !name.isEmpty,
+            name.count < MemoryLayout.size(ofValue: address.sun_path)
+        else { return false }
+        if name[0] == UInt8(ascii: "@") { name[0] = 0 }
+        withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: name) }
+        let size = socklen_t(MemoryLayout<sa_family_t>.size + name.count)
+        let descriptor = socket(AF_UNIX, Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        guard descriptor >= 0 else { return false }
+        defer { close(descriptor) }
+        return withUnsafePointer(to: &address) {
+            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                sendto(descriptor, message, message.utf8.count, Int32(MSG_DONTWAIT), $0, size) >= 0
+            }
+        }
+    }
+}

@@ -1,0 +1,91 @@
+import Glibc
+package import HTTPService
+package import Logging
+import Observability
+import Synchronization
+
+/// A timer that reloads the TLS certificate when its files change.
+///
+/// It polls the files' metadata, which also detects a replaced symbolic link anywhere in a path.
+/// If the new files cannot be used, the previous certificate stays in use.
+package final class CertificateWatcher: Sendable {
+    /// The interval between attempts to load rejected files that have not changed. A certificate
+    /// that is not valid yet becomes valid without a change.
+    private static let retrySeconds = 10
+
+    /// The identity, size and change time of each file. The entry of a missing file is empty.
+    private typealias Version = [[Int]]
+
+    private struct State {
+        var loaded: Version
+        /// The version at the previous check, and the number of checks since it appeared.
+        var seen: Version
+        var age = 0
+        /// The last version whose failure was logged.
+        var rejected: Version?
+    }
+
+    private let paths: [String]
+    private let logger: Logger
+    private let state: Mutex<State>
+    private let timer = EverySecond("wbl-certificate")
+
+    /// Records the current version of the files. Call this before the server loads them, so that
+    /// no change is missed.
+    package init(_ settings: TLSSettings, _ logger: Logger) {
+        paths = [settings.certificateChainPath, settings.privateKeyPath]
+        self.logger = logger
+        let version = Self.version(of: paths)
+        state = Mutex(State(loaded: version, seen: version))
+    }
+
+    package func start(_ server: HTTPServer) { timer.start { [self] in check(server) } }
+    package func stop() { timer.stop() }
+
+    /// Reloads the files even if they have not changed, and logs the result.
+    package func reload(_ server: HTTPServer) {
+        state.withLock { state in
+            state.rejected = nil
+            load(Self.version(of: paths), into: server, &state)
+        }
+    }
+
+    private func check(_ server: HTTPServer) {
+        state.withLock { state in
+            let version = Self.version(of: paths)
+            state.age = version == state.seen ? state.age + 1 : 0
+            state.seen = version
+            // The first attempt waits for one check without a change, so that a program that is
+            // still writing the files can finish.
+            guard version != state.loaded, state.age % Self.retrySeconds == 1 else { return }
+            load(version, into: server, &state)
+        }
+    }
+
+    private func load(_ version: Version, into server: HTTPServer, _ state: inout State) {
+        do {
+            try server.reloadTLS()
+            state.loaded = version
+            logger.log(.notice, "TLS certificate reloaded")
+        } catch {
+            guard state.rejected != version else { return }
+            state.rejected = version
+            logger.log(
+                .error,
+                "TLS certificate reload failed; keeping the previous certificate",
+                [.code: "E-TLS", .file: LogValue(paths[0]), .reason: LogValue("\(error)")]
+            )
+        }
+    }
+
+    private static func version(of paths: [String]) -> Version {
+        paths.map { path in
+            var status = stat()
+            guard stat(path, &status) == 0 else { return [] }
+            return [
+                Int(truncatingIfNeeded: status.st_dev), Int(truncatingIfNeeded: status.st_ino),
+                status.st_size, status.st_ctim.tv_sec, status.st_ctim.tv_nsec,
+            ]
+        }
+    }
+}

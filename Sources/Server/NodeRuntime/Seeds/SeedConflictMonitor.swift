@@ -1,0 +1,65 @@
+package import Logging
+import Observability
+import PeerLinks
+import Synchronization
+
+/// A background check that the other seeds belong to the same cluster as this node.
+///
+/// Two clusters share a list of seeds if a backup was restored on one seed while the others kept
+/// their data, or if a removed node returns with an old volume. A node is not ready and admits no
+/// other node unless its own cluster has more running seeds than all other clusters together.
+package final class SeedConflictMonitor: Sendable {
+    private static let intervalSeconds: UInt64 = 5
+
+    private let links: ClusterLinks
+    private let health: Health
+    private let logger: Logger
+    private let timer = EverySecond("wbl-conflicts")
+    private let secondsRunning = Atomic<UInt64>(0)
+    /// The seeds that were last logged as belonging to another cluster.
+    private let reported = Mutex<[PeerAddress]>([])
+
+    /// Starts the check, or returns nil if no seeds are configured. It also runs without a quorum.
+    package init?(_ links: ClusterLinks, _ health: Health, _ logger: Logger) {
+        guard links.seeds.withLock({ $0 }) != nil else { return nil }
+        self.links = links
+        self.health = health
+        self.logger = logger
+        // A node without peers may have been restored a moment ago, so it must ask first.
+        if links.reachable.isEmpty { check() }
+        timer.start { [self] in
+            let seconds = secondsRunning.add(1, ordering: .relaxed).newValue
+            if seconds.isMultiple(of: Self.intervalSeconds) { check() }
+        }
+    }
+
+    package func stop() { timer.stop() }
+
+    private func check() {
+        guard let seeds = links.seeds.withLock({ $0 }) else { return }
+        let members = links.members
+        let up = links.reachable.filter(\.isUp).map(\.node)
+        let connected = members.filter { up.contains($0.node) }.map(\.address)
+        let foreign = seeds.addresses.filter { address in
+            guard address != seeds.own, !connected.contains(address),
+                case .claim(.member, let key) = seeds.query(address, with: links.key)
+            else { return false }
+            // Either node may not have learned of a recent join yet.
+            return !members.contains { $0.key == key }
+        }
+        let problem =
+            "These seeds belong to a different cluster than this node: "
+            + foreign.map(\.description).joined(separator: ", ")
+            + ". Stop the nodes whose data is obsolete, and empty their data directories."
+        let isOutnumbered = foreign.count > up.count
+        links.hasSeedConflict.withLock { $0 = isOutnumbered }
+        if isOutnumbered {
+            health.add(.seedConflict, hint: problem)
+        } else {
+            health.remove(.seedConflict)
+        }
+        guard reported.withLock({ exchange(&$0, with: foreign) }) != foreign, !foreign.isEmpty
+        else { return }
+        logger.log(.error, "seeds belong to different clusters", [.reason: LogValue(problem)])
+    }
+}

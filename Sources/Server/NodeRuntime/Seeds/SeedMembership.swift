@@ -1,0 +1,139 @@
+package import Configuration
+import GatewayCore
+import Homeserver
+import Keyspace
+package import Logging
+import MultiRaft
+import Observability
+import Partitions
+import PeerLinks
+import Platform
+import Primitives
+import Synchronization
+
+/// A background task that keeps the cluster's members in agreement with `cluster.seeds`.
+///
+/// It publishes this node's address, reports when the node is no longer joining, and retires members
+/// that are neither listed nor running. `ClusterLinks.admitSeed` adds members.
+package final class SeedMembership: Sendable {
+    /// The interval at which the list and the secret are read again.
+    private static let rereadSeconds: UInt64 = 5
+    /// The time for which an unlisted node must be down before it is retired. It exceeds
+    /// `rereadSeconds`, so that a node that is new to the list is not mistaken for an unlisted one.
+    private static let retirementSeconds: UInt64 = 15
+    private static let ticksPerSecond: UInt64 = 10
+
+    private let view: ClusterView
+    private let health: Health
+    private let logger: Logger
+    private let reread: @Sendable () throws -> Configuration
+    private let timer = EverySecond("wbl-seeds")
+    private let secondsRunning = Atomic<UInt64>(0)
+    /// The last error that was logged, so that a lasting error is logged once.
+    private let lastProblem = Mutex<String?>(nil)
+
+    /// Starts the task, or returns nil if no seeds are configured. The node must be serving.
+    package init?(
+        _ view: ClusterView,
+        _ health: Health,
+        _ logger: Logger,
+        reread: @escaping @Sendable () throws -> Configuration
+    ) {
+        guard view.links.seeds.withLock({ $0 }) != nil else { return nil }
+        self.view = view
+        self.health = health
+        self.logger = logger
+        self.reread = reread
+        health.add(.joining)
+        timer.start { [self] in tick() }
+    }
+
+    package func stop() { timer.stop() }
+
+    private func tick() {
+        let seconds = secondsRunning.add(1, ordering: .relaxed).newValue
+        do {
+            if let seeds = view.links.seeds.withLock({ $0 }) { try reconcile(seeds, seconds) }
+            guard seconds.isMultiple(of: Self.rereadSeconds) else { return }
+            // The list takes effect at the next start if it was emptied.
+            if let seeds = try SeedList(reread().cluster) {
+                view.links.seeds.withLock { $0 = seeds }
+            }
+            lastProblem.withLock { $0 = nil }
+        } catch {
+            let problem = "\(error)"
+            guard lastProblem.withLock({ exchange(&$0, with: problem) }) != problem else { return }
+            logger.log(.warning, "cannot apply the list of seeds", [.reason: LogValue(problem)])
+        }
+    }
+
+    private func reconcile(_ seeds: SeedList, _ seconds: UInt64) throws {
+        guard let status = view.node.cluster(), status.awaited == 0, status.withoutQuorum.isEmpty
+        else { return }
+        let rows = try view.node.view().reader(.control).nodes().filter { !$0.row.state.isRemoved }
+        // A retired node that runs again before its removal takes back its name and address.
+        guard let own = rows.first(where: { $0.id == status.own })?.row, seeds.contains(own),
+            own.description.name != ClusterLinks.retiredName(of: status.own)
+        else {
+            return try publishAddress(seeds)
+        }
+        /// A node that has not been heard from may merely not have connected yet.
+        func isLongDown(_ id: NodeID) -> Bool {
+            let silent = status.nodes.first { $0.id == id }?.silentTicks
+            return (silent.map { $0 / Self.ticksPerSecond } ?? seconds) >= Self.retirementSeconds
+        }
+        func votes(_ id: NodeID) -> Int { status.nodes.first { $0.id == id }?.votes ?? 0 }
+
+        // An orchestrator stops the next node as soon as this one is ready, so a replacement is not
+        // ready until the votes of its predecessor have moved.
+        let staying = rows.filter { $0.row.state == .member && !isLongDown($0.id) }
+        let voters = staying.count { votes($0.id) == status.groups.count }
+        if votes(status.own) == status.groups.count
+            || voters >= Placement.voterCount(of: staying.count)
+        {
+            health.remove(.joining)
+        }
+
+        guard view.node.partitions().contains(where: { $0.partition == .control && $0.isLeader })
+        else { return }
+        let addressesInUse = rows.filter { status.isUp($0.id) }.map(\.row.description.address)
+        for (id, row) in rows where !status.isUp(id) {
+            let address = row.description.address
+            guard !seeds.contains(row) || addressesInUse.contains(address),
+                address.isEmpty || isLongDown(id)
+            else { continue }
+            // Draining first replaces the vote in one step. An immediate removal could leave a
+            // single voter until the replacement has caught up.
+            guard row.state == .draining else {
+                return try blocking { [links = view.links] in try await links.retire(id, row, seeds)
+                }
+            }
+            guard votes(id) == 0 || seeds.addresses.count < 3,
+                status.losingQuorum(without: id).isEmpty,
+                try view.filesBehind(without: id, status, isPermanent: true) == nil
+            else { continue }
+            let event = AuditEvent("cluster.remove", subject: ByteString(row.description.name))
+            try blocking { [links = view.links] in
+                try await links.perform(.changeNode(ChangeNode(id, .remove)), as: event)
+            }
+            return logger.log(.notice, "removed a node that is not a seed", [.node: LogValue(id)])
+        }
+    }
+
+    /// Opens the cluster port and stores the address in the control partition.
+    private func publishAddress(_ seeds: SeedList) throws {
+        let own = try view.links.open(
+            name: seeds.name(of: seeds.own),
+            host: seeds.own.host,
+            port: seeds.own.port
+        )
+        let description = NodeDescription(
+            name: seeds.name(of: seeds.own),
+            address: seeds.own.description,
+            key: own.peer.key.bytes
+        )
+        try blocking { [links = view.links] in
+            try await links.perform(.changeNode(ChangeNode(own.peer.node, .join(description))))
+        }
+    }
+}

@@ -1,0 +1,189 @@
+import Blobs
+import ChangeFeeds
+import ClientAPI
+import Configuration
+import Dispatch
+import Egress
+import Encryption
+import GatewayCore
+import Glibc
+import Homeserver
+import KeyFiles
+import Logging
+import Media
+import MultiRaft
+import NodeRuntime
+import Observability
+import Partitions
+import Platform
+import Primitives
+import PushDelivery
+import Queries
+
+/// Creates the components of a running node, and registers their metrics.
+extension Service {
+    func register(
+        _ node: RocksNode,
+        _ files: NodeFiles,
+        _ gateway: Gateway,
+        _ client: ClientServices,
+        _ disk: DiskReserve
+    ) {
+        metrics.counter(.logSyncs) { Double(node.storageStatistics.syncs) }
+        metrics.counter(.logEntries) { Double(node.storageStatistics.entries) }
+        metrics.counter(.logAppendedBytes) { Double(node.storageStatistics.bytes) }
+        metrics.gauge(.syncWaiters) { Double(client.waitingSyncs) }
+        metrics.counter(.messagesDropped) { Double(gateway.reading.messagesDropped) }
+        metrics.gauge(.diskFreeBytes) { Double(disk.freeBytes) }
+        metrics.gauge(.diskState) { Double(disk.level.rawValue) }
+        metrics.gauge(.keyEpoch) { Double(files.nodeRing.ring.current(.data).epoch) }
+    }
+
+    func makeReplicator(
+        _ node: RocksNode,
+        _ cluster: ClusterLinks,
+        _ disk: DiskReserve
+    ) throws -> BlobReplicator {
+        let mediaDirectory: BlobDirectory
+        let thumbnailDirectory: BlobDirectory
+        do {
+            mediaDirectory = try BlobDirectory(configuration.data.directory + "/media")
+            thumbnailDirectory = try BlobDirectory(configuration.data.directory + "/thumbnails")
+        } catch { throw StartFailure("E-DISK-IO", "\(error)", exitStatus: 74) }
+        let exchange = BlobExchange(
+            of: node.number,
+            mediaDirectory,
+            others: { cluster.reachable.filter(\.isUp).map(\.node) },
+            hasSpace: { disk.level != .critical },
+            send: { cluster.send([($1, .blob($0))]) }
+        )
+        let thumbnails = Thumbnailer(
+            in: thumbnailDirectory,
+            under: SecretKey(drawnBy: Entropy.bytes),
+            protecting: configuration.secretPaths
+        )
+        SecurityStatus(configuration, thumbnails: thumbnails.status).logWarnings(to: logger)
+        let replicator = BlobReplicator(
+            node,
+            mediaDirectory,
+            exchange,
+            others: { Set(cluster.reachable.map(\.node)) },
+            thumbnails,
+            disk,
+            configuration.media,
+            logger
+        )
+        let inventory = BlobInventory(
+            of: node.number,
+            count: { [weak replicator] done in
+                if let replicator { replicator.count(done) } else { done(nil) }
+            },
+            send: { cluster.send([($1, .filesHeld($0))]) }
+        )
+        cluster.use(exchange, inventory)
+        self.replicator.withLock { $0 = replicator }
+        return replicator
+    }
+
+    func makeGateway(
+        _ node: RocksNode,
+        _ feed: ChangeFeed,
+        _ pool: WorkerPool,
+        _ fatal: @escaping @Sendable (any Error) -> Void
+    ) -> Gateway {
+        let logger = self.logger
+        let interval = UInt64(configuration.testing.presenceIntervalMilliseconds)
+        let reading = ReadService(
+            node,
+            settings: ReadSettings(configuration, timelineNumber: node.timeline.number),
+            feed: feed,
+            presence: configuration.server.presence
+                ? PresenceTracker(node, intervalMilliseconds: interval) : nil,
+            // Nothing more may be served from a corrupt state store.
+            onCorruption: { fatal($0) },
+            failed: { error in
+                logger.log(
+                    .error,
+                    "cannot read the state store",
+                    [.reason: LogValue("\(error)")]
+                )
+            }
+        )
+        return Gateway(
+            settings: GatewaySettings(configuration, isBench: mode.isBench),
+            node: GatewayNode(node),
+            pool: pool,
+            reading: reading,
+            report: { error, template in
+                logger.log(
+                    .error,
+                    "request failed",
+                    [.route: LogValue(template), .reason: LogValue("\(error)")]
+                )
+            }
+        )
+    }
+
+    func startPushing(
+        _ node: RocksNode,
+        _ feed: ChangeFeed,
+        _ gateway: Gateway,
+        _ maintenance: NodeMaintenance
+    ) -> PushService {
+        let pushing = PushService(
+            PushService.Settings(configuration),
+            readService: gateway.reading,
+            feed: feed,
+            client: EgressClient(EgressClient.Settings(configuration)),
+            leads: { Set(maintenance.partitions.filter(\.isLeader).map(\.partition)) },
+            isSingleNode: { node.isSingleNode },
+            perform: { (try? await gateway.perform($0, in: $1)) != nil }
+        )
+        metrics.counter(.pushRequests) { Double(pushing.requests) }
+        metrics.counter(.pushFailures) { Double(pushing.failures) }
+        return pushing
+    }
+
+    func makeKeyRings(
+        _ node: RocksNode,
+        _ files: NodeFiles,
+        _ cluster: ClusterLinks
+    ) -> ClusterKeyRingService {
+        let logger = self.logger
+        let keyRings = ClusterKeyRingService(
+            node,
+            files,
+            noteRemoval: { try cluster.noteRemoval() }
+        ) { error in
+            logger.log(
+                .error,
+                "key erasure is incomplete",
+                [.code: "E-KEY-ERASURE-PENDING", .reason: LogValue("\(error)")]
+            )
+        }
+        _ = keyRings.thread.addObserver { step in
+            switch step {
+            case .epochsDropped(let epoch):
+                logger.log(
+                    .notice,
+                    "key erasure completed on this node",
+                    [.status: LogValue("deleted the wrap keys of all epochs before \(epoch)")]
+                )
+            case .keyRingsDestroyed:
+                logger.log(
+                    .critical,
+                    "node removed from the cluster; key rings destroyed",
+                    [.code: "E-NODE-REMOVED"]
+                )
+                // The other nodes wait for the confirmation. The node then stops after completing
+                // requests in flight, because it can no longer decrypt anything.
+                DispatchQueue.global().async {
+                    cluster.awaitDestructionAck()
+                    kill(getpid(), SIGTERM)
+                }
+            default: break
+            }
+        }
+        return keyRings
+    }
+}

@@ -1,0 +1,70 @@
+extension Configuration.Cluster {
+    /// The minimum length of the join secret in bytes. A machine that impersonates a seed receives a
+    /// MAC of the secret and can test guesses offline, so the secret must be a random key.
+    static let joinSecretBytesMin = 32
+}
+
+extension ConfigurationSchema {
+    /// The settings of the `cluster` section for unattended bootstrap.
+    static let seedSettings: [Setting<Configuration>] = [
+        .texts(
+            "cluster.seeds",
+            \.cluster.seeds,
+            """
+            The addresses of all nodes, as HOST or HOST:PORT (default port 8449), for a cluster that
+            forms without commands. Use the same list on every node. A node with an empty data
+            directory joins the cluster of the other seeds. If all of them report that they are
+            empty too, the first seed creates the cluster. A node that you delete from the list is
+            removed from the cluster once it is stopped. Running nodes reread the list within 5
+            seconds. With an empty list, you add nodes with join tokens instead.
+            """
+        ),
+        .optionalText(
+            "cluster.advertise_address",
+            \.cluster.advertiseAddress,
+            "The entry of `cluster.seeds` that is this node. Other nodes connect to this address."
+        ),
+        .optionalText(
+            "cluster.join_secret_file",
+            \.cluster.joinSecretFile,
+            """
+            A file whose first line is a random secret of at least 32 characters, which all seeds
+            share. A machine that has the secret and the address of a seed receives all data and
+            encryption keys. Running nodes reread the file within 5 seconds.
+            """
+        ),
+    ]
+}
+
+extension ConfigurationLoader {
+    /// Checks that the settings for unattended bootstrap are complete, and reads the join secret.
+    mutating func checkSeeds() {
+        let cluster = configuration.cluster
+        guard !cluster.seeds.isEmpty else {
+            guard cluster.advertiseAddress != nil || cluster.joinSecretFile != nil else { return }
+            return addError(
+                whereSet("cluster.seeds"),
+                "`cluster.advertise_address` and `cluster.join_secret_file` require `cluster.seeds`"
+            )
+        }
+        if cluster.advertiseAddress.map(cluster.seeds.contains) != true {
+            addError(
+                whereSet("cluster.advertise_address"),
+                "`cluster.advertise_address` must be the entry of `cluster.seeds` that is this node"
+            )
+        }
+        let location = whereSet("cluster.join_secret_file")
+        guard let file = cluster.joinSecretFile else {
+            return addError(location, "`cluster.seeds` requires `cluster.join_secret_file`")
+        }
+        guard let secret = firstLine(of: file, location) else { return }
+        configuration.cluster.joinSecret = secret
+        if secret.revealed.utf8.count < Configuration.Cluster.joinSecretBytesMin {
+            addError(
+                location,
+                "the join secret in \(file) has fewer than 32 characters. Generate one with "
+                    + "`openssl rand -hex 32`."
+            )
+        }
+    }
+}

@@ -1,0 +1,153 @@
+import AdminProtocol
+import ArgumentParser
+import Backups
+import Glibc
+import Platform
+
+/// The options of `warbler setup` that take a node's data from a cluster or from a backup.
+struct DataSource: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            "Join a cluster with a token from `warbler cluster add`. Specify - to read the token "
+                + "from standard input.",
+            valueName: "token"
+        )
+    )
+    var join: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "With --join: the address at which other nodes reach this machine. The default is the "
+                + "source address of the join request.",
+            valueName: "host[:port]"
+        )
+    )
+    var address: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "Restore a backup into an empty data directory. The value is the recovery file.",
+            valueName: "file"
+        ),
+        transform: fullPath
+    )
+    var restore: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "With --restore: the snapshot or backup target. The default is the target in the "
+                + "recovery file that has the newest data. With --join: a snapshot to load first, "
+                + "so that less data is copied over the network.",
+            valueName: "source"
+        ),
+        transform: { RecoveryFile.remote(of: $0) == nil ? fullPath($0) : $0 }
+    )
+    var from: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "With --restore: restore to this time in UTC, such as \"2026-12-24 17:30\". The "
+                + "default is the end of the backup.",
+            valueName: "time"
+        )
+    )
+    var to: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "With --restore: also restore the encryption keys that were destroyed after this "
+                + "time (UTC), which makes erased messages readable again. You do not need --to. "
+                + "Deleted media files are not restored, and an erased user remains deactivated. "
+                + "A backup target keeps destroyed keys for 7 days.",
+            valueName: "time"
+        )
+    )
+    var restoreKeysAsOf: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "With --join and --from: the recovery file that decrypts the snapshot.",
+            valueName: "file"
+        ),
+        transform: fullPath
+    )
+    var recoveryFile: String?
+
+    var isGiven: Bool { join != nil || restore != nil }
+
+    func validate() throws {
+        try require(join == nil || restore == nil, "--restore cannot be used with --join.")
+        try require(
+            restore != nil || (to ?? restoreKeysAsOf) == nil,
+            "--to and --restore-keys-as-of require --restore."
+        )
+        try require(from == nil || isGiven, "--from requires --restore or --join.")
+        try require(
+            address == nil || join != nil,
+            "--address requires --join. For an existing node, run `warbler cluster address`."
+        )
+        try require(
+            (join != nil && from != nil) == (recoveryFile != nil),
+            "--join with --from requires --recovery-file, which has no other use."
+        )
+    }
+
+    /// Joins the cluster or restores the backup. Both resume an interrupted attempt.
+    ///
+    /// - Parameter daemon: The command that runs `warblerd` with the new configuration.
+    /// - Returns: The server name and the number of partitions of the data.
+    func fetch(with daemon: [String]) throws -> (name: String, partitions: Int64) {
+        if join == "-", isatty(STDIN_FILENO) == 1 { Terminal.note("Join token: ") }
+        // The token goes through standard input, because other users can see arguments.
+        let token = join == "-" ? readLine() ?? "" : join
+        let options = [
+            ("--join", token.map { _ in "-" }), ("--advertise-address", address),
+            ("--recovery-file", recoveryFile), ("--restore", restore), ("--from", from),
+            ("--to", to), ("--restore-keys-as-of", restoreKeysAsOf),
+        ]
+        let arguments = daemon + options.flatMap { name, value in value.map { [name, $0] } ?? [] }
+        let line = try output(of: arguments, input: token ?? "").split(separator: "\n").last ?? ""
+        guard case .result(let result)? = try? AdminReply(line: Array(line.utf8)),
+            let name = result["server_name"]?.string, let partitions = result["partitions"]?.integer
+        else { throw SetupError("The configuration is unchanged.") }
+        Terminal.show(
+            restore.map { Self.report(result, name: name, recoveryFile: $0) }
+                ?? "This machine has joined the cluster of \(name)."
+        )
+        return (name, partitions)
+    }
+
+    /// Runs a program and returns its standard output. Its errors go to the terminal.
+    private func output(of arguments: [String], input: String) throws -> String {
+        let (reader, writer) = try Subprocess.makePipe()
+        defer { close(reader) }
+        // A token is much smaller than the buffer of a pipe.
+        let bytes = Array(input.utf8.prefix(4_000))
+        _ = write(writer, bytes, bytes.count)
+        close(writer)
+        let (child, output) = try Subprocess.startPiped(arguments, input: .descriptor(reader))
+        defer { child.wait() }
+        return readToEnd(output)
+    }
+
+    private static func report(_ result: AdminValue, name: String, recoveryFile: String) -> String {
+        func time(_ key: String) -> String? {
+            result[key]?.integer.map { Report.time(milliseconds: $0) }
+        }
+        let keys = (result["restored_keys"]?.array ?? []).compactMap(\.string)
+        let entries = result["entries"]?.integer ?? 0
+        let lines: [String?] = [
+            "Restored \(name) to \(time("timestamp") ?? "") (\(entries) log entries).",
+            time("excluded_until").map {
+                "Later changes, up to \($0), were not restored and remain in the backup."
+            },
+            keys.isEmpty
+                ? nil
+                : "Restored these destroyed keys, so their data is readable again: "
+                    + keys.joined(separator: " "),
+            "Backups are disabled after a restore. To enable them, run:",
+            "    warbler backup start TARGET --recovery-file \(recoveryFile)",
+        ]
+        return lines.compactMap { $0 }.joined(separator: "\n")
+    }
+}

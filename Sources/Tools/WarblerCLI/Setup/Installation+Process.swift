@@ -1,0 +1,184 @@
+import AdminDefinitions
+import AdminProtocol
+import Configuration
+import Glibc
+import KeyFiles
+import Observability
+import Platform
+import Primitives
+
+/// Starts, observes and stops the server, as a systemd service or as a detached process.
+extension Installation {
+    static let unitOverride = "/etc/systemd/system/warbler.service.d/setup.conf"
+
+    var canUseSystemd: Bool { isSystemWide && exists("/run/systemd/system") }
+
+    var usesSystemd: Bool {
+        canUseSystemd
+            && (exists(Programs.copiedUnit) || exists("/lib/systemd/system/warbler.service"))
+    }
+
+    /// The process ID of the server, or nil if it is not running.
+    var runningProcess: pid_t? {
+        guard usesSystemd else { return detachedProcess }
+        let text = try? runTool(["systemctl", "show", "--property=MainPID", "--value", "warbler"])
+        return text.flatMap { pid_t($0.filter(\.isNumber)) }.flatMap { $0 > 0 ? $0 : nil }
+    }
+
+    private var detachedProcess: pid_t? {
+        // The ID in the file may belong to another process by now.
+        guard let id = pid_t(readText(pidFile).filter(\.isNumber)),
+            readText("/proc/\(id)/cmdline").split(separator: "\0").contains(configurationFile[...])
+        else { return nil }
+        return id
+    }
+
+    /// Starts the server, unless it already runs with the current program and configuration.
+    func startOrRestart(_ configuration: Configuration, quietly: Bool = false) throws {
+        func say(_ text: String) { if !quietly { Terminal.show(text) } }
+        let daemon = Programs.directory(for: self) + "/warblerd"
+        if usesSystemd {
+            try allowWrites(to: configuration.data.directory)
+            try runTool(["systemctl", "enable", "warbler"])
+        }
+        if runningProcess != nil {
+            // The server creates its socket when it starts.
+            let start = modificationTime(configuration.adminSocketPath)
+            guard [daemon, configurationFile].contains(where: { modificationTime($0) > start })
+            else {
+                return say(
+                    "The program and the configuration are unchanged, so no restart is needed."
+                )
+            }
+            say("Stopping Warbler to apply the changes.")
+        }
+        try stop()
+        say("Starting Warbler.")
+        guard usesSystemd else { return try startDetached(daemon, configuration) }
+        guard (try? runTool(["systemctl", "start", "warbler"])) != nil else { throw startFailure() }
+    }
+
+    /// Lets the unit write to a data directory other than the default.
+    private func allowWrites(to data: String) throws {
+        let text = data == defaultData ? "" : "[Service]\nReadWritePaths=\"\(data)\"\n"
+        guard text != readText(Self.unitOverride) else { return }
+        try createDirectories(parent(of: Self.unitOverride))
+        try writeFile(text, to: Self.unitOverride, mode: 0o644)
+        try runTool(["systemctl", "daemon-reload"])
+    }
+
+    private func startDetached(_ daemon: String, _ configuration: Configuration) throws {
+        if configuration.adminSocketPath == defaultSocket {
+            try createDirectory(parent(of: configuration.adminSocketPath), for: .writing)
+        }
+        // After a log rotation, the server creates the new file.
+        if isDefault { try createDirectory(parent(of: logFile), for: .writing) }
+        try createDirectories(parent(of: pidFile))
+        let log = open(logFile, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0o600)
+        guard log >= 0 else { throw SetupError(cannot: "open the log file \(logFile)") }
+        defer { close(log) }
+        if isRoot, let user = ServiceUser.current { fchown(log, user.id, user.group) }
+        // Started by root, `warblerd` switches to the owner of the data directory.
+        let child = try Subprocess(
+            ["setsid", "env", "--chdir=/", daemon, "--config", configurationFile],
+            input: .null,
+            output: .descriptor(log),
+            error: .descriptor(log)
+        )
+        try writeFile("\(child.id)\n", to: pidFile, mode: 0o600)
+        // A process has no command line during `exec`, so wait until the last one is over.
+        while !child.hasExited(), Self.status(configuration) == nil { usleep(50_000) }
+    }
+
+    private static func status(_ configuration: Configuration) -> StatusResponse? {
+        try? configuration.call(\.status, NoArguments())
+    }
+
+    /// Waits until the server is ready, and reports its progress. A long log takes minutes to replay.
+    func waitUntilReady(_ configuration: Configuration) throws {
+        let start = MonotonicTime.now
+        var nextReport: UInt64 = 10
+        while true {
+            let status = Self.status(configuration)
+            if status?.ready == true { return }
+            guard status != nil || runningProcess != nil else { throw startFailure() }
+            let seconds = MonotonicTime.now.milliseconds(since: start) / 1_000
+            guard seconds < 1_800 else {
+                throw SetupError(
+                    "The server is running but is not ready after 30 minutes. Read its log with "
+                        + "`\(setupCommand) --logs`."
+                )
+            }
+            if seconds >= nextReport {
+                nextReport += 10
+                let reason = status?.hint ?? status?.reasons.joined(separator: ", ") ?? "starting"
+                Terminal.show("  not ready after \(seconds) s: \(reason)")
+            }
+            usleep(100_000)
+        }
+    }
+
+    /// Returns an error with the end of the log and the remedy for its last error code.
+    private func startFailure() -> SetupError {
+        if usesSystemd { _ = try? runTool(["journalctl", "--sync"]) }
+        let lines = ((try? runTool(logCommand(lines: 10))) ?? "").split(separator: "\n")
+        let words = lines.joined(separator: " ").split { !$0.isLetter && !$0.isNumber && $0 != "-" }
+        let entry = words.reversed().lazy.compactMap { ErrorCatalogue.entry(for: String($0)) }.first
+        return SetupError(
+            "The server failed to start. Its log ends with:\n\n"
+                + lines.map { "    \($0)\n" }.joined()
+                + (entry.map { "\n\($0.code): \($0.remedy)\n" } ?? "")
+                + "\nFor more of the log, run `\(setupCommand) --logs`.",
+            code: entry?.code
+        )
+    }
+
+    /// Stops the server, and kills it after a minute. Acknowledged writes are already durable.
+    func stop() throws {
+        if usesSystemd { try runTool(["systemctl", "stop", "warbler"]) }
+        if let id = detachedProcess {
+            guard kill(id, SIGTERM) == 0 else { throw SetupError(cannot: "stop process \(id)") }
+            let deadline = MonotonicTime.now.adding(milliseconds: 60_000)
+            // The ports and the lock are free once only the zombie of the main thread remains.
+            while case let status = readText("/proc/\(id)/status"), !status.isEmpty,
+                !(status.contains("State:\tZ") && status.contains("Threads:\t1\n"))
+            {
+                if MonotonicTime.now > deadline { kill(id, SIGKILL) }
+                usleep(50_000)
+            }
+        }
+        unlink(pidFile)
+    }
+
+    private func logCommand(lines: Int) -> [String] {
+        usesSystemd
+            ? ["journalctl", "--unit=warbler", "--no-pager", "--output=cat", "--lines=\(lines)"]
+            : ["tail", "--lines=\(lines)", logFile]
+    }
+
+    /// Replaces this process with a program that shows the log.
+    func showLog() throws {
+        let follow = isatty(STDOUT_FILENO) == 1 ? [usesSystemd ? "--follow" : "-F"] : []
+        let command = logCommand(lines: 100) + follow
+        _ = withCStrings(command) { execvp(command[0], $0) }
+        throw SetupError(cannot: "run \(command[0])")
+    }
+}
+
+extension Configuration {
+    /// Sends a command to the admin socket of the node that has this configuration.
+    func call<Request, Response>(
+        _ key: CommandKey<Request, Response>,
+        _ request: Request
+    ) throws -> Response {
+        do throws(AdminClient.Problem) {
+            let result = try AdminClient(socketPath: adminSocketPath).call(
+                AdminRequest(key, request)
+            )
+            if let response = try? result.decode(Response.self, isReply: true) { return response }
+        } catch .refused(let failure) {
+            throw SetupError(failure.message, code: failure.code)
+        } catch {}
+        throw SetupError("The node at \(adminSocketPath) did not respond. Check its log.")
+    }
+}

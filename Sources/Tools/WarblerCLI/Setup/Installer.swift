@@ -1,0 +1,223 @@
+import Configuration
+import Glibc
+import KeyFiles
+
+/// The operation that creates or updates a node's configuration, root key and data directory.
+///
+/// The configuration file is written last, so a failed run leaves the previous one in effect.
+struct Installer {
+    private let installation: Installation
+    private let options: ServerOptions
+    private let source: DataSource
+    /// Settings that take precedence over the options.
+    private var fixed: Settings
+    private let current: Configuration?
+    private let planned: Configuration
+
+    init(
+        _ installation: Installation,
+        _ options: ServerOptions,
+        _ source: DataSource,
+        settings: Settings = [:]
+    ) throws {
+        (self.installation, self.options, self.source) = (installation, options, source)
+        current = installation.isConfigured ? try installation.configuration() : nil
+        fixed = settings
+        if let socket = current?.admin.socketPath, access(existingAncestor(of: socket), W_OK) != 0,
+            !exists(parent(of: socket))
+        {
+            // A directory under /run/user disappears at logout and cannot be created again.
+            fixed["admin.socket_path"] = installation.defaultSocket
+        }
+        let name = source.isGiven ? nil : current?.server.name ?? options.serverName ?? "localhost"
+        planned = try installation.configuration(
+            with: options.settings(changing: current, name: name).merging(fixed) { $1 }
+        )
+    }
+
+    private var data: String { planned.data.directory }
+
+    /// Whether the run may put a server into an empty data directory.
+    private var fillsData: Bool {
+        current == nil || source.isGiven || !planned.cluster.seeds.isEmpty
+    }
+
+    // MARK: Requirements
+
+    /// Reports all unmet requirements at once, before anything is changed.
+    func checkRequirements() throws {
+        let problems = (machineProblems + directoryProblems + listenerProblems).compactMap { $0 }
+        guard !problems.isEmpty else { return }
+        throw SetupError(
+            "Cannot start Warbler. Fix these problems and run the command again:\n\n"
+                + problems.map { "  * \($0)\n" }.joined() + "\nNothing was changed."
+        )
+    }
+
+    private var machineProblems: [String?] {
+        let free = readText("/proc/meminfo").split(separator: "\n")
+            .filter { $0.hasPrefix("MemAvailable:") || $0.hasPrefix("SwapFree:") }
+            .reduce(0) { $0 + (Int($1.filter(\.isNumber)) ?? 0) / 1_024 }
+        return [
+            Programs.problem(for: installation),
+            // All stored data is encrypted, and AES is many times slower in software.
+            readText("/proc/cpuinfo").split(whereSeparator: \.isWhitespace).contains("aes")
+                ? nil
+                : "Warbler requires a processor with AES instructions. In a virtual machine, "
+                    + "enable them for the guest.",
+            free >= 512 || installation.runningProcess != nil
+                ? nil : "The server requires 512 MiB of free memory, but only \(free) MiB is free.",
+        ]
+    }
+
+    private var directoryProblems: [String?] {
+        var problems: [String?] = [installation.directory, data, parent(of: installation.logFile)]
+            .map(existingAncestor).filter { access($0, W_OK) != 0 }
+            .map { "You do not have write permission for the directory \($0)." }
+        if let name = current?.server.name, name != options.serverName ?? name {
+            problems.append(
+                "Cannot change the server name \(name), because it is part of every user ID. To "
+                    + "create another server, add --config-dir DIRECTORY."
+            )
+        }
+        if installation.runningProcess != nil, source.restore != nil || isJoiningAnew {
+            problems.append(
+                "The server is running. Before a join or restore, stop it with "
+                    + "`\(installation.setupCommand) --stop`."
+            )
+        }
+        switch DataDirectoryContent(of: data) {
+        case .foreign:
+            problems.append("\(data) contains other files. Choose an empty directory with --data.")
+        case .server where planned.keys.provider == .file && !exists(planned.keys.path):
+            problems.append(
+                "The directory \(data) contains data, but its root key \(planned.keys.path) is "
+                    + "missing. Restore the root key from your copy."
+            )
+        case .server: break
+        case .nothing where !fillsData:
+            problems.append(
+                "The data directory \(data) is empty (E-NODE-EMPTY). If it should contain data, "
+                    + "mount its disk, or add --restore or --join. To create a new server, first "
+                    + "run `\(installation.setupCommand) --uninstall --purge`."
+            )
+        case .nothing:
+            // An existing server may start with less space, and reports low disk space itself.
+            var disk = statvfs()
+            statvfs(existingAncestor(of: data), &disk)
+            if case let free = (disk.f_bavail * disk.f_frsize) >> 20, free < 2_048 {
+                problems.append(
+                    "A new server requires 2048 MiB of disk space in \(data), but only \(free) MiB "
+                        + "is free. Free some space, or choose another directory with --data."
+                )
+            }
+        }
+        for path in [data] + serverFiles where installation.canUseSystemd {
+            let hidden = ["/home/", "/root/", "/tmp/", "/var/tmp/"].first(where: path.hasPrefix)
+            problems.append(hidden.map { "The service cannot see \($0). Move \(path) elsewhere." })
+        }
+        return problems
+    }
+
+    private var isJoiningAnew: Bool { source.join != nil && !exists(data + "/peers") }
+
+    private var listenerProblems: [String?] {
+        let listener = planned.listen[0]
+        var problems: [String?] = []
+        let files = [options.tlsCert, options.tlsKey, source.restore, source.recoveryFile]
+        for case let file? in files where access(file, R_OK) != 0 {
+            problems.append("Cannot read the file \(file).")
+        }
+        if options.acmeEmail != nil { problems.append(Certbot.problem(installation, planned)) }
+        if installation.runningProcess == nil || current?.listen[0].port != listener.port {
+            problems.append(Self.bindProblem(listener))
+        }
+        return problems
+    }
+
+    private static func bindProblem(_ listener: Configuration.Listener) -> String? {
+        var found: UnsafeMutablePointer<addrinfo>?
+        guard getaddrinfo(listener.address, "\(listener.port)", nil, &found) == 0, let found else {
+            return "Cannot resolve the listen address \(listener.address)."
+        }
+        defer { freeaddrinfo(found) }
+        let descriptor = socket(found.pointee.ai_family, Int32(SOCK_STREAM.rawValue), 0)
+        defer { close(descriptor) }
+        var enabled: Int32 = 1
+        setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &enabled, 4)
+        if bind(descriptor, found.pointee.ai_addr, found.pointee.ai_addrlen) == 0 { return nil }
+        let reason =
+            switch errno {
+            case EADDRINUSE: "another process uses the port (`ss -ltnp` shows which)"
+            case EACCES: "only root can listen on a port below 1024"
+            case let code: String(cString: strerror(code))
+            }
+        return "Cannot listen on \(listener.address) port \(listener.port): \(reason). Choose "
+            + "another address with --listen ADDRESS:PORT."
+    }
+
+    /// The key and certificate files that the server reads.
+    private var serverFiles: [String] {
+        (planned.keys.provider == .file ? [planned.keys.path] : [])
+            + planned.listen.flatMap { [$0.tlsCertificateFile, $0.tlsKeyFile] }.compactMap { $0 }
+    }
+
+    // MARK: Changes
+
+    /// Applies the changes and returns the configuration that is now in effect.
+    func install() throws -> Configuration {
+        let user = installation.isRoot ? ServiceUser.current : nil
+        let mode: mode_t = user == nil ? 0o600 : 0o640
+        let file = installation.configurationFile
+        if planned.keys.provider == .file, !exists(planned.keys.path) {
+            try RootKeySource.createFile(at: planned.keys.path)
+            if let user,
+                chown(planned.keys.path, 0, user.group) | chmod(planned.keys.path, mode) != 0
+            {
+                throw SetupError(cannot: "set the permissions of \(planned.keys.path)")
+            }
+        }
+        if let email = options.acmeEmail {
+            try Certbot.obtain(for: planned, email: email, server: options.acmeServer)
+        }
+        for path in serverFiles + (current == nil ? [] : [file]) { try user?.checkCanRead(path) }
+        try installation.createDirectory(data, for: .writing)
+
+        var result = planned
+        if source.isGiven, installation.runningProcess != nil {
+            Terminal.show("This machine is already a cluster node.")
+        } else if source.isGiven || current == nil {
+            let draft = file + ".new"
+            try writeFile(planned.fileText, to: draft, mode: mode, group: user?.group)
+            defer { unlink(draft) }
+            result = try fillData(with: draft)
+        }
+        guard result != current else { return result }
+        if current == nil {
+            try writeFile(result.fileText, to: file, mode: mode, group: user?.group)
+        } else {
+            try replaceConfiguration(file, with: result)
+            Terminal.show("Updated the configuration. The previous version is in \(file).before.")
+        }
+        return result
+    }
+
+    /// Joins, restores or initialises, and returns the configuration that matches the data.
+    private func fillData(with draft: String) throws -> Configuration {
+        let daemon = [Programs.directory(for: installation) + "/warblerd", "--config", draft]
+        guard source.isGiven else {
+            if options.serverName == nil {
+                Terminal.show(
+                    "Note: the server name `localhost` suits only a trial and cannot be changed. "
+                        + "For production, use --server-name."
+                )
+            }
+            try runTool(daemon + ["--init"])
+            return planned
+        }
+        let (name, partitions) = try source.fetch(with: daemon)
+        var settings = options.settings(changing: current, name: name).merging(fixed) { $1 }
+        settings["partitions.count"] = "\(partitions)"
+        return try installation.configuration(with: settings)
+    }
+}

@@ -1,0 +1,210 @@
+import ArgumentParser
+import Configuration
+import Glibc
+
+/// The options of `warbler setup` that are saved in the configuration file.
+struct ServerOptions: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            "The domain in user IDs, as in @alice:example.org. It cannot be changed later.",
+            valueName: "name"
+        )
+    )
+    var serverName: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "The URL at which clients reach the server. The default is https://NAME, or "
+                + "http://localhost:PORT for the server name `localhost`.",
+            valueName: "url"
+        )
+    )
+    var publicURL: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "Listen for clients on this address, such as [::1]:8008. The default is "
+                + "127.0.0.1:8008, or with TLS all addresses and the port of the public URL.",
+            valueName: "address:port"
+        )
+    )
+    var listen: String?
+
+    @Option(
+        help: ArgumentHelp("Serve HTTPS with this PEM certificate chain.", valueName: "file"),
+        transform: fullPath
+    )
+    var tlsCert: String?
+
+    @Option(
+        help: ArgumentHelp("The private key of --tls-cert, in PEM format.", valueName: "file"),
+        transform: fullPath
+    )
+    var tlsKey: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "Serve HTTPS with a certificate that certbot obtains and renews for this e-mail "
+                + "address. You accept the terms of the certificate authority. Requires root and "
+                + "port 80.",
+            valueName: "address"
+        )
+    )
+    var acmeEmail: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "With --acme-email: use this ACME directory instead of Let's Encrypt.",
+            valueName: "url"
+        )
+    )
+    var acmeServer: String?
+
+    @Flag(help: "Serve plain HTTP to a reverse proxy that terminates TLS.")
+    var behindProxy = false
+
+    @Option(
+        help: ArgumentHelp("Store the data in this directory.", valueName: "directory"),
+        transform: fullPath
+    )
+    var data: String?
+
+    private var tlsChoices: Int { [tlsCert != nil, acmeEmail != nil, behindProxy].count { $0 } }
+
+    func validate() throws {
+        try require((tlsCert == nil) == (tlsKey == nil), "Use --tls-cert and --tls-key together.")
+        try require(tlsChoices <= 1, "Use only one of --tls-cert, --acme-email and --behind-proxy.")
+        try require(acmeServer == nil || acmeEmail != nil, "--acme-server requires --acme-email.")
+        try require(
+            listen.map { Endpoint($0).port != nil } ?? true,
+            "--listen must be an address and a port from 1 to 65535, such as 127.0.0.1:8008."
+        )
+    }
+
+    /// Asks on the terminal for the values that a new installation needs.
+    mutating func askForMissingValues(includingName: Bool) throws {
+        if includingName, serverName == nil {
+            Terminal.note(
+                "The server name is the domain in user IDs, as in @alice:example.org. It cannot be "
+                    + "changed later.\nKeep `localhost` for a trial on this machine.\n"
+            )
+            serverName = try ask("Server name", default: "localhost")
+        }
+        guard serverName != "localhost" else { return }
+        if publicURL == nil {
+            let answer = try ask(
+                "Public URL",
+                default: serverName.map { "https://\($0)" } ?? "none"
+            )
+            publicURL = answer == "none" ? nil : answer
+        }
+        while tlsChoices == 0, publicURL?.hasPrefix("https://") == true {
+            Terminal.note(
+                """
+                How does the server get TLS?
+                  1  Obtain a certificate from Let's Encrypt, and accept its terms
+                  2  Use existing certificate files
+                  3  A reverse proxy terminates TLS
+
+                """
+            )
+            switch try ask("Choice", default: "1") {
+            case "1": acmeEmail = try ask("E-mail address for the certificate authority")
+            case "2":
+                tlsCert = fullPath(try ask("Certificate chain file"))
+                tlsKey = fullPath(try ask("Private key file"))
+            case "3": behindProxy = true
+            default: continue
+            }
+        }
+    }
+
+    private func ask(_ question: String, default fallback: String? = nil) throws -> String {
+        while true {
+            Terminal.note(question + (fallback.map { " [\($0)]" } ?? "") + ": ")
+            guard let line = readLine() else {
+                throw SetupError("The input ended. Nothing was changed.")
+            }
+            let words = line.split(whereSeparator: \.isWhitespace)
+            if let answer = words.isEmpty ? fallback : words.joined(separator: " ") {
+                return answer
+            }
+        }
+    }
+
+    /// Returns the settings that the options change.
+    ///
+    /// - Parameters:
+    ///   - current: The existing configuration, or nil for a new installation.
+    ///   - name: The server name, or nil until a join or restore has revealed it.
+    func settings(changing current: Configuration?, name: String?) -> Settings {
+        var settings: Settings = [:]
+        settings["data.directory"] = data
+        let before = current?.listen[0] ?? Configuration.Listener()
+        let certificate = acmeEmail == nil ? tlsCert : Certbot.certificateFile
+        let usesTLS = tlsChoices > 0 ? certificate != nil : before.usesTLS
+        if tlsChoices > 0 {
+            settings["listen.0.tls_certificate_file"] = certificate ?? "null"
+            settings["listen.0.tls_key_file"] = tlsKey ?? certificate ?? "null"
+            settings["listen.0.behind_proxy"] = "\(behindProxy)"
+        }
+
+        // The URL of a trial server follows its listener.
+        var url = publicURL ?? current?.server.publicBaseURL
+        if publicURL == nil, url == Self.trialURL(port: before.port, usesTLS: before.usesTLS) {
+            url = nil
+        }
+        if url == nil, current == nil, let serverName, serverName != "localhost" {
+            url = "https://\(serverName)"
+        }
+
+        var (host, port) = (before.address, before.port)
+        if let given = listen.map({ Endpoint($0) }), let number = given.port {
+            (host, port) = (given.host, number)
+        } else if usesTLS, !before.usesTLS {
+            // A socket on the IPv6 wildcard address also accepts IPv4 connections.
+            host = exists("/proc/net/if_inet6") ? "::" : "0.0.0.0"
+            port = url.map { Endpoint(url: $0).port ?? 443 } ?? port
+        } else if !usesTLS, before.usesTLS {
+            (host, port) = (Configuration.Listener().address, Configuration.Listener().port)
+        } else if current == nil, !behindProxy, let url, url.hasPrefix("http://") {
+            port = Endpoint(url: url).port ?? port
+        }
+        settings["listen.0.address"] = host
+        settings["listen.0.port"] = "\(port)"
+        settings["server.name"] = name
+        settings["server.public_base_url"] =
+            url ?? (name == "localhost" ? Self.trialURL(port: port, usesTLS: usesTLS) : nil)
+        return settings
+    }
+
+    private static func trialURL(port: Int, usesTLS: Bool) -> String {
+        "\(usesTLS ? "https" : "http")://localhost:\(port)"
+    }
+}
+
+/// Configuration values by their dotted keys.
+typealias Settings = [String: String]
+
+/// A host with an optional port.
+struct Endpoint {
+    let host: String
+    let port: Int?
+
+    /// Parses `HOST`, `HOST:PORT` or `[IPV6]:PORT`. An invalid port becomes nil.
+    init(_ text: String) {
+        let colon = text.hasSuffix("]") ? nil : text.lastIndex(of: ":")
+        host = text[..<(colon ?? text.endIndex)].filter { $0 != "[" && $0 != "]" }
+        port = colon.flatMap { UInt16(text[$0...].dropFirst()) }.flatMap { $0 > 0 ? Int($0) : nil }
+    }
+
+    init(url: String) { self.init(String(url.split(separator: "/").dropFirst().first ?? "")) }
+}
+
+extension Configuration.Listener {
+    /// The URL at which a client on this machine reaches the listener.
+    var localURL: String {
+        let host = address == "::" || address == "0.0.0.0" ? "127.0.0.1" : address
+        return "\(usesTLS ? "https" : "http")://\(host.contains(":") ? "[\(host)]" : host):\(port)"
+    }
+}

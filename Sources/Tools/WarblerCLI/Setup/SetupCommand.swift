@@ -1,0 +1,151 @@
+import ArgumentParser
+import Glibc
+
+/// The `warbler setup` command, which installs and controls the server on this machine.
+struct SetupCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "setup",
+        abstract: "Install, start, stop or uninstall the server on this machine.",
+        discussion: """
+            The first run writes the configuration and the root key, starts the server, and prints \
+            a link that creates the first owner. On a terminal, it asks for the server name, the \
+            public URL and TLS unless they are given as options. Otherwise, the default is a trial \
+            server named `localhost`.
+
+            A later run starts the server if it is stopped, and restarts it if the program or the \
+            configuration has changed. Server options are saved, so you need them only once.
+
+            If root runs the command, the server runs as the user `warbler`, under systemd where \
+            available, with its files in /etc/warbler and /var/lib/warbler. For any other user, it \
+            runs in the background with its files in ~/.config/warbler and ~/.local/share/warbler. \
+            Programs that were built from source are copied to /usr/local/bin or ~/.local/bin.
+            """
+    )
+
+    /// An operation on an existing installation.
+    enum Action: String, EnumerableFlag {
+        case status, stop, logs, uninstall
+
+        static func help(for value: Action) -> ArgumentHelp? {
+            switch value {
+            case .status: "Show whether the server is running. Exit with status 3 if it is not."
+            case .stop: "Stop the server."
+            case .logs: "Show the last 100 log lines, and follow the log on a terminal."
+            case .uninstall:
+                "Stop and disable the server, and remove the programs that this command copied."
+            }
+        }
+    }
+
+    @OptionGroup(title: "Server options") var server: ServerOptions
+    @OptionGroup(title: "Join and restore options") var source: DataSource
+
+    @Flag var action: Action?
+
+    @Flag(
+        help: """
+            With --uninstall: delete the data, configuration, root key and log instead of the \
+            programs.
+            """
+    )
+    var purge = false
+
+    @Option(
+        help: ArgumentHelp(
+            "Keep a separate installation, with its data and log, in this directory. It does not "
+                + "use systemd. Repeat the option in every later command.",
+            valueName: "directory"
+        ),
+        transform: fullPath
+    )
+    var configDir: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "The user name of the first owner.",
+            valueName: "name"
+        )
+    )
+    var owner = "admin"
+
+    @Option(
+        help: ArgumentHelp(
+            "Run a trial cluster of 1 to 7 nodes on this machine, on consecutive client ports. A "
+                + "smaller number does not remove nodes.",
+            valueName: "count"
+        )
+    )
+    var nodes = 1
+
+    func validate() throws {
+        try require((1...7).contains(nodes), "--nodes must be a number from 1 to 7.")
+        try require(!purge || action == .uninstall, "--purge requires --uninstall.")
+        try require(
+            server.serverName == nil || !source.isGiven,
+            "--server-name cannot be used with --join or --restore, which keep the existing name."
+        )
+    }
+
+    func run() throws {
+        umask(0o077)
+        let installation = try Installation(directory: configDir)
+        let cluster = TrialCluster(first: installation)
+        switch action {
+        case .status: try cluster.showStatus()
+        case .logs: try installation.showLog()
+        case .stop:
+            try cluster.stop()
+            Terminal.show("Warbler is stopped. To start it, run `\(installation.setupCommand)`.")
+        case .uninstall: try uninstall(cluster)
+        case nil: try start(cluster)
+        }
+    }
+
+    private func start(_ cluster: TrialCluster) throws {
+        let installation = cluster.first
+        var server = server
+        if !installation.isConfigured, isatty(STDIN_FILENO) == 1 {
+            try server.askForMissingValues(includingName: !source.isGiven)
+        }
+        let installer = try Installer(installation, server, source)
+        try installer.checkRequirements()
+        if installation.isRoot { try ServiceUser.createIfMissing() }
+        try installation.createDirectory(installation.directory, for: .reading)
+        try installation.lock()
+        try Programs.install(for: installation)
+        let configuration = try installer.install()
+        try installation.startOrRestart(configuration)
+        if server.behindProxy || server.tlsCert != nil,
+            !configuration.listen.contains(where: {
+                $0.tlsCertificateFile == Certbot.certificateFile
+            })
+        {
+            try Certbot.forget(installation)
+        }
+        try cluster.start(size: nodes, like: configuration)
+        SetupSummary(cluster: cluster, configuration: configuration).show(owner: owner)
+    }
+
+    private func uninstall(_ cluster: TrialCluster) throws {
+        let installation = cluster.first
+        if exists(installation.directory) { try installation.lock() }
+        try cluster.stop()
+        if installation.usesSystemd { try runTool(["systemctl", "disable", "warbler"]) }
+        guard purge else {
+            if configDir == nil { try Programs.remove(for: installation) }
+            return Terminal.show(
+                "Uninstalled Warbler. Its data is kept, and its configuration and root key remain "
+                    + "in \(installation.directory)."
+            )
+        }
+        for number in cluster.numbers { try cluster.purge(number) }
+        try Certbot.forget(installation)
+        try installation.purge()
+        Terminal.show("Uninstalled Warbler and deleted its data, configuration, root key and logs.")
+    }
+}
+
+/// Throws a usage error unless the condition holds.
+func require(_ condition: Bool, _ message: String) throws {
+    guard condition else { throw ValidationError(message) }
+}

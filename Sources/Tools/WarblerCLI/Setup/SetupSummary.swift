@@ -1,0 +1,95 @@
+import AdminDefinitions
+import AdminProtocol
+import Configuration
+import Glibc
+
+/// The report that `warbler setup` prints once the server is ready. Its last line is a link.
+struct SetupSummary {
+    let cluster: TrialCluster
+    let configuration: Configuration
+
+    private var url: String {
+        configuration.server.publicBaseURL ?? configuration.listen[0].localURL
+    }
+
+    func show(owner: String) {
+        let paragraphs: [String?] = [
+            "\nWarbler is running.", fields, pathHint, keyWarning, nodes, proxyHint,
+            link(forOwner: owner),
+        ]
+        Terminal.show(paragraphs.compactMap { $0 }.joined(separator: "\n\n"))
+    }
+
+    private var programs: String { Programs.directory(for: cluster.first) }
+    private var keyFile: String? {
+        configuration.keys.provider == .file ? configuration.keys.path : nil
+    }
+
+    private var fields: String {
+        let file = cluster.first.configurationFile
+        let rows: [(String, String?)] = [
+            ("Homeserver URL", url), ("Server name", configuration.server.name),
+            ("Configuration", file), ("Root key", keyFile), ("Data", configuration.data.directory),
+            (
+                "Command",
+                programs + "/warbler" + (cluster.first.isDefault ? "" : " … --config \(file)")
+            ),
+        ]
+        return rows.compactMap { label, value in
+            value.map { "  " + label + String(repeating: " ", count: 16 - label.count) + $0 }
+        }.joined(separator: "\n")
+    }
+
+    private var pathHint: String? {
+        let path = (environmentValue("PATH") ?? "").split(separator: ":")
+        guard !path.contains(programs[...]) else { return nil }
+        return "To add `warbler` to your PATH, run:\n\n  export PATH=\"\(programs):$PATH\""
+    }
+
+    private var keyWarning: String? {
+        guard let keyFile else { return nil }
+        let advice =
+            "Keep a copy of the root key on another machine. The data cannot be decrypted without it."
+        guard fileStatus(keyFile)?.st_dev == fileStatus(configuration.data.directory)?.st_dev else {
+            return advice
+        }
+        return """
+            \(advice)
+            Warning: the root key and the data are on the same file system, so a stolen disk exposes both.
+            Before production use, move the key as described in Specs/HowTo/HardenServer.md.
+            """
+    }
+
+    private var nodes: String? {
+        let urls = cluster.nodes.compactMap { try? $0.configuration().listen[0].localURL }
+        guard urls.count > 1 else { return nil }
+        return
+            "A cluster of \(urls.count) nodes is running on this machine. Clients can connect to "
+            + "any node:" + urls.map { "\n  " + $0 }.joined()
+    }
+
+    private var proxyHint: String? {
+        let listener = configuration.listen[0]
+        guard url.hasPrefix("https://"), !listener.usesTLS else { return nil }
+        return "Your reverse proxy must forward \(url) to \(listener.localURL)."
+    }
+
+    private func link(forOwner name: String) -> String {
+        let landingPage = "To connect a Matrix client, open:\n\n  \(url)"
+        if let reason = configuration.oauthDisabledReason {
+            return "Warning: \(reason)\nSet it with `\(cluster.first.setupCommand) --public-url "
+                + "URL`.\n\n\(landingPage)"
+        }
+        do {
+            let roles = try configuration.call(\.roleList, NoArguments()).roles
+            guard !roles.contains(where: { $0.role == "owner" }) else { return landingPage }
+            let invitation = try configuration.call(\.userInvite, .init(name: name, admin: true))
+            let user = name.hasPrefix("@") ? name : "@\(name):\(configuration.server.name)"
+            return "Open this link to create the owner account \(user). It works once, for "
+                + "\(invitation.validDays) days:\n\n  \(invitation.link)"
+        } catch {
+            return "Cannot create a link for the first owner: \(error)\nChoose another name with "
+                + "--owner, or run `warbler role assign NAME owner`.\n\n\(landingPage)"
+        }
+    }
+}

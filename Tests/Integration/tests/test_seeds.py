@@ -1,0 +1,210 @@
+"""Clusters that form, grow, shrink and replace nodes from a list of seeds and a join secret."""
+
+import secrets
+import shutil
+import subprocess
+
+import pytest
+
+from harness.cluster import Cluster
+from harness.cluster_chat import finish, start_chat
+from harness.eventually import eventually
+from harness.history import History
+from harness.node import binary, free_port
+
+
+class SeededCluster(Cluster):
+    """Configured nodes that are not started. No command creates or joins the cluster."""
+
+    def __init__(self, context, names):
+        self.context, self.has_service_manager = context, False
+        self.secret = secrets.token_hex(32)
+        self.nodes, self.addresses = {}, {}
+        self.list_seeds(names)
+
+    def list_seeds(self, names):
+        """Makes these nodes the seeds in the configuration of each of them."""
+        for name in names:
+            if name not in self.nodes:
+                self.nodes[name] = self.context.node(name, settings={"partitions": {"count": 4}})
+                self.nodes[name].initialises = False
+                self.addresses[name] = f"127.0.0.1:{free_port()}"
+                self.write_secret(name, self.secret)
+        for name in names:
+            node = self.nodes[name]
+            node.settings["cluster"] = {
+                "seeds": [self.addresses[one] for one in names],
+                "advertise_address": self.addresses[name],
+                "join_secret_file": "join.secret",
+            }
+            # A running node may read the file at any moment.
+            node.write_config("next.yaml")
+            node.config = node.config.rename(node.config.with_name("warbler.yaml"))
+
+    def write_secret(self, name, secret):
+        path = self.nodes[name].config_folder / "join.secret"
+        path.touch(0o600)
+        path.write_text(secret + "\n")
+
+    def start(self, names):
+        for name in names:
+            self.nodes[name].launch()
+        for name in names:
+            self.nodes[name].wait_ready()
+
+    def wipe(self, name):
+        self.nodes[name].kill()
+        shutil.rmtree(self.nodes[name].data)
+
+    def await_members(self, count):
+        """Waits until the cluster has exactly this many members, and all of them are up and vote."""
+        wanted = (f"{count} of {count}", (count - 1) // 2)
+        return self.wait_until(lambda seen: (seen["nodes_up"], seen["failure_tolerance"]) == wanted, seconds=90)
+
+
+def _await_not_ready(node, reason):
+    """Waits until /readyz names this reason, and returns its body. Until then, the node is live and never ready."""
+
+    def readiness():
+        try:
+            with node.connect() as connection:
+                assert connection.request("GET", "/livez").status == 200
+                response = connection.request("GET", "/readyz")
+        except ConnectionRefusedError:
+            return ""
+        assert response.status == 503, node.log_tail()
+        return response.body.decode()
+
+    return eventually(readiness, reason, 30, until=lambda body: reason in body)
+
+
+def _await_waiting(node, reason):
+    """Waits until the node waits for its seeds for this reason, and checks that it created no server."""
+    assert "waiting_for_seeds" in _await_not_ready(node, reason)
+    assert not (node.data / "identity").exists()
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(120)
+def test_seeds_form_one_cluster_and_an_emptied_first_seed_rejoins_it(context):
+    cluster = SeededCluster(context, "abc")
+    a, b, c = cluster.nodes.values()
+    a.launch(), b.launch()
+    _await_waiting(a, f"{cluster.addresses['c']} does not answer")
+    c.start(), a.wait_ready(), b.wait_ready()
+    cluster.await_members(3)
+    a.create_account("anna", "a long password")
+    assert "cluster.seeds" in a.cli("cluster", "add", "d", check=False).stderr
+
+    cluster.wipe("a")
+    b.kill(), c.kill()
+    _await_waiting(a.launch(), "does not answer")
+    cluster.start("bc")
+    a.wait_ready()
+    assert "@anna:" in a.cli("user", "list").stdout
+    cluster.await_members(3)
+
+
+@pytest.mark.timeout(120)
+def test_node_with_a_wrong_secret_or_an_unlisted_address_is_refused(context):
+    cluster = SeededCluster(context, "ab")
+    a, b = cluster.nodes.values()
+    cluster.write_secret("b", secrets.token_hex(32))
+    a.launch(), b.launch()
+    # An answer that is not authenticated does not count as "empty".
+    _await_waiting(a, "rejected the join secret")
+    cluster.write_secret("b", cluster.secret)
+    a.wait_ready(), b.wait_ready()
+
+    members = {node: node.config.read_text() for node in (a, b)}
+    a.stop(), b.stop()
+    cluster.list_seeds("abc")
+    for node, text in members.items():
+        node.config.write_text(text)
+    cluster.start("ab")
+    c = cluster.nodes["c"]
+    cluster.write_secret("c", secrets.token_hex(32))
+    _await_waiting(c.launch(), "rejected the join secret")
+    cluster.write_secret("c", cluster.secret)
+    _await_waiting(c, "is not another entry of `cluster.seeds`")
+    assert cluster.status(a)["nodes_up"] == "2 of 2"
+    assert all(cluster.secret not in node.log_text() for node in (a, b, c))
+
+
+@pytest.mark.timeout(60)
+def test_nodes_with_different_lists_do_not_create_two_clusters(context):
+    cluster = SeededCluster(context, "ab")
+    a, b = cluster.nodes.values()
+    b.settings["cluster"]["seeds"].reverse()
+    b.write_config()
+    a.launch(), b.launch()
+    for node in (a, b):
+        _await_waiting(node, "has a different list of seeds")
+
+
+@pytest.mark.timeout(400)
+def test_no_message_is_lost_when_each_volume_is_lost_and_the_cluster_is_scaled(context):
+    cluster = SeededCluster(context, "abc")
+    cluster.start("abc")
+    history = History()
+    room, accounts, senders = start_chat(cluster, history)
+    for name in "abc":
+        # Readiness is all that an orchestrator waits for.
+        cluster.wipe(name)
+        cluster.start(name)
+        assert history.wait_for(history.acknowledged + 20, 30)
+    cluster.await_members(3)
+    for _ in range(2):
+        cluster.list_seeds("abcde")
+        for name in "de":
+            node = cluster.nodes[name].launch()
+            if (node.data / "peers").exists():
+                # The node was removed while it was stopped. It destroys its keys and exits.
+                node.wait_exit(90)
+                node.launch()
+        for name in "de":
+            cluster.nodes[name].wait_ready()
+        cluster.await_members(5)
+        cluster.list_seeds("abc")
+        cluster.nodes["d"].stop(), cluster.nodes["e"].stop()
+        cluster.await_members(3)
+    cluster.nodes["a"].kill()
+    assert history.wait_for(history.acknowledged + 20, 30)
+    finish(cluster, senders, accounts, room, history)
+
+
+@pytest.mark.timeout(180)
+def test_initialised_or_restored_seed_does_not_serve_beside_the_real_cluster(context):
+    cluster = SeededCluster(context, "abc")
+    cluster.start("abc")
+    a, b, _ = cluster.nodes.values()
+    snapshot, recovery = context.scratch / "snapshot", context.scratch / "recovery"
+    a.cli("snapshot", "export", str(snapshot), "--recovery-file", str(recovery))
+    a.create_account("anna", "a long password")
+    daemon = [binary("warblerd"), "--config", a.config]
+
+    cluster.wipe("a")
+    subprocess.run([*daemon, "--init"], check=True, capture_output=True)
+    assert "@anna:" in a.start().cli("user", "list").stdout
+
+    cluster.wipe("a")
+    subprocess.run([*daemon, "--restore", recovery, "--from", snapshot], check=True, capture_output=True)
+    assert cluster.addresses["b"] in _await_not_ready(a.launch(), "seed_conflict")
+    assert b.status()["ready"]
+    # An empty node must not side with the restored data.
+    cluster.wipe("b")
+    _await_waiting(b.launch(), "Cannot join the cluster yet")
+
+
+@pytest.mark.timeout(240)
+def test_retired_node_that_returns_before_its_removal_is_a_full_member_again(context):
+    cluster = SeededCluster(context, "abc")
+    cluster.start("abc")
+    cluster.nodes["c"].stop()
+    # Node d never starts, so nothing can take over the vote of c.
+    cluster.list_seeds("abd")
+    cluster.wait_until(lambda seen: any(node["name"].startswith("retired-") for node in seen["nodes"]))
+    cluster.list_seeds("abc")
+    cluster.start("c")
+    cluster.wait_until(lambda seen: [node["state"] for node in seen["nodes"]] == ["up"] * 3)
+    assert not any(node["name"].startswith("retired-") for node in cluster.await_members(3)["nodes"])

@@ -1,0 +1,133 @@
+"""`Deploy/run` and `warbler setup` for an ordinary user. Tests/Deployment covers root and systemd."""
+
+import fcntl
+import os
+import pty
+import shutil
+import socket
+import subprocess
+
+import pytest
+
+from harness.browser import Browser
+from harness.checkout import Checkout, printed_link
+from harness.node import free_port
+
+pytestmark = [pytest.mark.ci, pytest.mark.timeout(120)]
+
+
+@pytest.fixture
+def checkout(context):
+    checkout = Checkout(context)
+    yield checkout
+    checkout.run("--stop")
+
+
+def _succeeds(done):
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def _fails(done, *messages):
+    assert done.returncode == 1 and all(message in done.stderr for message in messages), done.stdout + done.stderr
+
+
+def test_owner_link_is_printed_until_the_server_has_an_owner(checkout):
+    port = free_port()
+    output = _succeeds(checkout.run("--listen", f"127.0.0.1:{port}", "--owner", "olga"))
+    assert f'export PATH="{checkout.home}/.local/bin:' in output, output
+    link = printed_link(_succeeds(checkout.run("--owner", "olga")))
+    assert link.startswith(f"http://localhost:{port}/") and link != printed_link(output)
+    browser = Browser([port])
+    assert browser.open(link).status == 200, browser.page.body
+    browser.fill(password="correct horse battery")
+    assert "@olga:localhost" in checkout.cli("role", "list")
+    assert printed_link(_succeeds(checkout.run())) == f"http://localhost:{port}"
+    # The default public URL follows the listener.
+    port = free_port()
+    assert printed_link(_succeeds(checkout.run("--listen", f"127.0.0.1:{port}"))) == f"http://localhost:{port}"
+    assert "ready" in _succeeds(checkout.run("--logs"))
+
+
+def test_rerun_replaces_neither_lost_data_nor_a_lost_root_key(checkout):
+    _succeeds(checkout.run("--listen", f"127.0.0.1:{free_port()}"))
+    _fails(checkout.run("--server-name", "example.org"), "Cannot change the server name")
+    _succeeds(checkout.run("--stop"))
+    key, data = checkout.home / ".config/warbler/root.key", checkout.home / ".local/share/warbler"
+    moved = key.rename(key.with_name("away"))
+    _fails(checkout.run(), f"its root key {key} is missing")
+    assert not key.exists()
+    moved.rename(key)
+    shutil.rmtree(data)
+    _fails(checkout.run(), "E-NODE-EMPTY")
+    assert not data.exists()
+    _succeeds(checkout.run("--uninstall", "--purge"))
+    _succeeds(checkout.run("--uninstall"))
+    assert [path for path in checkout.home.rglob("*") if not path.is_dir()] == []
+
+
+def test_all_unmet_requirements_are_reported_before_any_change(checkout):
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        done = checkout.run(
+            "--listen", f"127.0.0.1:{other.getsockname()[1]}", "--data", "/usr",
+            "--tls-cert", "/missing.pem", "--tls-key", "/missing.key",
+        )  # fmt: skip
+    _fails(done, "another process uses the port", "/usr contains other files", "write permission", "/missing.key")
+    assert list(checkout.home.iterdir()) == []
+
+
+def test_terminal_is_asked_for_the_name_the_url_and_tls(checkout):
+    port = free_port()
+    keyboard, terminal = pty.openpty()
+    with open(keyboard, "wb", buffering=0) as keyboard, open(terminal) as terminal:
+        keyboard.write(b"example.org\nhttps://chat.example.org\n3\n")
+        output = _succeeds(checkout.run("--listen", f"127.0.0.1:{port}", stdin=terminal))
+    assert "@admin:example.org" in output and f"to http://127.0.0.1:{port}" in output, output
+    assert printed_link(output).startswith("https://chat.example.org/")
+    assert "behind_proxy: true" in checkout.cli("config", "show")
+
+
+def test_configuration_is_written_only_after_a_join_has_succeeded(context, checkout):
+    # These nodes choose their own peer ports, which `free_port` cannot reserve. Simultaneous runs take turns.
+    fcntl.flock(context.cleanup.enter_context(open("/tmp/warbler-test-peer-ports.lock", "a")), fcntl.LOCK_EX)
+    _succeeds(checkout.run("--server-name", "example.org", "--listen", f"127.0.0.1:{free_port()}"))
+    directory = checkout.home / "second"
+    second = ("--config-dir", directory, "--listen", f"127.0.0.1:{free_port()}")
+    try:
+        _fails(checkout.run(*second, "--join", "malformed"), "E-JOIN-TOKEN")
+        assert not (directory / "warbler.yaml").exists()
+        key = (directory / "root.key").read_bytes()
+        invitation = checkout.cli("cluster", "add", "second", "--address", "127.0.0.1")
+        token = next(word for word in invitation.split() if word.startswith("wjt"))
+        assert "joined the cluster of example.org" in _succeeds(checkout.run(*second, f"--join={token}"))
+        assert "already a cluster node" in _succeeds(checkout.run(*second, "--join", token))
+        assert (directory / "root.key").read_bytes() == key
+        assert "2 of 2" in checkout.cli("cluster", "status", "--config", directory / "warbler.yaml")
+    finally:
+        checkout.run("--config-dir", directory, "--stop")
+
+
+def test_warblerd_started_by_root_creates_no_file_that_root_owns(context, checkout):
+    _succeeds(checkout.run("--listen", f"127.0.0.1:{free_port()}"))
+    recovery, snapshot = checkout.home / "recovery.txt", checkout.home / "snapshot"
+    checkout.cli("snapshot", "export", snapshot, "--recovery-file", recovery)
+    _succeeds(checkout.run("--stop"))
+    private = context.scratch / "private"
+    private.mkdir(mode=0o700)
+    for file in (recovery, snapshot):
+        shutil.copy(file, private)
+    configuration = checkout.home / ".config/warbler/warbler.yaml"
+
+    def as_root(name, *arguments):
+        data = checkout.home / name
+        if not data.exists():
+            data.mkdir(mode=0o700)
+            os.chown(data, checkout.user, checkout.user)
+        command = [checkout.root / ".build-server/warblerd", "--config", configuration, "--set", f"data.directory={data}"]
+        _succeeds(subprocess.run([*command, *arguments], capture_output=True, text=True))
+        assert {path.lstat().st_uid for path in data.rglob("*")} == {checkout.user}
+
+    as_root("new", "--init")
+    as_root("restored", "--restore", private / recovery.name, "--from", private / snapshot.name)
+    as_root("restored", "--offline", "log.verify")
+    _succeeds(checkout.run("--data", checkout.home / "restored"))
