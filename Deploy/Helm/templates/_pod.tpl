@@ -1,0 +1,162 @@
+{{/*
+The pod template. It must not depend on `replicas`, because scaling would then restart the pods.
+*/}}
+{{- define "warbler.pod" -}}
+metadata:
+  labels:
+    {{- include "warbler.labels" . | nindent 4 }}
+  annotations:
+    checksum/settings: {{ include "warbler.settings" . | sha256sum | quote }}
+    {{- with .Values.podAnnotations }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  automountServiceAccountToken: false
+  # Service links are environment variables that would begin with WARBLER_, like settings.
+  enableServiceLinks: false
+  terminationGracePeriodSeconds: 60
+  securityContext:
+    {{- toYaml .Values.podSecurityContext | nindent 4 }}
+  {{- with .Values.image.pullSecrets }}
+  imagePullSecrets:
+    {{- range . }}
+    - name: {{ quote . }}
+    {{- end }}
+  {{- end }}
+  affinity:
+    {{- with .Values.affinity }}
+    {{- toYaml . | nindent 4 }}
+    {{- else }}
+    podAntiAffinity:
+      preferredDuringSchedulingIgnoredDuringExecution:
+        {{- range $key, $weight := dict "kubernetes.io/hostname" 100 "topology.kubernetes.io/zone" 50 }}
+        - weight: {{ $weight }}
+          podAffinityTerm:
+            topologyKey: {{ $key }}
+            labelSelector:
+              matchLabels:
+                {{- include "warbler.selector" $ | nindent 16 }}
+        {{- end }}
+    {{- end }}
+  {{- range $key, $value := pick .Values "nodeSelector" "tolerations" "priorityClassName" }}
+  {{- if $value }}
+  {{- dict $key $value | toYaml | nindent 2 }}
+  {{- end }}
+  {{- end }}
+  {{- if .Values.restore.recoverySecret }}
+  initContainers:
+    - name: restore
+      # The marker lets the pod start again after the restore.
+      command:
+        - sh
+        - -c
+        - '[ -e /var/lib/warbler/restored ] || { "$@" && touch /var/lib/warbler/restored; }'
+        - restore
+      args: {{ concat (list "warblerd" "--config" "/etc/warbler/warbler.yaml" "--restore" "/run/secrets/warbler-recovery/warbler-recovery.txt") .Values.restore.options | toJson }}
+      {{- include "warbler.container" . | nindent 6 }}
+        - {name: recovery, mountPath: /run/secrets/warbler-recovery, readOnly: true}
+  {{- end }}
+  containers:
+    - name: warbler
+      ports:
+        - {name: client, containerPort: 8008}
+        - {name: peer, containerPort: 8449}
+        - {name: metrics, containerPort: 9008}
+      # /livez succeeds while the node waits for seeds, replays its log or has no quorum. A restart
+      # would help in none of these states.
+      startupProbe:
+        httpGet: {path: /livez, port: metrics}
+        periodSeconds: 2
+        timeoutSeconds: 2
+        failureThreshold: 900
+      livenessProbe:
+        httpGet: {path: /livez, port: metrics}
+        periodSeconds: 10
+        timeoutSeconds: 5
+        failureThreshold: 6
+      readinessProbe:
+        httpGet: {path: /readyz, port: metrics}
+        periodSeconds: 2
+        timeoutSeconds: 2
+        failureThreshold: 3
+      lifecycle:
+        # Proxies need a moment to stop sending requests to a terminating pod.
+        preStop:
+          sleep: {seconds: 5}
+      {{- include "warbler.container" . | nindent 6 }}
+  volumes:
+    # A mount with subPath would not receive changes to the list of seeds or to the join secret.
+    - name: config
+      configMap: {name: {{ include "warbler.name" . }}}
+    - name: keys
+      secret: {secretName: {{ include "warbler.secretName" . | quote }}, defaultMode: 0440}
+    # In memory, so that a recovery file in this directory never reaches a disk.
+    - name: run
+      emptyDir: {medium: Memory, sizeLimit: 16Mi}
+    - name: tmp
+      emptyDir: {}
+    {{- with .Values.backup.rcloneSecret }}
+    - name: rclone
+      secret: {secretName: {{ quote . }}, defaultMode: 0440}
+    {{- end }}
+    {{- with .Values.backup.existingClaim }}
+    - name: backup
+      persistentVolumeClaim: {claimName: {{ quote . }}}
+    {{- end }}
+    {{- with .Values.restore.recoverySecret }}
+    - name: recovery
+      secret: {secretName: {{ quote . }}, defaultMode: 0440}
+    {{- end }}
+    {{- range $index, $secret := .Values.extraSecrets }}
+    - name: secret-{{ $index }}
+      secret: {secretName: {{ quote $secret }}, defaultMode: 0440}
+    {{- end }}
+    {{- with .Values.extraVolumes }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+{{- end }}
+
+{{/* The fields that all containers share. It ends with the mounts, so that the caller can add one. */}}
+{{- define "warbler.container" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  readOnlyRootFilesystem: true
+  allowPrivilegeEscalation: false
+  capabilities: {drop: [ALL]}
+resources:
+  {{- toYaml .Values.resources | nindent 2 }}
+env:
+  - name: POD_NAME
+    valueFrom:
+      fieldRef: {fieldPath: metadata.name}
+  - name: WARBLER_CLUSTER__ADVERTISE_ADDRESS
+    value: $(POD_NAME).{{ include "warbler.peerDomain" . }}
+  {{- if .Values.backup.rcloneSecret }}
+  - name: RCLONE_CONFIG
+    value: /run/secrets/warbler-rclone/rclone.conf
+  {{- end }}
+  {{- with .Values.extraEnv }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+volumeMounts:
+  - {name: data, mountPath: /var/lib/warbler}
+  - {name: config, mountPath: /etc/warbler, readOnly: true}
+  - {name: keys, mountPath: /run/secrets/warbler-keys, readOnly: true}
+  - {name: run, mountPath: /run/warbler}
+  - {name: tmp, mountPath: /tmp}
+  - {name: tmp, mountPath: /var/tmp}
+  {{- if .Values.backup.rcloneSecret }}
+  - {name: rclone, mountPath: /run/secrets/warbler-rclone, readOnly: true}
+  {{- end }}
+  {{- if .Values.backup.existingClaim }}
+  - {name: backup, mountPath: /var/backups/warbler}
+  {{- end }}
+  {{- range $index, $secret := .Values.extraSecrets }}
+  - {name: secret-{{ $index }}, mountPath: /run/secrets/{{ $secret }}, readOnly: true}
+  {{- end }}
+  {{- with .Values.extraVolumeMounts }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- end }}

@@ -1,0 +1,22 @@
+{{- include "warbler.checkChange" . }}
+{{- $name := include "warbler.name" . }}
+{{- $seeds := list }}
+{{- range until (int .Values.replicas) }}
+{{- $seeds = append $seeds (printf "%s-%d.%s" $name . (include "warbler.peerDomain" $)) }}
+{{- end }}
+{{- $settings := include "warbler.settings" . | fromYaml }}
+{{- $_ := set $settings.cluster "seeds" $seeds -}}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "warbler.labels" . | nindent 4 }}
+  annotations:
+    # A later installation compares its values with those of the cluster in the kept volumes.
+    helm.sh/resource-policy: keep
+    checksum/pod: {{ include "warbler.pod" . | sha256sum | quote }}
+data:
+  warbler.yaml: |
+    {{- toYaml $settings | nindent 4 }}

@@ -1,0 +1,106 @@
+# Required. The part after the colon in user IDs (@alice:example.org). It can never change.
+serverName: ""
+
+# The URL at which clients reach the server. Default: https://SERVERNAME
+publicUrl: ""
+
+# The number of nodes: 1, 3 or 5. Three nodes tolerate one failure, and five tolerate two.
+replicas: 3
+
+image:
+  # The repository to which you pushed the image that Deploy/package builds.
+  repository: localhost/warbler
+  # Default: the version of the chart.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # The names of Secrets with registry credentials.
+  pullSecrets: []
+
+# The name of a Secret with the entries root.key and join.secret. If it is empty, the chart generates
+# a Secret once and never changes or deletes it. `helm template` and Argo CD require this value.
+existingSecret: ""
+
+# The volume of each node. Kubernetes does not allow changes to these values after the installation.
+persistence:
+  size: 20Gi
+  # Default: the default storage class of the Kubernetes cluster.
+  storageClass: ""
+
+# Further settings of warbler.yaml, for example {server: {registration: token}}. They are stored in a
+# ConfigMap, so put passwords in `extraSecrets` instead. A change restarts the nodes one at a time.
+config: {}
+
+# The names of Secrets to mount at /run/secrets/NAME, for settings that name a file.
+extraSecrets: []
+
+# Further environment variables, volumes and mounts of the server's container.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# The address ranges of the ingress controller's pods. The server accepts X-Forwarded-For only from
+# these addresses. Required if `ingress.enabled` is true.
+trustedProxies: []
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+# An Ingress for the host name in `publicUrl`.
+ingress:
+  enabled: false
+  className: ""
+  annotations: {}
+  # The Secret with the TLS certificate. Default: the controller's default certificate.
+  tlsSecret: ""
+
+# Restricts incoming connections. Only the nodes of this release can reach the cluster port.
+networkPolicy:
+  enabled: true
+  # The NetworkPolicy peers that can reach the client port. Default: all sources.
+  clientsFrom: []
+  # The peers that can reach the metrics port. Default: the pods of the release's namespace.
+  metricsFrom: []
+
+# Requires the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  labels: {}
+  interval: 30s
+
+# Gives the nodes access to a backup target. `warbler backup start` then starts the backup.
+backup:
+  # A Secret with the entry rclone.conf, which defines rclone remotes.
+  rcloneSecret: ""
+  # A PersistentVolumeClaim with the access mode ReadWriteMany, mounted at /var/backups/warbler.
+  existingClaim: ""
+
+# Restores a backup into the empty volume of pod 0. Only that pod runs while `recoverySecret` is set.
+restore:
+  # A Secret with the entry warbler-recovery.txt.
+  recoverySecret: ""
+  # Further options of `warblerd --restore`, for example [--to, "2026-12-24 17:30"].
+  options: []
+
+resources:
+  requests:
+    cpu: 250m
+    memory: 512Mi
+
+# The defaults satisfy the `restricted` Pod Security Standard.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 991
+  runAsGroup: 991
+  fsGroup: 991
+  # With the default policy, the kubelet makes the key rings accessible to the group at each start.
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+
+# Replaces the default, which prefers a different machine and a different zone for each pod.
+affinity: {}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}

@@ -1,0 +1,132 @@
+"""Checks of the Helm chart that need no Kubernetes cluster."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+import yaml
+from harness.debian import package
+from harness.kubernetes import kubernetes_program
+from harness.node import binary
+
+_MINIMAL = {"serverName": "example.org", "existingSecret": "keys"}
+_PROXY = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "proxy"}}}
+_EVERYTHING = {
+    **_MINIMAL,
+    "publicUrl": "https://chat.example.org:8443",
+    "replicas": 5,
+    "image": {"repository": "registry.example.org/warbler", "tag": "1", "pullSecrets": ["registry"]},
+    "persistence": {"size": "1Ti", "storageClass": "fast"},
+    "config": {"server": {"encrypt_new_rooms": "off"}, "media": {"max_total_bytes": 2**41}},
+    "extraSecrets": ["turn"],
+    "extraEnv": [{"name": "TZ", "value": "UTC"}],
+    "extraVolumes": [{"name": "authority", "configMap": {"name": "authority"}}],
+    "extraVolumeMounts": [{"name": "authority", "mountPath": "/etc/authority"}],
+    "trustedProxies": ["10.244.0.0/16"],
+    "service": {"type": "NodePort", "annotations": {"team": "chat"}},
+    "ingress": {"enabled": True, "className": "proxy", "tlsSecret": "tls", "annotations": {"team": "chat"}},
+    "networkPolicy": {"clientsFrom": [_PROXY], "metricsFrom": [_PROXY]},
+    "serviceMonitor": {"enabled": True, "labels": {"team": "chat"}},
+    "backup": {"rcloneSecret": "rclone", "existingClaim": "backup"},
+    "restore": {"recoverySecret": "recovery", "options": ["--to", "2026-12-24 17:30"]},
+    "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "rack"}]}},
+    "nodeSelector": {"disk": "ssd"},
+    "tolerations": [{"key": "chat", "operator": "Exists"}],
+    "priorityClassName": "high",
+    "podAnnotations": {"team": "chat"},
+}
+
+
+@pytest.fixture(scope="module")
+def chart(tmp_path_factory):
+    (archive,) = package(tmp_path_factory.mktemp("chart"), "chart").glob("*.tgz")
+    return archive
+
+
+def _helm(values, *arguments):
+    command = [kubernetes_program("helm"), *arguments, "--kube-version=1.34.0", "--values=-"]
+    return subprocess.run(command, input=yaml.safe_dump(values), capture_output=True, text=True)
+
+
+def _render(chart, values):
+    """Returns the manifests by kind and name."""
+    result = _helm(values, "template", "warbler", chart)
+    assert result.returncode == 0, result.stderr
+    return {(one["kind"], one["metadata"]["name"]): one for one in yaml.safe_load_all(result.stdout)}
+
+
+@pytest.mark.parametrize("values", [_MINIMAL, _EVERYTHING], ids=["minimal", "everything"])
+def test_chart_passes_the_linter_and_the_schemas_of_kubernetes(chart, values, tmp_path):
+    result = _helm(values, "lint", "--strict", chart)
+    assert result.returncode == 0, result.stdout + result.stderr
+    # The validator has no schema for the custom resource.
+    manifests = [one for one in _render(chart, values).values() if one["kind"] != "ServiceMonitor"]
+    path = tmp_path / "manifests.yaml"
+    path.write_text(yaml.safe_dump_all(manifests))
+    command = [Path(sys.executable).with_name("kubernetes-validate"), "--strict", "-k", "1.34", path]
+    result = subprocess.run(command, capture_output=True, text=True)
+    assert result.returncode == 0 and result.stdout.count("INFO") == len(manifests), result.stdout + result.stderr
+
+
+def test_server_accepts_the_rendered_configuration(chart, tmp_path):
+    text = _render(chart, _EVERYTHING)["ConfigMap", "warbler"]["data"]["warbler.yaml"]
+    (tmp_path / "warbler.yaml").write_text(text.replace("/run/secrets/warbler-keys", str(tmp_path)))
+    (tmp_path / "join.secret").touch(0o600)
+    (tmp_path / "join.secret").write_text("x" * 44)
+    result = subprocess.run(
+        [binary("warbler"), "config", "check", tmp_path / "warbler.yaml"],
+        env={"WARBLER_CLUSTER__ADVERTISE_ADDRESS": "warbler-4.warbler-peers.default.svc"},
+        capture_output=True,
+        text=True,
+    )
+    assert result.returncode == 0, result.stdout + result.stderr
+    settings = yaml.safe_load(text)
+    assert settings["media"]["max_total_bytes"] == 2**41 and settings["server"]["encrypt_new_rooms"] == "off"
+
+
+def test_selectors_and_ports_match_the_pods_and_services(chart):
+    manifests = _render(chart, {**_EVERYTHING, "affinity": {}})
+    spec = {kind: one.get("spec") for (kind, name), one in manifests.items() if name == "warbler"}
+    pod, peers = spec["StatefulSet"]["template"], manifests["Service", "warbler-peers"]
+    ports = {port["name"]: port["containerPort"] for port in pod["spec"]["containers"][0]["ports"]}
+    own_pods = spec["StatefulSet"]["selector"]
+
+    terms = pod["spec"]["affinity"]["podAntiAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"]
+    assert [term["podAffinityTerm"]["labelSelector"] for term in terms] == [own_pods, own_pods]
+    assert spec["NetworkPolicy"]["podSelector"] == own_pods
+    assert {rule["ports"][0]["port"]: rule["from"] for rule in spec["NetworkPolicy"]["ingress"]} == {
+        ports["client"]: [_PROXY],
+        ports["peer"]: [{"podSelector": own_pods}],
+        ports["metrics"]: [_PROXY],
+    }
+    (rule,) = spec["Ingress"]["rules"]
+    assert rule["host"] == "chat.example.org"
+    backend = {"name": "warbler", "port": {"name": spec["Service"]["ports"][0]["name"]}}
+    assert rule["http"]["paths"][0]["backend"]["service"] == backend
+    # The headless Service also lists the pods that are not ready.
+    assert spec["ServiceMonitor"]["selector"]["matchLabels"].items() <= peers["metadata"]["labels"].items()
+    assert spec["ServiceMonitor"]["endpoints"][0]["port"] in [port["name"] for port in peers["spec"]["ports"]]
+
+
+def test_only_changes_other_than_scaling_restart_the_pods(chart):
+    def pod(**values):
+        return _render(chart, {**_MINIMAL, **values})["StatefulSet", "warbler"]["spec"]["template"]
+
+    assert pod(replicas=5) == pod() != pod(config={"logging": {"level": "debug"}})
+
+
+@pytest.mark.parametrize(
+    "values, message",
+    [
+        ({"existingSecret": ""}, "each run would replace the key"),
+        ({"serverName": ""}, "serverName"),
+        ({"replicas": 2}, "replicas"),
+        ({"replica": 3}, "'replica' not allowed"),
+        ({"config": {"cluster": {"seeds": ["elsewhere"]}}}, "/config/cluster/seeds"),
+        ({"ingress": {"enabled": True}}, "requires trustedProxies"),
+    ],
+)
+def test_chart_refuses_unsafe_values(chart, values, message):
+    result = _helm({**_MINIMAL, **values}, "template", "warbler", chart)
+    assert result.returncode != 0 and message in result.stderr, result.stderr

@@ -1,0 +1,299 @@
+"""The Helm chart on a real Kubernetes cluster. One test covers the life of a release, so Kubernetes starts once."""
+
+import json
+import re
+import time
+from contextlib import contextmanager
+
+import pytest
+from harness import media
+from harness.cluster_chat import TIMEOUT_SECONDS, ChatSender
+from harness.debian import package
+from harness.eventually import eventually
+from harness.history import History, check_room, page_to_start
+from harness.kubernetes import Kubernetes
+from harness.matrix import Client
+from harness.wire import Connection, hosts
+
+_CLIENT_PORT, _METRICS_PORT = 8008, 9008
+_PASSWORD = "a long password"
+_RECOVERY_FILE = "/run/warbler/warbler-recovery.txt"
+
+
+class PacedClient(Client):
+    """A client that stays below the rate limit. It connects to `host`, or else to the Service."""
+
+    def clone(self, port=None, host=None):
+        client = PacedClient(_CLIENT_PORT, self.user, self.token, self.device, TIMEOUT_SECONDS)
+        client.connection.host = host or client.connection.host
+        return client
+
+    def send(self, room, transaction, body):
+        time.sleep(0.1)
+        return super().send(room, transaction, body)
+
+
+class Release:
+    """A release of the chart, and a user who sends messages through its Service in the background."""
+
+    def __init__(self, kubernetes, chart):
+        self.kubernetes, self.kubectl, self.chart = kubernetes, kubernetes.kubectl, chart
+        self.values = {
+            "serverName": "example.org",
+            "config": {"partitions": {"count": 4}},
+            "backup": {"rcloneSecret": "rclone", "existingClaim": "backup"},
+        }
+        self.history = History()
+
+    def helm(self, command, check=True, **values):
+        # After `kubectl scale`, the number of replicas belongs to another field manager.
+        arguments = ["helm", command, "warbler", self.chart, "--values=-", "--force-conflicts"]
+        return self.kubernetes.run(*arguments, stdin=json.dumps({**self.values, **values}), check=check)
+
+    def install(self, **values):
+        """Returns the notes of the chart."""
+        result = self.helm("install", **values)
+        assert "PodSecurity" not in result.stderr
+        hosts[_CLIENT_PORT] = self.kubernetes.get("service/warbler")["spec"]["clusterIP"]
+        return result.stdout
+
+    def uninstall(self):
+        self.kubernetes.run("helm", "uninstall", "warbler")
+        self.kubectl("wait", "pods", "--all", "--for=delete", "--timeout=90s")
+
+    def assert_refused(self, command, message, **values):
+        result = self.helm(command, check=False, **values)
+        assert result.returncode != 0 and message in result.stderr, result.stdout + result.stderr
+
+    def exec(self, *command, pod="warbler-0", **options):
+        return self.kubernetes.run("kubectl", "exec", "--stdin", pod, "--", *command, **{"stdin": "", **options})
+
+    def keys(self):
+        return self.kubernetes.get("secret/warbler-keys")["data"]
+
+    def pods(self):
+        return {pod["metadata"]["name"]: pod for pod in self.kubernetes.get("pods")["items"]}
+
+    def scale(self, count):
+        """Stops or starts pods without a change to the list of seeds, as failures do."""
+        self.kubectl("scale", "statefulset/warbler", f"--replicas={count}")
+        eventually(lambda: len(self.pods()), f"{count} pods exist", until=lambda found: found == count, interval=1)
+
+    def lose_volume(self, pod):
+        self.kubectl("delete", f"pvc/data-{pod}", f"pod/{pod}", "--grace-period=1")
+
+    def await_pods(self, count):
+        """Waits for what Kubernetes waits for before it stops another pod."""
+
+        def readiness():
+            return [
+                "deletionTimestamp" not in pod["metadata"]
+                and any(container["ready"] for container in pod["status"].get("containerStatuses", []))
+                for pod in self.pods().values()
+            ]
+
+        eventually(readiness, f"{count} ready pods", 180, until=lambda found: found == [True] * count, interval=1)
+
+    def await_members(self, count):
+        """Waits until the cluster has exactly this many members, and all of them are up and vote."""
+
+        def status():
+            found = json.loads(self.exec("warbler", "cluster", "status", "--json", check=False).stdout or "{}")
+            return found.get("nodes_up"), found.get("failure_tolerance")
+
+        self.await_pods(count)
+        wanted = (f"{count} of {count}", count // 2)
+        eventually(status, f"{count} voting members", 120, until=lambda found: found == wanted, interval=1)
+
+    def await_waiting(self, name, reason):
+        """Waits until a pod is live but not ready for this reason, and checks that it has created no server."""
+
+        def readiness():
+            status = self.pods().get(name, {}).get("status", {})
+            if not any(container["started"] for container in status.get("containerStatuses", [])):
+                return ""
+            with Connection(_METRICS_PORT) as connection:
+                connection.host = status["podIP"]
+                assert connection.request("GET", "/livez").status == 200
+                response = connection.request("GET", "/readyz")
+            assert response.status == 503
+            return response.body.decode()
+
+        assert "waiting_for_seeds" in eventually(readiness, reason, 120, until=lambda body: reason in body, interval=1)
+        self.exec("test", "!", "-e", "/var/lib/warbler/data/identity", pod=name)
+
+    def start_chat(self):
+        self.exec("warbler", "user", "create", "anna", stdin=_PASSWORD + "\n")
+        self.account = PacedClient.login(_CLIENT_PORT, "anna", _PASSWORD)
+        self.room = self.account.create_room()
+        self.sender = ChatSender(self.history, self.account, self.room, [_CLIENT_PORT], "t", roams=False)
+        self.sender.start()
+
+    def check_messages(self):
+        """Checks that the Service accepts messages, and that every pod has all messages that were acknowledged."""
+        sends = self.history.snapshot()
+        if self.sender.is_alive() or self.sender.failure:
+            assert self.history.wait_for(len(sends) + 5, 60), self.sender.failure
+        for pod in self.pods().values():
+            with self.account.clone(host=pod["status"]["podIP"]) as client:
+                check_room(page_to_start(client, self.room), sends, complete=False)
+
+
+def _object(kind, name, **fields):
+    return {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, **fields}
+
+
+def _install(release):
+    kubernetes = release.kubernetes
+    levels = [f"pod-security.kubernetes.io/{mode}=restricted" for mode in ("enforce", "warn")]
+    release.kubectl("label", "namespace/default", *levels)
+    kubernetes.add_volumes(12)
+    kubernetes.add_volumes(1, "ReadWriteMany")
+    claim = {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}
+    kubernetes.create(
+        _object("PersistentVolumeClaim", "backup", spec=claim),
+        _object("Secret", "rclone", stringData={"rclone.conf": "[offsite]\ntype = local\n"}),
+    )
+    notes = release.install()
+    release.await_members(3)
+    assert kubernetes.get("pdb/warbler")["status"]["disruptionsAllowed"] == 1
+    (invite,) = re.findall(r"kubectl (.* user invite .*)", notes)
+    assert "https://example.org/" in release.kubectl(*invite.replace("NAME", "olga").split())
+    release.start_chat()
+    release.picture = media.upload(release.account, media.png(640, 480), "image/png")
+    thumbnail, _ = media.thumbnail(release.account, release.picture, 96, 96, "crop")
+    assert media.png_size(thumbnail) == (96, 96)
+
+
+def _upgrade_with_a_rolling_restart(release):
+    keys, before = release.keys(), {pod["metadata"]["uid"] for pod in release.pods().values()}
+    release.values["config"]["logging"] = {"format": "json"}
+    release.helm("upgrade")
+    release.kubectl("rollout", "status", "statefulset/warbler", "--timeout=240s")
+    assert before.isdisjoint(pod["metadata"]["uid"] for pod in release.pods().values())
+    assert release.keys() == keys
+
+
+def _kill_all_pods(release):
+    release.kubectl("delete", "pods", "--all", "--grace-period=1")
+    release.await_pods(3)
+
+
+def _lose_each_volume(release):
+    for pod in ("warbler-0", "warbler-1", "warbler-2"):
+        release.lose_volume(pod)
+        release.await_pods(3)
+    release.await_members(3)
+
+
+def _lose_volume_0_while_the_others_are_down(release):
+    # The uploaded file has reached the new volumes.
+    eventually(lambda: release.exec("warbler", "cluster", "can-stop", check=False).returncode == 0, "pod 0 can stop")
+    release.scale(1)
+    release.lose_volume("warbler-0")
+    release.await_waiting("warbler-0", "does not answer")
+    release.scale(3)
+    release.await_members(3)
+    assert release.pods()["warbler-0"]["status"]["containerStatuses"][0]["restartCount"] == 0
+
+
+def _scale_to_five_and_back(release):
+    before = {pod["metadata"]["uid"] for pod in release.pods().values()}
+    release.assert_refused("upgrade", "More than half of the nodes must remain", replicas=1)
+    release.assert_refused("upgrade", "Cannot change serverName", serverName="example.com")
+    release.helm("upgrade", replicas=5)
+    release.await_members(5)
+    release.check_messages()
+    release.assert_refused("upgrade", "Change replicas in a separate upgrade", podAnnotations={"team": "chat"})
+    release.helm("upgrade")
+    release.await_members(3)
+    assert {pod["metadata"]["uid"] for pod in release.pods().values()} == before
+
+
+def _replace_pod_2_with_an_impostor(release):
+    release.scale(2)
+    # The cluster tolerates one failure again.
+    release.check_messages()
+    template = release.kubernetes.get("statefulset/warbler")["spec"]["template"]
+    volumes = [volume for volume in template["spec"]["volumes"] if volume["name"] != "keys"]
+    volumes += [{"name": "keys", "secret": {"secretName": "wrong", "defaultMode": 0o440}}]
+    volumes += [{"name": "data", "emptyDir": {}}]
+    spec = {**template["spec"], "hostname": "warbler-2", "subdomain": "warbler-peers", "volumes": volumes}
+    spec["containers"][0]["env"][0] = {"name": "POD_NAME", "value": "warbler-2"}
+    impostor = _object("Pod", "impostor", spec=spec)
+    impostor["metadata"]["labels"] = template["metadata"]["labels"]
+    wrong = _object("Secret", "wrong", data=release.keys(), stringData={"join.secret": "x" * 44})
+    release.kubernetes.create(wrong, impostor)
+    release.await_waiting("impostor", "rejected the join secret")
+    release.kubectl("delete", "pod/impostor", "--grace-period=1")
+
+
+def _uninstall_and_reinstall(release):
+    keys = release.keys()
+    release.uninstall()
+    assert release.keys() == keys
+    release.assert_refused("install", "More than half of the nodes must remain", replicas=1)
+    release.assert_refused("install", "Cannot restore a backup", restore={"recoverySecret": "recovery"})
+    release.install()
+    release.await_members(3)
+    assert release.keys() == keys
+
+
+def _restore_after_losing_all_volumes(release):
+    release.sender.end()
+    release.exec("warbler", "backup", "start", "offsite:/var/backups/warbler", "--recovery-file", _RECOVERY_FILE)
+    recovery = {"warbler-recovery.txt": release.exec("cat", _RECOVERY_FILE).stdout}
+    release.kubernetes.create(_object("Secret", "recovery", stringData=recovery))
+
+    def is_complete():
+        status = json.loads(release.exec("warbler", "backup", "status", "--json", check=False).stdout)
+        return status["healthy"] and status["targets"][0]["pending_files"] == 0
+
+    eventually(is_complete, "the first backup is complete", interval=1)
+    release.uninstall()
+    release.kubectl("delete", "secret/warbler-keys")
+    release.assert_refused("install", "the Secret warbler-keys with their root key does not")
+    release.kubectl("delete", "pvc", "--selector=app.kubernetes.io/instance=warbler")
+    release.install(restore={"recoverySecret": "recovery"})
+    release.await_members(1)
+    release.helm("upgrade")
+    release.kubectl("rollout", "status", "statefulset/warbler", "--timeout=240s")
+    release.await_members(3)
+    with release.account.clone() as client:
+        assert media.download(client, release.picture) == media.png(640, 480)
+
+
+@contextmanager
+def _diagnostics(kubernetes):
+    """Prints the state and the logs of the pods if the block fails."""
+    try:
+        yield
+    except BaseException:
+        logs = ["logs", "--selector=app.kubernetes.io/name=warbler", "--all-containers", "--prefix", "--tail=30"]
+        for arguments in (["get", "pods,pvc"], ["events", "--types=Warning"], logs):
+            print(kubernetes.run("kubectl", *arguments, check=False).stdout)
+        raise
+
+
+@pytest.mark.serial
+@pytest.mark.timeout(1500)
+def test_release_loses_no_message_through_restarts_lost_volumes_scaling_and_reinstallation(context, image):
+    (chart,) = package(context.scratch / "chart", "chart").glob("*.tgz")
+    began = time.monotonic()
+    with Kubernetes(context.scratch / "kubernetes", image.archive) as kubernetes, _diagnostics(kubernetes):
+        release = Release(kubernetes, chart)
+        for step in (
+            _install,
+            _upgrade_with_a_rolling_restart,
+            _kill_all_pods,
+            _lose_each_volume,
+            _lose_volume_0_while_the_others_are_down,
+            _scale_to_five_and_back,
+            _replace_pod_2_with_an_impostor,
+            _uninstall_and_reinstall,
+            _restore_after_losing_all_volumes,
+        ):
+            step(release)
+            release.check_messages()
+            print(f"{time.monotonic() - began:.0f} s: {step.__name__}", flush=True)
+    context.note(f"{release.history.acknowledged} acknowledged messages in {time.monotonic() - began:.0f} s")

@@ -1,0 +1,71 @@
+"""`Deploy/package` packages the programs under test, and the systemd unit passes systemd's own checks."""
+
+import json
+import re
+import subprocess
+
+import pytest
+
+from harness.debian import REPOSITORY, package
+from harness.node import binary
+from harness.prerequisites import unpacked_command, unpacked_file
+
+pytestmark = pytest.mark.ci
+
+
+def _run(*command, **options):
+    result = subprocess.run(command, capture_output=True, text=True, **options)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout + result.stderr
+
+
+def _check_unit(context, root):
+    """Runs systemd-analyze on the unit in `root`, which holds the contents of the packages."""
+    libraries = unpacked_file("usr/lib/*-linux-*/systemd", "libsystemd-shared")
+    analyze = unpacked_command("usr/bin/systemd-analyze", "systemd")
+    analyze = [f"{word}:{libraries}" if word.startswith("LD_LIBRARY_PATH=") else word for word in analyze]
+    # The unit also needs /bin/kill and systemd's own units, which are not in the packages.
+    (root / "bin").mkdir()
+    (root / "bin/kill").touch(0o755)
+    _run("cp", "-a", unpacked_file("lib/systemd/system", "systemd"), root / "lib/systemd")
+
+    assert _run(*analyze, "verify", "--man=no", f"--root={root}", "warbler.service") == ""
+    report = _run(*analyze, "security", "--offline=yes", f"--root={root}", "warbler.service")
+    exposure = float(re.search(r"exposure level for warbler.service: ([\d.]+)", report)[1])
+    context.note(f"exposure {exposure}")
+    assert exposure <= 2.0, report
+
+
+def _check_sbom(text):
+    from cyclonedx.schema import SchemaVersion
+    from cyclonedx.validation.json import JsonStrictValidator
+
+    assert JsonStrictValidator(SchemaVersion.V1_6).validate_str(text) is None
+    names = {component["name"] for component in json.loads(text)["components"]}
+    assert names >= {"warblerd", "warbler", "swift-nio", "swift-crypto", "BoringSSL", "llhttp", "libcrypto.so.3"}
+    # The release build contains the Swift runtime, and the test build loads it.
+    assert len(names & {"swift-runtime", "libswiftCore.so"}) == 1
+    assert ("ICU" in names) == ("icudt" in _run("nm", "--no-sort", binary("warblerd"), binary("warbler")))
+
+
+@pytest.mark.timeout(300)
+def test_packages_unit_and_sbom_are_valid(context):
+    output, root = package(context.scratch / "output", "deb", "sbom"), context.scratch / "root"
+    assert _run("sha256sum", "--check", "SHA256SUMS", cwd=output).count(": OK") == 3
+    for file in output.glob("*.deb"):
+        _run("dpkg-deb", "--extract", file, root)
+
+    for name, section in (("warblerd", 8), ("warbler", 1)):
+        assert _run(root / "usr/bin" / name, "--version") == _run(binary(name), "--version")
+        assert "\\-\\-config" in _run("zcat", root / f"usr/share/man/man{section}/{name}.{section}.gz")
+        _run("bash", "-n", root / "usr/share/bash-completion/completions" / name)
+    _check_unit(context, root)
+    _check_sbom(next(output.glob("*.cdx.json")).read_text())
+
+
+def test_package_command_explains_its_usage_and_missing_programs(tmp_path):
+    command = REPOSITORY / "Deploy/package"
+    assert "--programs DIR" in _run(command, "--help")
+    assert subprocess.run([command, "rpm"], capture_output=True).returncode == 64
+    result = subprocess.run([command, "--programs", tmp_path, "deb"], capture_output=True, text=True)
+    assert result.returncode == 1 and f"{tmp_path} does not contain warblerd" in result.stderr
