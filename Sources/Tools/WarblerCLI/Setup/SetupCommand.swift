@@ -1,4 +1,5 @@
 import ArgumentParser
+import Configuration
 import Glibc
 
 /// The `warbler setup` command, which installs and controls the server on this machine.
