@@ -30,7 +30,8 @@ extension ConfigurationSchema {
             """
             A file whose first line is a random secret of at least 32 characters, which all seeds
             share. A machine that has the secret and the address of a seed receives all data and
-            encryption keys. Running nodes reread the file within 5 seconds.
+            encryption keys. Running nodes reread the file within 5 seconds. The file is required if
+            `cluster.seeds` is set. Give it mode 0600, or mode 0640 with the owner root.
             """
         ),
     ]

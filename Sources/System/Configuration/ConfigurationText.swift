@@ -34,8 +34,9 @@ extension Configuration {
                 The option `warblerd --set section.key=VALUE` overrides both.
 
                 After you edit this file, validate it with `warbler config check FILE` and restart
-                the node. Only `logging.level` can be changed without a restart. In a cluster, use
-                the same policies and limits on every node.
+                the node. Only `logging.level`, the entries of `cluster.seeds` and the join secret
+                can be changed without a restart. In a cluster, use the same policies and limits on
+                every node.
                 """,
                 indent: ""
             )

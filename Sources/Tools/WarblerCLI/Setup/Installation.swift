@@ -74,7 +74,8 @@ struct Installation {
     /// Deletes the data, configuration, root key and log of a stopped node.
     func purge() throws {
         let data = try configuration().data.directory
-        guard DataDirectoryContent(of: data) != .foreign else {
+        let content = DataDirectoryContent(of: data)
+        guard content != .foreign else {
             throw SetupError("\(data) is not a Warbler data directory. No data was deleted.")
         }
         // The directory itself can be a mount point.
@@ -85,7 +86,17 @@ struct Installation {
         let logs = parent(of: logFile)
         let files = try fileNames(in: logs).map { "\(logs)/\($0)" }.filter { $0.hasPrefix(logFile) }
         for file in files + [configurationFile, configurationFile + ".before"] { unlink(file) }
-        unlink(directory + "/root.key")
+        let key = directory + "/root.key"
+        if content == .nothing, exists(key) {
+            // The data may be on a disk that is not mounted, and only this key decrypts it.
+            let copy = "\(key).\(time(nil))"
+            guard rename(key, copy) == 0 else { throw SetupError(cannot: "rename \(key)") }
+            Terminal.show(
+                "\(data) is empty, so the root key is kept as \(copy). Delete that file if its "
+                    + "data no longer exists."
+            )
+        }
+        unlink(key)
         for path in [data, defaultSocket.map(parent) ?? data, logs, directory] { rmdir(path) }
     }
 }

@@ -142,7 +142,7 @@ struct SetupCommand: ParsableCommand {
         for number in cluster.numbers { try cluster.purge(number) }
         try Certbot.forget(installation)
         try installation.purge()
-        Terminal.show("Uninstalled Warbler and deleted its data, configuration, root key and logs.")
+        Terminal.show("Uninstalled Warbler and deleted its data, configuration and logs.")
     }
 }
 
