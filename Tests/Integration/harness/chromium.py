@@ -3,11 +3,15 @@
 Only a real browser can test cross-site cookies, frames, security policies and page layout.
 """
 
+import ctypes
+import errno
 import fcntl
 import json
 import os
 import select
 import signal
+import socket
+import struct
 import subprocess
 import time
 
@@ -23,6 +27,24 @@ class Refused(AssertionError):
     def __init__(self, method, message):
         super().__init__(f"{method}: {message}")
         self.message = message
+
+
+def _netlink_blocker():
+    """Returns a function that denies netlink sockets to the calling process and its children.
+
+    Chromium aborts its requests with ERR_NETWORK_CHANGED when netlink reports a new address, and tests that run at the
+    same time create network interfaces.
+    """
+    seccomp = ctypes.CDLL("libseccomp.so.2")
+    seccomp.seccomp_init.restype = ctypes.c_void_p
+    allow, fail, equals = 0x7FFF_0000, 0x0005_0000 | errno.EAFNOSUPPORT, 4
+    rules = ctypes.c_void_p(seccomp.seccomp_init(allow))
+    # A `struct scmp_arg_cmp`: the argument's index, the operator, and two 64-bit operands.
+    condition = struct.pack("IIQQ", 0, equals, socket.AF_NETLINK, 0)
+    call = seccomp.seccomp_syscall_resolve_name(b"socket")
+    assert seccomp.seccomp_rule_add_array(rules, fail, call, 1, condition) == 0
+    load = seccomp.seccomp_load
+    return lambda: load(rules)
 
 
 class Chromium:
@@ -50,6 +72,7 @@ class Chromium:
                 ["bash", "-c", 'exec "$@" 3<&"$0" 4>&"$END"', str(ends[0]), *command],
                 env={**os.environ, "END": str(ends[1]), "HOME": str(folder)}, pass_fds=ends,
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
+                preexec_fn=_netlink_blocker(),
             )  # fmt: skip
         for end in (reading, writing, *ends):
             os.close(end)
