@@ -61,7 +61,12 @@ def test_rerun_replaces_neither_lost_data_nor_a_lost_root_key(checkout):
     shutil.rmtree(data)
     _fails(checkout.run(), "E-NODE-EMPTY")
     assert not data.exists()
-    _succeeds(checkout.run("--uninstall", "--purge"))
+    # The data could be on an unmounted disk, so even a purge keeps a copy of the key.
+    secret = key.read_text()
+    assert "the root key is kept" in _succeeds(checkout.run("--uninstall", "--purge"))
+    (copy,) = key.parent.glob("root.key*")
+    assert copy != key and copy.read_text() == secret
+    copy.unlink()
     _succeeds(checkout.run("--uninstall"))
     assert [path for path in checkout.home.rglob("*") if not path.is_dir()] == []
 
