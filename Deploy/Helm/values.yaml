@@ -39,7 +39,9 @@ extraVolumes: []
 extraVolumeMounts: []
 
 # The address ranges of the ingress controller's pods. The server accepts X-Forwarded-For only from
-# these addresses. Required if `ingress.enabled` is true.
+# these addresses. Required if `ingress.enabled` is true. Anything else in these ranges could forge
+# client addresses, so this value requires `networkPolicy.clientsFrom` and a Service of the type
+# ClusterIP, unless `networkPolicy.enabled` is false.
 trustedProxies: []
 
 service:
@@ -58,6 +60,7 @@ ingress:
 networkPolicy:
   enabled: true
   # The NetworkPolicy peers that can reach the client port. Default: all sources.
+  # Required if `trustedProxies` is set.
   clientsFrom: []
   # The peers that can reach the metrics port. Default: the pods of the release's namespace.
   metricsFrom: []
@@ -80,6 +83,7 @@ restore:
   # A Secret with the entry warbler-recovery.txt.
   recoverySecret: ""
   # Further options of `warblerd --restore`, for example [--to, "2026-12-24 17:30"].
+  # To change them after the restore, also delete the volume of pod 0.
   options: []
 
 resources:

@@ -1,5 +1,6 @@
 """Checks of the Helm chart that need no Kubernetes cluster."""
 
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -24,7 +25,7 @@ _EVERYTHING = {
     "extraVolumes": [{"name": "authority", "configMap": {"name": "authority"}}],
     "extraVolumeMounts": [{"name": "authority", "mountPath": "/etc/authority"}],
     "trustedProxies": ["10.244.0.0/16"],
-    "service": {"type": "NodePort", "annotations": {"team": "chat"}},
+    "service": {"annotations": {"team": "chat"}},
     "ingress": {"enabled": True, "className": "proxy", "tlsSecret": "tls", "annotations": {"team": "chat"}},
     "networkPolicy": {"clientsFrom": [_PROXY], "metricsFrom": [_PROXY]},
     "serviceMonitor": {"enabled": True, "labels": {"team": "chat"}},
@@ -83,6 +84,8 @@ def test_server_accepts_the_rendered_configuration(chart, tmp_path):
     assert result.returncode == 0, result.stdout + result.stderr
     settings = yaml.safe_load(text)
     assert settings["media"]["max_total_bytes"] == 2**41 and settings["server"]["encrypt_new_rooms"] == "off"
+    # A client in a trusted range could claim a loopback address.
+    assert settings["metrics"]["serve"] == "off"
 
 
 def test_selectors_and_ports_match_the_pods_and_services(chart):
@@ -117,6 +120,30 @@ def test_only_changes_other_than_scaling_restart_the_pods(chart):
 
 
 @pytest.mark.parametrize(
+    "values",
+    [{}, {"trustedProxies": ["10.244.0.0/16"], "networkPolicy": {"enabled": False}}],
+    ids=["no proxies", "no policy"],
+)
+def test_service_can_be_exposed_without_trusted_proxies_or_without_the_policy(chart, values):
+    manifests = _render(chart, {**_MINIMAL, **values, "service": {"type": "NodePort"}})
+    assert manifests["Service", "warbler"]["spec"]["type"] == "NodePort"
+
+
+def test_restore_runs_once_and_refuses_other_options_afterwards(chart, tmp_path):
+    (container,) = _render(chart, _EVERYTHING)["StatefulSet", "warbler"]["spec"]["template"]["spec"]["initContainers"]
+    command = [word.replace("/var/lib/warbler", str(tmp_path)) for word in container["command"]]
+
+    def start(*arguments):
+        environment = {"PATH": os.defpath, "POD_NAME": "warbler-0"}
+        return subprocess.run([*command, *arguments], env=environment, capture_output=True, text=True)
+
+    assert start("false").returncode == 1
+    results = [start("echo", "--to", time) for time in ("2026-12-24 17:30", "2026-12-24 17:30", "2026-12-24 17:00")]
+    assert [(one.returncode, one.stdout) for one in results] == [(0, "--to 2026-12-24 17:30\n"), (0, ""), (78, "")]
+    assert "kubectl delete pvc/data-warbler-0 pod/warbler-0" in results[2].stderr
+
+
+@pytest.mark.parametrize(
     "values, message",
     [
         ({"existingSecret": ""}, "each run would replace the key"),
@@ -125,6 +152,10 @@ def test_only_changes_other_than_scaling_restart_the_pods(chart):
         ({"replica": 3}, "'replica' not allowed"),
         ({"config": {"cluster": {"seeds": ["elsewhere"]}}}, "/config/cluster/seeds"),
         ({"ingress": {"enabled": True}}, "requires trustedProxies"),
+        ({"config": {"metrics": {"serve": "loopback"}}}, "/config/metrics/serve"),
+        ({"trustedProxies": ["10.244.0.0/16"]}, "requires networkPolicy.clientsFrom"),
+        ({**_EVERYTHING, "service": {"type": "LoadBalancer"}}, "requires the service.type ClusterIP"),
+        ({**_EVERYTHING, "service": {"type": "NodePort"}}, "requires the service.type ClusterIP"),
     ],
 )
 def test_chart_refuses_unsafe_values(chart, values, message):

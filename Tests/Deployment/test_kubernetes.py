@@ -155,6 +155,8 @@ def _install(release):
         _object("Secret", "rclone", stringData={"rclone.conf": "[offsite]\ntype = local\n"}),
     )
     notes = release.install()
+    # A rollback applies the manifest of a revision again, which must not bring back old keys.
+    assert "kind: Secret" not in kubernetes.run("helm", "get", "manifest", "warbler").stdout
     release.await_members(3)
     assert kubernetes.get("pdb/warbler")["status"]["disruptionsAllowed"] == 1
     (invite,) = re.findall(r"kubectl (.* user invite .*)", notes)

@@ -46,11 +46,20 @@ spec:
   {{- if .Values.restore.recoverySecret }}
   initContainers:
     - name: restore
-      # The marker lets the pod start again after the restore.
+      # The marker lets the pod start again after the restore, unless the options have changed.
       command:
         - sh
         - -c
-        - '[ -e /var/lib/warbler/restored ] || { "$@" && touch /var/lib/warbler/restored; }'
+        - |
+          marker=/var/lib/warbler/restored
+          if [ ! -e "$marker" ]; then
+            "$@" && printf '%s\n' "$*" >"$marker"
+          elif read -r previous <"$marker"; [ "$previous" != "$*" ]; then
+            echo "The volume data-$POD_NAME was restored with other options: $previous" >&2
+            echo "Change restore.options back, or discard that data and restore again with:" \
+              "kubectl delete pvc/data-$POD_NAME pod/$POD_NAME" >&2
+            exit 78
+          fi
         - restore
       args: {{ concat (list "warblerd" "--config" "/etc/warbler/warbler.yaml" "--restore" "/run/secrets/warbler-recovery/warbler-recovery.txt") .Values.restore.options | toJson }}
       {{- include "warbler.container" . | nindent 6 }}

@@ -1,4 +1,10 @@
 {{- if .Values.networkPolicy.enabled -}}
+{{- if and .Values.trustedProxies (not .Values.networkPolicy.clientsFrom) -}}
+{{- fail "trustedProxies requires networkPolicy.clientsFrom, because any pod in those ranges could otherwise forge client addresses. Set it to the pods of the proxy. If you restrict the client port in another way, set networkPolicy.enabled to false." -}}
+{{- end -}}
+{{- if and .Values.trustedProxies (ne .Values.service.type "ClusterIP") -}}
+{{- fail "trustedProxies requires the service.type ClusterIP, because connections from outside can otherwise arrive from a trusted address and forge client addresses. If you restrict the client port in another way, set networkPolicy.enabled to false." -}}
+{{- end -}}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -4,12 +4,9 @@
 {{- if not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "") }}
 {{- fail "Cannot generate the root key without a connection to Kubernetes, because each run would replace the key. Create a Secret with the entries root.key and join.secret, and set existingSecret to its name." }}
 {{- end }}
-{{- $data := (lookup "v1" "Secret" .Release.Namespace $name).data }}
-{{- if not $data }}
+{{- if not (lookup "v1" "Secret" .Release.Namespace $name) }}
 {{- if include "warbler.existingVolumes" . | int }}
 {{- fail (printf "The volumes data-%s-N exist, but the Secret %s with their root key does not. Recreate the Secret from your copy, or set existingSecret." (include "warbler.name" .) $name) }}
-{{- end }}
-{{- $data = dict "root.key" (randBytes 32 | b64enc) "join.secret" (randBytes 32 | b64enc) }}
 {{- end -}}
 apiVersion: v1
 kind: Secret
@@ -19,8 +16,12 @@ metadata:
   labels:
     {{- include "warbler.labels" . | nindent 4 }}
   annotations:
-    # The volumes outlive the release, and cannot be decrypted without the root key.
-    helm.sh/resource-policy: keep
+    # A hook is not part of the release, so no upgrade, rollback or uninstallation changes the keys.
+    helm.sh/hook: pre-install,pre-upgrade
+    # The default policy would first delete a Secret of the same name.
+    helm.sh/hook-delete-policy: hook-failed
 data:
-  {{- toYaml $data | nindent 2 }}
+  root.key: {{ randBytes 32 | b64enc | quote }}
+  join.secret: {{ randBytes 32 | b64enc | quote }}
+{{- end }}
 {{- end }}
