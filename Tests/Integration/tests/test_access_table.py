@@ -78,7 +78,7 @@ EVERYWHERE = re.compile(
 #: Public routes. All other routes count as `chat`.
 OPEN = re.compile(
     r"\w+ /(warbler/.*|login|login/sso/.*|register.*|auth/.*/fallback/web)"
-    r"|GET /(metrics|directory/room/.*|directory/list/.*|_matrix/federation/v1/openid/userinfo)"
+    r"|GET /|GET /(metrics|directory/room/.*|directory/list/.*|_matrix/federation/v1/openid/userinfo)"
 )
 #: For each role, the roles whose accounts it may not change and that it may not assign.
 PROTECTED_ROLES = {
