@@ -272,7 +272,8 @@ def _diagnostics(kubernetes):
         yield
     except BaseException:
         logs = ["logs", "--selector=app.kubernetes.io/name=warbler", "--all-containers", "--prefix", "--tail=30"]
-        for arguments in (["get", "pods,pvc"], ["events", "--types=Warning"], logs):
+        status = ["exec", "warbler-0", "--", "warbler", "cluster", "status"]
+        for arguments in (["get", "pods,pvc"], ["events", "--types=Warning"], logs, status):
             print(kubernetes.run("kubectl", *arguments, check=False).stdout)
         raise
 

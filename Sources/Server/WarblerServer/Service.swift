@@ -269,6 +269,7 @@ final class Service: Sendable {
         }
         let seeds = SeedMembership(
             ClusterView(node: node, links: cluster),
+            replicator,
             health,
             logger,
             reread: reread

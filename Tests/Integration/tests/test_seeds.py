@@ -6,10 +6,12 @@ import subprocess
 
 import pytest
 
+from harness import media
 from harness.cluster import Cluster
 from harness.cluster_chat import finish, start_chat
 from harness.eventually import eventually
 from harness.history import History
+from harness.matrix import Client
 from harness.node import binary, free_port
 
 
@@ -143,17 +145,23 @@ def test_nodes_with_different_lists_do_not_create_two_clusters(context):
 
 
 @pytest.mark.timeout(400)
-def test_no_message_is_lost_when_each_volume_is_lost_and_the_cluster_is_scaled(context):
+def test_nothing_is_lost_when_each_volume_is_lost_and_the_cluster_is_scaled(context):
     cluster = SeededCluster(context, "abc")
     cluster.start("abc")
     history = History()
     room, accounts, senders = start_chat(cluster, history)
+    content = secrets.token_bytes(1 << 20)
+    with Client.register(cluster.nodes["a"].port, "uploader") as uploader:
+        upload = media.upload(uploader, content, "application/octet-stream")
     for name in "abc":
         # Readiness is all that an orchestrator waits for.
         cluster.wipe(name)
         cluster.start(name)
+        assert any(path.stat().st_size >= len(content) for path in (cluster.nodes[name].data / "media").rglob("*"))
         assert history.wait_for(history.acknowledged + 20, 30)
     cluster.await_members(3)
+    with uploader.clone() as client:
+        assert media.download(client, upload) == content
     for _ in range(2):
         cluster.list_seeds("abcde")
         for name in "de":

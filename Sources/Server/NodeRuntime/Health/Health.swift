@@ -14,7 +14,7 @@ package final class Health: Sendable {
         case waitingForSeeds = "waiting_for_seeds"
         /// Other seeds belong to a different cluster that has at least as many running nodes.
         case seedConflict = "seed_conflict"
-        /// The node has not yet taken over its vote.
+        /// The node has not yet taken over its vote or copied the uploaded files.
         case joining
         /// The node is applying the newest log entries.
         case replaying

@@ -40,6 +40,9 @@ package final class BlobReplicator: @unchecked Sendable {
         var isCorrupt = false
         /// Whether no other node has the file either, so that waiting for it is pointless.
         var isUnrecoverable = false
+        var isFetching = false
+        /// The nodes that lacked the file at the last attempt to fetch it.
+        var lackingNodes: Set<NodeID> = []
     }
 
     package let library: MediaLibrary
@@ -114,7 +117,7 @@ package final class BlobReplicator: @unchecked Sendable {
         node.readBarrier(node.map.all) { [self] barrierError in
             guard barrierError == nil else { return done(nil) }
             queue.async { [self] in
-                let isKnown = node.map.all.reduce(true) { process($1) && $0 }
+                let isKnown = processAll()
                 let named = try? node.map.all.reduce(0 as UInt64) { sum, partition in
                     try node.view().reader(partition).allMediaUsage()
                         .reduce(sum) { $0 + $1.row.files }
@@ -123,6 +126,19 @@ package final class BlobReplicator: @unchecked Sendable {
                 done(BlobInventory.Count(referenced: named, missing: UInt64(missing)))
             }
         }
+    }
+
+    /// Fetches the missing files that `nodes` may have, and returns whether none is left.
+    ///
+    /// A node that is low on disk space fetches no files, so it has nothing to wait for.
+    func catchUp(with nodes: Set<NodeID>) -> Bool {
+        guard disk.level == .enough else { return true }
+        guard queue.sync(execute: processAll) else { return false }
+        let awaited = missingBlobs.withLock { missingBlobs in
+            missingBlobs.filter { !nodes.isSubset(of: $0.value.lackingNodes) }
+        }
+        for (blob, state) in awaited where !state.isFetching { fetch(blob) }
+        return awaited.isEmpty
     }
 
     /// Fetches a replacement for a corrupt file. Calls `done` with whether another node supplied an
@@ -148,7 +164,7 @@ package final class BlobReplicator: @unchecked Sendable {
     package func start(_ gateway: Gateway) {
         self.gateway.withLock { $0 = gateway }
         queue.async { [self] in
-            for partition in node.map.all { process(partition) }
+            _ = processAll()
             updateUsage()
         }
         let timer = DispatchSource.makeTimerSource(queue: queue)
@@ -172,7 +188,10 @@ package final class BlobReplicator: @unchecked Sendable {
         queue.async { [self] in process(partition) }
     }
 
-    // MARK: =
+    // MARK: Replication
+
+    /// Processes the new blob changes of all partitions and returns whether it reached the end.
+    private func processAll() -> Bool { node.map.all.reduce(true) { process($1) && $0 } }
 
     /// Processes a partition's new blob changes and returns whether it reached the end.
     @discardableResult
@@ -211,7 +230,10 @@ package final class BlobReplicator: @unchecked Sendable {
 
     private func fetch(_ blob: Digest, _ done: @escaping @Sendable (Bool) -> Void = { _ in }) {
         guard disk.level == .enough else { return done(false) }
-        let isCorrupt = missingBlobs.withLock { $0[blob]?.isCorrupt == true }
+        let isCorrupt = missingBlobs.withLock { missingBlobs in
+            missingBlobs[blob]?.isFetching = true
+            return missingBlobs[blob]?.isCorrupt == true
+        }
         exchange.fetch(blob, isUrgent: false, replacing: isCorrupt) { [weak self] fetched in
             self?.note(fetched, blob)
             done(fetched == .here)
@@ -224,7 +246,11 @@ package final class BlobReplicator: @unchecked Sendable {
         case .missing(let nodes):
             // A node that is down may still have the file.
             let isUnrecoverable = others().isSubset(of: nodes)
-            missingBlobs.withLock { $0[blob]?.isUnrecoverable = isUnrecoverable }
+            missingBlobs.withLock { missingBlobs in
+                missingBlobs[blob]?.isUnrecoverable = isUnrecoverable
+                missingBlobs[blob]?.isFetching = false
+                missingBlobs[blob]?.lackingNodes = nodes
+            }
         }
     }
 

@@ -24,6 +24,7 @@ package final class SeedMembership: Sendable {
     private static let ticksPerSecond: UInt64 = 10
 
     private let view: ClusterView
+    private let media: BlobReplicator
     private let health: Health
     private let logger: Logger
     private let reread: @Sendable () throws -> Configuration
@@ -35,12 +36,14 @@ package final class SeedMembership: Sendable {
     /// Starts the task, or returns nil if no seeds are configured. The node must be serving.
     package init?(
         _ view: ClusterView,
+        _ media: BlobReplicator,
         _ health: Health,
         _ logger: Logger,
         reread: @escaping @Sendable () throws -> Configuration
     ) {
         guard view.links.seeds.withLock({ $0 }) != nil else { return nil }
         self.view = view
+        self.media = media
         self.health = health
         self.logger = logger
         self.reread = reread
@@ -85,12 +88,14 @@ package final class SeedMembership: Sendable {
         func votes(_ id: NodeID) -> Int { status.nodes.first { $0.id == id }?.votes ?? 0 }
 
         // An orchestrator stops the next node as soon as this one is ready, so a replacement is not
-        // ready until the votes of its predecessor have moved.
+        // ready until the votes of its predecessor have moved and it has the uploaded files.
         let staying = rows.filter { $0.row.state == .member && !isLongDown($0.id) }
         let voters = staying.count { votes($0.id) == status.groups.count }
-        if votes(status.own) == status.groups.count
+        let hasVotesInPlace =
+            votes(status.own) == status.groups.count
             || voters >= Placement.voterCount(of: staying.count)
-        {
+        let peers = rows.map(\.id).filter { $0 != status.own && status.isUp($0) }
+        if health.reasons.contains(.joining), hasVotesInPlace, media.catchUp(with: Set(peers)) {
             health.remove(.joining)
         }
 
