@@ -30,6 +30,8 @@ package final class SeedMembership: Sendable {
     private let reread: @Sendable () throws -> Configuration
     private let timer = EverySecond("wbl-seeds")
     private let secondsRunning = Atomic<UInt64>(0)
+    /// The value of `secondsRunning` at which this node first saw the row of each member.
+    private let firstSeen = Mutex<[NodeID: UInt64]>([:])
     /// The last error that was logged, so that a lasting error is logged once.
     private let lastProblem = Mutex<String?>(nil)
 
@@ -80,10 +82,15 @@ package final class SeedMembership: Sendable {
         else {
             return try publishAddress(seeds)
         }
-        /// A node that has not been heard from may merely not have connected yet.
+        /// A node that has not been heard from may have joined a moment ago.
         func isLongDown(_ id: NodeID) -> Bool {
             let silent = status.nodes.first { $0.id == id }?.silentTicks
-            return (silent.map { $0 / Self.ticksPerSecond } ?? seconds) >= Self.retirementSeconds
+            let known = firstSeen.withLock { firstSeen in
+                let since = firstSeen[id] ?? seconds
+                firstSeen[id] = since
+                return seconds - since
+            }
+            return (silent.map { $0 / Self.ticksPerSecond } ?? known) >= Self.retirementSeconds
         }
         func votes(_ id: NodeID) -> Int { status.nodes.first { $0.id == id }?.votes ?? 0 }
 
