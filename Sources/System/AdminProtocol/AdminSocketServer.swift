@@ -1,3 +1,4 @@
+import Dispatch
 import Glibc
 import Synchronization
 
@@ -19,6 +20,8 @@ package final class AdminSocketServer: Sendable {
         throws(AdminFailure) -> AdminValue
 
     private static let connectionsMax = 32
+    /// The longest time for which `stop` waits for the responses of running commands.
+    private static let stopSeconds = 2
 
     private struct State {
         var isStopped = false
@@ -29,6 +32,7 @@ package final class AdminSocketServer: Sendable {
     private let listener: UnixSocket
     private let handler: Handler
     private let state = Mutex(State())
+    private let threads = DispatchGroup()
 
     /// Starts listening at `path`. The server accepts no connections until `start` is called.
     package init(path: String, handler: @escaping Handler) throws(SocketError) {
@@ -38,11 +42,12 @@ package final class AdminSocketServer: Sendable {
     }
 
     package func start() {
-        runThread { [self] in acceptLoop() }
+        let isStarted = runThread(in: threads) { [self] in acceptLoop() }
+        precondition(isStarted, "the thread of the admin socket could not be created")
     }
 
-    /// Stops accepting requests and closes the open connections. Running commands continue to
-    /// completion, but their responses are discarded.
+    /// Stops accepting requests and closes the open connections. A command that is still running
+    /// after `stopSeconds` continues to completion, but its response is discarded.
     package func stop() {
         let open = state.withLock { state -> [UnixSocket]? in
             guard !state.isStopped else { return nil }
@@ -52,6 +57,8 @@ package final class AdminSocketServer: Sendable {
         guard let open else { return }
         unlink(path)
         listener.shutdown()
+        for connection in open { connection.shutdownReading() }
+        _ = threads.wait(timeout: .now() + .seconds(Self.stopSeconds))
         for connection in open { connection.shutdown() }
     }
 
@@ -71,18 +78,23 @@ package final class AdminSocketServer: Sendable {
             _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
             let connection = UnixSocket(adopting: descriptor)
             let mayServe = state.withLock { state in
-                guard state.connections.count < Self.connectionsMax else { return false }
+                guard !state.isStopped, state.connections.count < Self.connectionsMax else {
+                    return false
+                }
                 state.connections[ObjectIdentifier(connection)] = connection
                 return true
             }
             guard mayServe else { continue }
-            runThread { [self] in
+            let isStarted = runThread(in: threads) { [self] in
                 serve(connection)
-                state.withLock {
-                    _ = $0.connections.removeValue(forKey: ObjectIdentifier(connection))
-                }
+                forget(connection)
             }
+            if !isStarted { forget(connection) }
         }
+    }
+
+    private func forget(_ connection: UnixSocket) {
+        state.withLock { _ = $0.connections.removeValue(forKey: ObjectIdentifier(connection)) }
     }
 
     private func serve(_ connection: UnixSocket) {
@@ -133,8 +145,8 @@ package final class AdminSocketServer: Sendable {
 }
 
 /// Runs `body` on a new detached thread, because blocking work must not run on the cooperative
-/// thread pool.
-private func runThread(_ body: @escaping @Sendable () -> Void) {
+/// thread pool. Returns false if no thread can be created.
+private func runThread(in group: DispatchGroup, _ body: @escaping @Sendable () -> Void) -> Bool {
     final class Box: Sendable {
         let body: @Sendable () -> Void
         init(_ body: @escaping @Sendable () -> Void) { self.body = body }
@@ -143,7 +155,12 @@ private func runThread(_ body: @escaping @Sendable () -> Void) {
     pthread_attr_init(&attributes)
     pthread_attr_setdetachstate(&attributes, Int32(PTHREAD_CREATE_DETACHED))
     var thread = pthread_t()
-    let argument = Unmanaged.passRetained(Box(body)).toOpaque()
+    group.enter()
+    let box = Box {
+        body()
+        group.leave()
+    }
+    let argument = Unmanaged.passRetained(box).toOpaque()
     let result = pthread_create(
         &thread,
         &attributes,
@@ -154,5 +171,8 @@ private func runThread(_ body: @escaping @Sendable () -> Void) {
         argument
     )
     pthread_attr_destroy(&attributes)
-    precondition(result == 0, "a thread for the admin socket could not be made")
+    guard result != 0 else { return true }
+    Unmanaged<Box>.fromOpaque(argument).release()
+    group.leave()
+    return false
 }

@@ -86,6 +86,9 @@ package final class UnixSocket: Sendable {
 
     func shutdown() { _ = Glibc.shutdown(descriptor, Int32(SHUT_RDWR)) }
 
+    /// Ends the input. A response can still be sent.
+    func shutdownReading() { _ = Glibc.shutdown(descriptor, Int32(SHUT_RD)) }
+
     private static func make() throws(SocketError) -> UnixSocket {
         let type = Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue)
         let descriptor = socket(AF_UNIX, type, 0)
