@@ -50,4 +50,18 @@ struct SimulationTests {
     func singleNode() throws {
         #expect(try run(4, nodes: 1).isSettled)
     }
+
+    @Test(
+        "A simulated cluster with regions serves local reads and regional rooms under faults",
+        arguments: [RegionLayout.threeAndOne, .oneInEach]
+    )
+    func regions(layout: RegionLayout) throws {
+        var options = SimulationOptions(seed: 1)
+        options.seconds = 15
+        options.useRegions(layout)
+        let simulation = try Simulation(options)
+        try simulation.run()
+        #expect(simulation.report.localReads > 0)
+        #expect(simulation.report.regionalWrites > 0)
+    }
 }

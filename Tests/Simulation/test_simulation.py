@@ -14,6 +14,12 @@ from harness.node import binary
 
 #: The simulator also checks that a run contains enough faults, which holds on average and not for every seed.
 SEEDS_PER_TEST = 10
+#: A run with regions has a shorter fault phase, so that the full tier can afford 2,000 of them.
+REGION_OPTIONS = ("--regions", "--minutes", 0.4)
+REGION_SEEDS_IN_CI = 24
+REGION_SEEDS_PER_TEST = 100
+#: The planted bugs in code that runs only in a multi-region cluster.
+REGION_BUGS = {"own-write-ignored"}
 #: The CPU time within which the simulator must find a planted bug.
 DETECTION_SECONDS = 30
 
@@ -39,6 +45,20 @@ def test_simulated_clusters_keep_all_invariants(batch):
     assert run.returncode == 0, _tail(run, 60)
 
 
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(
+    ("offset", "seeds"),
+    [
+        pytest.param(0, REGION_SEEDS_IN_CI, marks=pytest.mark.ci),
+        *((REGION_SEEDS_IN_CI + n * REGION_SEEDS_PER_TEST, REGION_SEEDS_PER_TEST) for n in range(20)),
+    ],
+)
+def test_simulated_regions_keep_all_invariants(offset, seeds):
+    first = int(os.environ.get("WARBLER_SEED", 1)) + offset
+    run = _simulate("--seed", first, "--seeds", seeds, *REGION_OPTIONS)
+    assert run.returncode == 0, _tail(run, 60)
+
+
 @pytest.mark.planted
 @pytest.mark.timeout(10 * DETECTION_SECONDS)
 @pytest.mark.parametrize(
@@ -49,6 +69,7 @@ def test_simulated_clusters_keep_all_invariants(batch):
 def test_simulator_detects_planted_bug(bug, seed_offset):
     # From seed 5, the simulator finds each bug within a few runs.
     seed = int(os.environ.get("WARBLER_SEED", 5)) + seed_offset
-    run = _simulate("--plant", bug, "--seed", seed, "--seeds", 100_000, limits=[f"--cpu={DETECTION_SECONDS}"])
+    options = REGION_OPTIONS if bug in REGION_BUGS else ()
+    run = _simulate("--plant", bug, "--seed", seed, "--seeds", 100_000, *options, limits=[f"--cpu={DETECTION_SECONDS}"])
     # Status 1 reports a violated invariant. These signals mean that a node's own precondition failed.
     assert run.returncode in (1, -signal.SIGILL, -signal.SIGTRAP, -signal.SIGABRT), _tail(run, 5)

@@ -10,9 +10,13 @@ package protocol ByteStringRepresentable: Hashable, Comparable, Sendable, Custom
 
     /// Wraps text that needs no validation, such as text that was read back from storage.
     init(trusted text: String)
+
+    /// Whether a value of this type can be a room ID. Only room IDs map to reserved partitions.
+    static var canBeRoomID: Bool { get }
 }
 
 extension ByteStringRepresentable {
+    @inlinable package static var canBeRoomID: Bool { false }
     @inlinable package var description: String { raw }
     @inlinable package var utf8: String.UTF8View { raw.utf8 }
     @inlinable package static func == (a: Self, b: Self) -> Bool { a.raw.sameBytes(as: b.raw) }
@@ -32,6 +36,7 @@ package struct ByteString: ByteStringRepresentable, ExpressibleByStringInterpola
     /// Wraps an identifier, for example a user ID that serves as a state key.
     @inlinable package init(_ identifier: some ByteStringRepresentable) { raw = identifier.raw }
 
+    @inlinable package static var canBeRoomID: Bool { true }
     @inlinable package var isEmpty: Bool { raw.isEmpty }
 }
 

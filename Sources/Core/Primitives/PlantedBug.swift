@@ -28,6 +28,8 @@ package enum PlantedBug: String, CaseIterable, Sendable {
     case oneTimeKeyClaimedTwice = "claims-cross"
     /// A to-device message is deleted when it is sent instead of when the device acknowledges it.
     case inboxEmptiedEarly = "inbox-emptied-early"
+    /// A local read skips the read barrier although the replica may lack the user's own write.
+    case ownWriteIgnored = "own-write-ignored"
 
     /// The enabled bug. Only the simulator sets it, before anything else runs.
     package nonisolated(unsafe) static var active: PlantedBug?

@@ -109,6 +109,14 @@ extension RaftCore {
             electionElapsed = 0
             vote = message.from
         }
+        if isGranted, isPreVote, yields(to: message) { becomeFollower(term: term, leader: .none) }
+    }
+
+    /// Returns whether to abandon this replica's own pre-vote after granting `request`. Of two
+    /// simultaneous pre-candidates, exactly one yields.
+    private func yields(to request: Message) -> Bool {
+        guard settings.yieldsToRivals, role == .preCandidate else { return false }
+        return request.from < id || EntryID(term: request.logTerm, index: request.index) != log.last
     }
 
     /// The last entry that a candidate's log must cover to get this replica's vote.

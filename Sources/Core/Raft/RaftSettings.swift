@@ -60,6 +60,9 @@ package struct RaftSettings: Sendable {
     package var maxPendingReads = 16_384
 
     package var preVote = true
+    /// Whether a pre-candidate withdraws in favour of a rival with a longer log or a lower ID. Over
+    /// a slow network, two pre-candidates would otherwise often split the vote. Set in production.
+    package var yieldsToRivals = false
     package var checkQuorum = true
     package var stepDownOnRemoval = true
     /// Whether append and apply tasks complete asynchronously, with dependent messages sent on

@@ -119,7 +119,7 @@ package struct AdminDispatcher: Sendable {
     }
 
     var notReady: AdminFailure {
-        guard !health.reasons.contains(.noQuorum) else { return Health.withoutQuorum }
+        guard !health.lacksQuorum else { return Health.withoutQuorum }
         return AdminFailure(
             code: "E-NODE-REPLAY",
             message:

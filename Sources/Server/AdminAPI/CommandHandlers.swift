@@ -21,6 +21,7 @@ package struct CommandHandlers: Sendable {
         add(\.clusterStatus) { try $0.clusterStatus() }
         add(\.clusterShow) { try $0.view.show($1) }
         add(\.clusterCanStop) { try $0.view.canStop($1) }
+        add(\.clusterPlacement) { try $0.view.placement() }
         add(\.clusterAddress) { try $0.view.move($1) }
         add(\.clusterRecover) { try $0.recovery.run($1, $0.progress) }
 
@@ -46,6 +47,7 @@ package struct CommandHandlers: Sendable {
         add(\.ldapConfirm) { try $0.server.syncLDAP(isConfirmed: true) }
         add(\.reportList) { try $0.server.listReports() }
         add(\.reportClose) { try $0.server.closeReport($1) }
+        add(\.roomShow) { try $0.server.showRoom($1) }
         add(\.accessList) { try $0.server.listIPRules(by: $0.caller) }
         add(\.accessChange) { try $0.server.changeIPRules($1, by: $0.caller) }
         add(\.accessConfirm) { try $0.server.confirmIPRules(by: $0.caller) }
@@ -78,6 +80,7 @@ package struct CommandHandlers: Sendable {
         add(\.clusterUndrain) { try $0.server.undrainNode($1) }
         add(\.clusterTransferLeadership) { try $0.server.transferLeadership($1, $0.progress) }
         add(\.clusterRemove) { try $0.server.removeNode($1) }
+        add(\.clusterPlacementSet) { try $0.server.setPlacement($1) }
         add(\.clusterTokenList) { try $0.server.listJoinTokens() }
         add(\.clusterTokenRevoke) { try $0.server.revokeJoinToken($1) }
         add(\.logAcceptLoss) { _, _ in

@@ -88,6 +88,8 @@ package struct BackupManifest: Hashable, Sendable {
     package var files = Files()
     /// The newest audit checkpoint in the backup, as a signed note. Empty if there is none yet.
     package var checkpoint = ""
+    /// The partitions that hold back `state.clock`, or nil if all partitions end at that time.
+    package var stall: BackupStall?
 
     /// Uploaded files that the log entries refer to but that are not yet in the target.
     package struct Files: Hashable, Sendable {
@@ -180,6 +182,7 @@ package struct BackupManifest: Hashable, Sendable {
         }
         ends = mergedEnds
         checkpoint = ""
+        stall = nil
     }
 
     /// The sequence number of the timeline that wrote this manifest. Consecutive eras are separated
@@ -251,7 +254,7 @@ package struct BackupManifest: Hashable, Sendable {
     // MARK: Encoding
 
     private static let magic = Array("WBLBACK1".utf8)
-    private static let version: UInt16 = 5
+    private static let version: UInt16 = 6
 
     /// Throws if `bytes` is a manifest of an older version. The signature is not checked, so that an
     /// older backup of another cluster is also recognised.
@@ -303,6 +306,10 @@ package struct BackupManifest: Hashable, Sendable {
         writer.varint(files.waiting)
         writer.varint(files.since)
         writer.string(checkpoint)
+        let stalled = stall?.partitions ?? []
+        writer.varint(stalled.count)
+        for partition in stalled { writer.u16(partition.raw) }
+        writer.u64(stall?.othersUntil.raw ?? 0)
         return writer.bytes + (try signer.signature(of: writer.bytes))
     }
 
@@ -371,6 +378,11 @@ package struct BackupManifest: Hashable, Sendable {
         files.waiting = try reader.varint()
         files.since = try reader.wallTime()
         checkpoint = try reader.string()
+        var stalled: [PartitionID] = []
+        for _ in 0..<(try reader.count(limit: reader.remaining)) {
+            stalled.append(PartitionID(try reader.u16()))
+        }
+        stall = BackupStall(stalled, othersUntil: HybridTimestamp(try reader.u64()))
         try reader.expectEnd()
     }
 

@@ -10,6 +10,7 @@ import Platform
 /// A restore source that reads a backup target up to its newest manifest.
 package struct BackupReader: RestoreSource {
     package var manifest: SnapshotManifest { newest.state }
+    package var stall: BackupStall? { newest.stall }
     package let newest: BackupManifest
     private let target: BackupTarget
     private let credentials: ArchiveCredentials

@@ -8,6 +8,8 @@ package import Primitives
 package protocol RestoreSource: ~Copyable {
     /// The manifest, whose clock is the latest time up to which the source is complete.
     var manifest: SnapshotManifest { get }
+    /// The partitions that end at the manifest's clock although the others continue, or nil.
+    var stall: BackupStall? { get }
     /// The fraction that has been read, from 0 to 1.
     var progress: Double { get }
     /// The end of the data on which all nodes agreed, if the source contains more than that.
@@ -43,6 +45,7 @@ package protocol RestoreSource: ~Copyable {
 
 extension RestoreSource where Self: ~Copyable {
     package var revivedIDs: Set<UInt64> { [] }
+    package var stall: BackupStall? { nil }
     package var agreed: AgreedEnd? { nil }
     package var isSuperseded: Bool { false }
     package var isReadingLaterHistory: Bool { false }

@@ -69,7 +69,8 @@ package final class Gateway: Sendable {
             lag: node.lag,
             catchUp: { [reading] in reading.catchUp($0, $1) },
             now: { .now },
-            schedule: { timers.schedule(afterMilliseconds: $0, $1) }
+            schedule: { timers.schedule(afterMilliseconds: $0, $1) },
+            isMultiRegion: { [reading] in reading.readsLocally }
         )
         // A slow request counts more against the rate limit than a fast one.
         let spent: @Sendable (UserID, UInt64) -> Void = { user, nanoseconds in
@@ -280,7 +281,7 @@ package final class Gateway: Sendable {
             run(call.request.template, responder, for: caller, on: userExecutor) {
                 let reply = try await AuditScope.withClientAddress(from: call.request.remoteAddress)
                 {
-                    try await answer(call)
+                    try await call.run(answer, for: endpoint.descriptor)
                 }
                 var response = HTTPResponse(json: reply.body)
                 response.allowsCompression = !endpoint.descriptor.returnsSecret
@@ -443,7 +444,7 @@ package final class Gateway: Sendable {
         case NodeError.outOfService(_): return .outOfService
         case NodeError.unconfirmed:
             return .unavailable(
-                "The server timed out while confirming that its data is up to date. Try again."
+                "The server could not confirm that its data is up to date. Try again."
             )
         case let error as StoreError where error.code == .withheld: return .outOfService
         default:

@@ -2,6 +2,7 @@ package import Encryption
 package import Homeserver
 package import KeyValue
 package import Keyspace
+import MatrixModel
 package import MultiRaft
 package import Partitions
 import Platform
@@ -11,6 +12,8 @@ package import Primitives
 /// change data only through `submit`, `submitInline` and `submitReceipts`. Reads use `ReadService`.
 package struct GatewayNode: Sendable {
     package let map: PartitionMap
+    /// Returns the regions of the nodes and partitions, as far as this node knows them.
+    package let topology: @Sendable () -> Topology
     /// Submits a command. The callback runs once, on a thread that must not be blocked.
     package let submit:
         @Sendable (Command, PartitionID, @escaping @Sendable (CommandOutcome) -> Void) -> Void
@@ -39,10 +42,22 @@ package struct GatewayNode: Sendable {
 
     package init<Store: KeyValueStore>(_ node: Node<Store>) {
         map = node.map
+        topology = { node.topology }
         lag = { node.lagMilliseconds($0) }
-        submit = { node.submit($0, to: $1, $2) }
-        submitInline = { node.submitInline($0, to: $1, $2) }
-        submitReceipts = { node.submit($0, to: $1, $2) }
+        submit = { command, partition, done in
+            if node.admitsWrite(to: partition, else: done) {
+                node.submit(command, to: partition, done)
+            }
+        }
+        submitInline = { command, partition, done in
+            guard node.admitsWrite(to: partition, else: done) else { return }
+            node.submitInline(command, to: partition, done)
+        }
+        submitReceipts = { receipts, partition, done in
+            if node.admitsWrite(to: partition, else: done) {
+                node.submit(receipts, to: partition, done)
+            }
+        }
         broadcastRateUsage = { node.broadcast($0) }
         onPeerRateUsage = { node.onLimitUsage($0) }
         mintCommandID = { node.mintCommandID() }
@@ -52,5 +67,18 @@ package struct GatewayNode: Sendable {
         key = { node.key($0) }
         tokenKey = node.serverSecret(.tokenMAC)
         pepper = node.serverSecret(.pepper)
+    }
+}
+
+extension Node {
+    /// Returns whether a write can reach its partition. Otherwise rejects the write, so that the
+    /// client does not wait for the retries to time out.
+    fileprivate func admitsWrite(
+        to partition: PartitionID,
+        else reject: (CommandOutcome) -> Void
+    ) -> Bool {
+        guard unreachablePartitions.contains(partition) else { return true }
+        reject(.rejected(.unreachable))
+        return false
     }
 }

@@ -6,13 +6,15 @@ package import MatrixModel
 package import MultiRaft
 package import Primitives
 import Sync
+import Synchronization
 
 /// The service for all read-only queries. It produces response bodies as bytes and is independent
 /// of the transport.
 ///
 /// Rows are read through a `ReadView`. Other modules obtain one from `latest`, which waits for the
 /// read barrier, so a read cannot accidentally miss an acknowledged write. `/sync` is the
-/// exception, because its token records what the client has seen.
+/// exception, because its token records what the client has seen. In a multi-region cluster, a
+/// caller can ask for a weaker `ReadConsistency`.
 ///
 /// Functions that do not wait read the store synchronously. Call them from the read pool, never
 /// from an event loop or the cooperative pool.
@@ -37,9 +39,10 @@ package final class ReadService: Sendable {
     let caches: DecryptedCaches
     let roomAccessCache: RoomAccessCache
     private let makeStoreView: @Sendable () -> StoreView
-    private let barrier: Barrier
+    let barrier: Barrier
     let broadcastTyping: BroadcastTyping
     let freshness: ReplicaFreshness
+    let localReads = Mutex(LocalReadPolicy())
     private let isAlwaysCurrent: @Sendable () -> Bool
     /// The presence state, or nil if presence is disabled.
     package let presence: PresenceTracker?
@@ -134,24 +137,37 @@ package final class ReadService: Sendable {
     package func localView() -> ReadView { view() }
 
     /// Returns a view that contains all acknowledged writes in the partitions of these rooms, users
-    /// and aliases.
-    package func latest(_ ids: some Sequence<some ByteStringRepresentable>) async throws -> ReadView
-    {
-        try await latest(in: Set(ids.map { map.partition(of: $0) }))
+    /// and aliases, or the writes that `consistency` requires.
+    package func latest(
+        _ ids: some Sequence<some ByteStringRepresentable>,
+        _ consistency: ReadConsistency = .linearizable
+    ) async throws -> ReadView {
+        try await latest(in: Set(ids.map { map.partition(of: $0) }), consistency)
     }
 
-    /// Returns a view that contains all acknowledged writes in all partitions that are in service.
-    package func latestOfAll() async throws -> ReadView {
-        try await latest(in: Set(makeStoreView().served))
+    /// Like `latest`, for all partitions that are in service.
+    package func latestOfAll(
+        _ consistency: ReadConsistency = .linearizable
+    ) async throws -> ReadView {
+        try await latest(in: Set(makeStoreView().served), consistency)
     }
 
-    private func latest(in partitions: Set<PartitionID>) async throws -> ReadView {
+    /// Returns a view that contains all acknowledged writes to accounts and aliases. It does not
+    /// depend on the partitions that hold only the rooms of a region.
+    package func latestOfShared() async throws -> ReadView {
+        try await latest(in: Set(makeStoreView().served.filter(map.isShared)), .linearizable)
+    }
+
+    private func latest(
+        in partitions: Set<PartitionID>,
+        _ consistency: ReadConsistency
+    ) async throws -> ReadView {
         if isAlwaysCurrent() {
             let view = view()
             if view.store.withheld.isDisjoint(with: partitions) { return view }
         }
         let error: NodeError? = await withCheckedContinuation { continuation in
-            barrier(partitions.sorted()) { continuation.resume(returning: $0) }
+            catchUp(partitions, consistency) { continuation.resume(returning: $0) }
         }
         if let error { throw error }
         return view()
@@ -159,16 +175,17 @@ package final class ReadService: Sendable {
 
     /// Returns a view that contains all acknowledged writes in one partition.
     func latest(in partition: PartitionID) async throws -> ReadView {
-        try await latest(in: [partition])
+        try await latest(in: [partition], .linearizable)
     }
 
     /// A callback form of `latest` for callers that are not in a task. The view is created on the
     /// thread on which the barrier completes.
     package func latest(
         _ ids: some Sequence<some ByteStringRepresentable>,
+        _ consistency: ReadConsistency = .linearizable,
         _ done: @escaping @Sendable (Result<ReadView, NodeError>) -> Void
     ) {
-        barrier(Set(ids.map { map.partition(of: $0) }).sorted()) { [self] error in
+        catchUp(Set(ids.map { map.partition(of: $0) }), consistency) { [self] error in
             done(error.map { .failure($0) } ?? .success(view()))
         }
     }
@@ -176,21 +193,26 @@ package final class ReadService: Sendable {
     /// Calls `done` when this node has applied everything that was committed in a partition before
     /// the call. Passes false if that cannot be confirmed.
     package func catchUp(_ partition: PartitionID, _ done: @escaping @Sendable (Bool) -> Void) {
-        barrier([partition]) { done($0 == nil) }
+        catchUp([partition], .linearizable) { done($0 == nil) }
     }
 
     /// Returns a view for a page of a room that starts at `token`. The local view is used if it has
     /// reached the token's position in the room's partition. Otherwise this waits for a read
     /// barrier.
-    package func view(of roomID: RoomID, from token: String?) async throws -> ReadView {
+    ///
+    /// - Parameter consistency: The consistency of a page without such a position.
+    package func view(
+        of roomID: RoomID,
+        from token: String?,
+        _ consistency: ReadConsistency = .linearizable
+    ) async throws -> ReadView {
         let view = view()
         let partition = map.partition(of: roomID)
-        if let offset = token.flatMap({ PageToken($0) })?.position(in: partition),
-            StreamPosition(offset) <= .after(view.applied(partition))
-        {
-            return view
+        guard let offset = token.flatMap({ PageToken($0) })?.position(in: partition) else {
+            return try await latest(in: [partition], consistency)
         }
-        return try await latest(in: [partition])
+        if StreamPosition(offset) <= .after(view.applied(partition)) { return view }
+        return try await latest(in: partition)
     }
 
     /// Returns the owner of an access token, or nil if the token is invalid.
@@ -210,7 +232,7 @@ package final class ReadService: Sendable {
         _ tokenMAC: [UInt8],
         in partition: PartitionID
     ) async throws -> TokenOwner? {
-        try await latest(in: [partition]).owner(of: tokenMAC, in: partition)
+        try await latest(in: partition).owner(of: tokenMAC, in: partition)
     }
 
     /// Returns the account to which a login token belongs, or nil if the token does not exist.
@@ -218,7 +240,7 @@ package final class ReadService: Sendable {
         ofLoginToken tokenMAC: [UInt8],
         in partition: PartitionID
     ) async throws -> AccountView? {
-        let view = try await latest(in: [partition])
+        let view = try await latest(in: partition)
         return try view.reader(partition).loginToken(tokenMAC).flatMap {
             try view.account($0.userID)
         }
@@ -233,14 +255,6 @@ package final class ReadService: Sendable {
         try view().owner(of: tokenMAC, in: partition)
     }
 
-    /// Runs a read barrier for several partitions, and passes its error, if any, to `done`.
-    func catchUp(
-        _ partitions: [PartitionID],
-        _ done: @escaping @Sendable (NodeError?) -> Void
-    ) {
-        barrier(partitions, done)
-    }
-
     /// Runs the read barriers for an initial sync: first for the account's partition, then for the
     /// partitions of its rooms. Calls `done` on the read pool.
     func prepareFirstSync(
@@ -248,14 +262,14 @@ package final class ReadService: Sendable {
         on execute: @escaping Execute,
         _ done: @escaping @Sendable ((any Error)?) -> Void
     ) {
-        barrier([map.partition(of: userID)]) { [self] error in
+        catchUp([map.partition(of: userID)], .local(userID)) { [self] error in
             execute { [self] in
                 if let error { return done(error) }
                 do {
                     let view = view()
                     let partitions = Set(try view.rooms(of: userID).map { map.partition(of: $0) })
                     // Partitions that are out of service are omitted from the response.
-                    barrier(partitions.intersection(view.served).sorted()) { error in
+                    catchUp(partitions.intersection(view.served), .local(userID)) { error in
                         execute { done(error) }
                     }
                 } catch {

@@ -10,6 +10,7 @@ import GatewayCore
 import Glibc
 import HTTPService
 import Homeserver
+import Identity
 import KeyFiles
 import KeyValue
 import Keyspace
@@ -39,6 +40,7 @@ final class Service: Sendable {
     private let clusterView = Shared<ClusterView?>(nil)
     private let commands = Shared<AdminCommands?>(nil)
     private let recovery = Shared<ClusterRecovery?>(nil)
+    private let adminServer = Shared<AdminSocketServer?>(nil)
     private let quorum = Shared<QuorumMonitor?>(nil)
     private let keysErased = Shared<@Sendable () -> Void>({})
     let replicator = Shared<BlobReplicator?>(nil)
@@ -72,8 +74,10 @@ final class Service: Sendable {
         }
         let (logger, health) = (self.logger, self.health)
         let directory = configuration.data.directory
-        let signals = Signals {
+        let signals = Signals { [adminServer] in
             logger.log(.info, "stopped during startup")
+            // A recovery restarts the node from a command whose response is still to be sent.
+            adminServer.withLock { $0 }?.stop()
             RecoveredDirectory.restartIfPending(in: directory)
             _exit(0)
         }
@@ -351,6 +355,7 @@ final class Service: Sendable {
         let keyRings = makeKeyRings(node, files, cluster)
         keyRings.thread.start()
         try cluster.connect(node)
+        cluster.splitBrain.start(cluster, health, logger)
         let view = ClusterView(node: node, links: cluster)
         clusterView.withLock { $0 = view }
         recovery.withLock {
@@ -363,7 +368,8 @@ final class Service: Sendable {
         }
         health.follow { node.replay }
         health.follow(faults: { node.faults })
-        let monitor = QuorumMonitor(node, health, logger)
+        let limit = TokenFreshnessLimits(configuration).multiRegionLostMilliseconds
+        let monitor = QuorumMonitor(node, health, logger, authStalenessMillisecondsMax: limit)
         quorum.withLock { $0 = monitor }
         let findings: [LogFinding]
         do {
@@ -422,6 +428,7 @@ final class Service: Sendable {
                 [adminDispatcher] (request, progress) throws(AdminFailure) in
                 try adminDispatcher.dispatch(request, progress)
             }
+            adminServer.withLock { $0 = socket }
             socket.start()
             return socket
         } catch {

@@ -79,10 +79,18 @@ extension GatewaySettings {
         limits.uploadBytes = configuration.media.uploadBytes
         mediaBytesPerUser = UInt64(configuration.media.bytesPerUser)
         limits.pushPatternCharacters = configuration.limits.pushGlobCharacters
-        accountContact.lostMilliseconds =
-            UInt64(configuration.cluster.authStalenessSecondsMax) * 1_000
+        accountContact = TokenFreshnessLimits(configuration)
         longPolls.perDevice = configuration.limits.longPollsPerDevice
         longPolls.perUser = configuration.limits.longPollsPerUser
+    }
+}
+
+extension TokenFreshnessLimits {
+    init(_ configuration: Configuration) {
+        self.init()
+        guard let seconds = configuration.cluster.authStalenessSecondsMax else { return }
+        lostMilliseconds = UInt64(seconds) * 1_000
+        multiRegionLostMilliseconds = lostMilliseconds
     }
 }
 

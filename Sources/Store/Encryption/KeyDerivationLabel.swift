@@ -32,6 +32,8 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     case peerKey = "warbler/peer-key/1"
     /// The MAC prefix with which nodes prove that they know the join secret.
     case seedProof = "warbler/seed-proof/1"
+    /// The key with which a recovered node proves to its former peers that it has the server keys.
+    case recoveryProof = "warbler/recovery-proof/1"
     /// The seed of the key that signs backups.
     case backupSignature = "warbler/backup-signature/1"
     /// The key with which the cluster reads its own backup records.

@@ -2,11 +2,17 @@ package import Primitives
 
 /// A hash partitioner that assigns each room, account and alias to a data partition.
 ///
-/// It uses FNV-1a over the UTF-8 bytes and must never change. See
+/// The first half of the data partitions are *shared*, and the rest are *reserved* for the rooms of
+/// regions. Room IDs hash over all data partitions, and every other ID over the shared ones. A room
+/// is placed in a partition by generating IDs until one maps to that partition.
+///
+/// The hash is FNV-1a over the UTF-8 bytes and must never change. See
 /// `Specs/Reference/Formats/Keyspace.md`.
 package struct PartitionMap: Sendable, Equatable {
     /// The maximum that the `partitions.count` setting allows.
     package static let countMax = 4_095
+    /// The number of blocks into which the reserved partitions are divided, if there are enough.
+    private static let reservedBlockCount = 8
     /// The number of data partitions, which are numbered from 1. Partition 0 is the control
     /// partition.
     package let count: Int
@@ -14,12 +20,47 @@ package struct PartitionMap: Sendable, Equatable {
         precondition((1...Self.countMax).contains(count), "1 to 4,095 partitions")
         self.count = count
     }
-    package func partition(of id: String) -> PartitionID {
+
+    /// Returns the data partition that stores the user, room or other object with this identifier.
+    ///
+    /// An identifier counts as a room ID if its type can hold one and it starts with `!`. Text that
+    /// a client sends in place of a user ID or an alias therefore stays in the shared partitions.
+    @inlinable package func partition<ID: ByteStringRepresentable>(of id: ID) -> PartitionID {
+        partition(of: id.raw, canBeRoomID: ID.canBeRoomID)
+    }
+
+    /// Returns the data partition of an identifier that the server has validated or generated.
+    package func partition(of id: String) -> PartitionID { partition(of: id, canBeRoomID: true) }
+
+    @usableFromInline func partition(of id: String, canBeRoomID: Bool) -> PartitionID {
+        let isRoomID = canBeRoomID && id.utf8.first == UInt8(ascii: "!")
         var hash: UInt64 = 0xcbf2_9ce4_8422_2325
         for byte in id.utf8 { hash = (hash ^ UInt64(byte)) &* 0x0000_0100_0000_01B3 }
         hash ^= hash >> 32
-        return PartitionID(UInt16(hash % UInt64(count)) + 1)
+        return PartitionID(UInt16(hash % UInt64(isRoomID ? count : sharedCount)) + 1)
     }
+
+    private var sharedCount: Int { (count + 1) / 2 }
+    /// The partitions that store all accounts and aliases, and the rooms without their own region.
+    package var shared: [PartitionID] { Array(all.prefix(sharedCount)) }
+    /// The partitions that store only the rooms of regions. Empty if `count` is 1.
+    package var reserved: [PartitionID] { Array(all.dropFirst(sharedCount)) }
+
+    /// Returns whether `partition` is one of the `shared` partitions.
+    package func isShared(_ partition: PartitionID) -> Bool {
+        (1...sharedCount).contains(Int(partition.raw))
+    }
+
+    /// Returns the reserved partitions of a region, or an empty array if none are left for it.
+    ///
+    /// - Parameter index: The position of the region in the cluster's list of regions, from 0.
+    package func reservedBlock(_ index: Int) -> [PartitionID] {
+        let size = max(1, (count - sharedCount) / Self.reservedBlockCount)
+        let first = sharedCount + index * size + 1
+        guard first + size - 1 <= count else { return [] }
+        return (first..<first + size).map { PartitionID(UInt16($0)) }
+    }
+
     /// The data partitions.
     package var all: [PartitionID] { (1...count).map { PartitionID(UInt16($0)) } }
     /// All Raft groups of which a node has a replica, starting with the key and control partitions.

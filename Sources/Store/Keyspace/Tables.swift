@@ -63,6 +63,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case backupPlan = 0x52
     case backupDrill = 0x53
     case restoration = 0x54
+    case placement = 0x55
     case role = 0xA0
     case erasure = 0xA1
     case ipRuleSet = 0xA8

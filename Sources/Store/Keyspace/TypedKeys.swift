@@ -2,7 +2,7 @@ package import Primitives
 
 // These overloads produce and accept the same bytes as the `String` versions.
 
-/// Lets key builders, key parsers and the partition map work with typed identifiers.
+/// Lets key builders and key parsers work with typed identifiers.
 extension KeyBuilder {
     @inlinable package consuming func text(_ value: some ByteStringRepresentable) -> KeyBuilder {
         text(value.raw)
@@ -20,12 +20,5 @@ extension KeyParser {
 
     @inlinable package mutating func last<Text: ByteStringRepresentable>(as _: Text.Type) -> Text? {
         last().map { Text(trusted: $0) }
-    }
-}
-
-extension PartitionMap {
-    /// Returns the data partition that stores the user, room or other object with this identifier.
-    @inlinable package func partition(of id: some ByteStringRepresentable) -> PartitionID {
-        partition(of: id.raw)
     }
 }

@@ -12,14 +12,35 @@ package struct ClusterStatusResponse: Codable, Sendable {
     package let failureTolerance: AdminValue
     package let auditLog, nextStep: String
     package let configDifferences: AdminValue
+    package let placement: PlacementResponse?
     package let nodes: [NodeResponse]
     package init(
         reportedBy: String, nodesUp: String, quorum: String, failureTolerance: AdminValue,
-        auditLog: String, nextStep: String, configDifferences: AdminValue, nodes: [NodeResponse]
+        auditLog: String, nextStep: String, configDifferences: AdminValue,
+        placement: PlacementResponse?, nodes: [NodeResponse]
     ) {
+        self.placement = placement
         (self.reportedBy, self.nodesUp, self.quorum) = (reportedBy, nodesUp, quorum)
         (self.failureTolerance, self.auditLog) = (failureTolerance, auditLog)
         (self.nextStep, self.configDifferences, self.nodes) = (nextStep, configDifferences, nodes)
+    }
+}
+
+/// The placement policy and whether the cluster meets it. All fields are nil without a policy.
+package struct PlacementResponse: Codable, Sendable {
+    @Nullable package var homeRegion: String?
+    @Nullable package var survive: String?
+    package let goalMet: Bool?
+    /// The number of partitions whose leader is not in the partition's region.
+    package let misplacedLeaders: Int64?
+    /// The reasons why the goal is not met, or nil if there are none.
+    package let problems: [String]?
+    package init(
+        homeRegion: String? = nil, survive: String? = nil, goalMet: Bool? = nil,
+        misplacedLeaders: Int64? = nil, problems: [String]? = nil
+    ) {
+        (self.goalMet, self.misplacedLeaders, self.problems) = (goalMet, misplacedLeaders, problems)
+        (self.homeRegion, self.survive) = (homeRegion, survive)
     }
 }
 
@@ -29,11 +50,15 @@ package struct NodeResponse: Codable, Sendable {
     package let name: String
     package let id: Int64
     package let state: String
+    package var region: String?
+    package var zone: String?
     package let voterCount, leaderCount: Int64
     package let lagEntries: AdminValue
     package let disk: String
     @Nullable package var address: String?
     package let filesMissing: AdminValue?
+    /// The round-trip time from the reporting node, or nil if it is unknown.
+    package var roundTripMs: Int64?
     package init(
         name: String, id: Int64, state: String, voterCount: Int64, leaderCount: Int64,
         lagEntries: AdminValue, disk: String, address: String?, filesMissing: AdminValue? = nil
@@ -50,12 +75,14 @@ package struct NodeChangeResponse: Codable, Sendable {
     package let name, address: String?
     package let drained, draining, removed, revoked: Bool?
     package let voterCount, leaderCount, partitions: Int64?
-    package let nextStep: String?
+    package let warning, nextStep: String?
     package init(
         name: String? = nil, address: String? = nil, drained: Bool? = nil, draining: Bool? = nil,
         removed: Bool? = nil, revoked: Bool? = nil, voterCount: Int64? = nil,
-        leaderCount: Int64? = nil, partitions: Int64? = nil, nextStep: String? = nil
+        leaderCount: Int64? = nil, partitions: Int64? = nil, warning: String? = nil,
+        nextStep: String? = nil
     ) {
+        self.warning = warning
         (self.name, self.address, self.drained, self.draining) = (name, address, drained, draining)
         (self.removed, self.revoked, self.voterCount) = (removed, revoked, voterCount)
         (self.leaderCount, self.partitions, self.nextStep) = (leaderCount, partitions, nextStep)

@@ -79,6 +79,9 @@ package struct CommandCatalogue: Sendable {
     package let reportClose = AdminCommand<IDRequest, IDResponse>(
         "report.close", .moderateRooms, .write)
 
+    package let roomShow = AdminCommand<RoomRequest, RoomDetailsResponse>(
+        "room.show", .moderateRooms, .read)
+
     package let mediaList = AdminCommand<NameRequest, MediaListResponse>(
         "media.list", .moderateRooms, .read)
     package let mediaQuarantine = AdminCommand<MediaQuarantineRequest, MediaQuarantineResponse>(
@@ -132,6 +135,10 @@ package struct CommandCatalogue: Sendable {
         "cluster.show", .readCluster, .unaudited)
     package let clusterCanStop = AdminCommand<CanStopRequest, CanStopResponse>(
         "cluster.can-stop", .readCluster, .unaudited)
+    package let clusterPlacement = AdminCommand<NoArguments, PlacementResponse>(
+        "cluster.placement", .readCluster, .unaudited)
+    package let clusterPlacementSet = AdminCommand<PlacementRequest, PlacementResponse>(
+        "cluster.placement.set", .manageCluster, .write, audited: ["home_region", "survive"])
     package let clusterTokenList = AdminCommand<NoArguments, JoinTokenListResponse>(
         "cluster.token.list", .readCluster, .unaudited)
     package let clusterTokenRevoke = AdminCommand<NameRequest, NodeChangeResponse>(

@@ -19,7 +19,7 @@ package struct IDRequest: Codable, Sendable {
     package init(id: String) { self.id = id }
 }
 
-/// The arguments of `keys.shred-room`.
+/// The arguments of `room.show` and `keys.shred-room`.
 package struct RoomRequest: Codable, Sendable {
     package let roomID: String
     package init(roomID: String) { self.roomID = roomID }
@@ -301,8 +301,22 @@ package struct NodeRemoveRequest: Codable, Sendable {
     }
 }
 
+/// The arguments of `cluster.placement.set`. Without arguments, the command clears the policy.
+package struct PlacementRequest: Codable, Sendable {
+    package let homeRegion: String?
+    /// The survival goal: `zone` or `region`.
+    package let survive: String?
+    package init(homeRegion: String? = nil, survive: String? = nil) {
+        (self.homeRegion, self.survive) = (homeRegion, survive)
+    }
+}
+
 /// The arguments of `cluster.recover`. Without `confirm`, the command changes nothing.
 package struct RecoverRequest: Codable, Sendable {
     package let confirm: Bool
-    package init(confirm: Bool = false) { self.confirm = confirm }
+    /// Whether to ignore evidence that the unreachable nodes are still running.
+    package let force: Bool
+    package init(confirm: Bool = false, force: Bool = false) {
+        (self.confirm, self.force) = (confirm, force)
+    }
 }

@@ -10,6 +10,8 @@ package struct StatusResponse: Codable, Sendable {
     package let reasons: [String]
     package var replay: Replay?
     package var hint: String?
+    /// True while a cluster that a recovery separated from this one is running, otherwise nil.
+    package var splitBrain: Bool?
     package var unavailablePartitions: [Fault]?
     @FlattenedIfPresent package var node: Node?
     package var backup: Backup?
@@ -171,6 +173,9 @@ package struct StatusResponse: Codable, Sendable {
         @Nullable package var partitionsAvailable: Int64?
         package let partitionsLed: Int64
         @Nullable package var failureTolerance: Int64?
+        /// The regions whose rooms have no quorum, if all other partitions have one.
+        package var regionsWithoutQuorum: [String]?
+        package var placement: PlacementResponse?
         package init(
             node: String, nodes: Int64, nodesUp: Int64, partitions: Int64,
             partitionsAvailable: Int64?, partitionsLed: Int64, failureTolerance: Int64?

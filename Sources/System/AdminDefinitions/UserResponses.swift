@@ -132,6 +132,16 @@ package struct MediaPurgeResponse: Codable, Sendable {
     }
 }
 
+/// The result of `room.show`. `region` is nil if no placement policy applies.
+package struct RoomDetailsResponse: Codable, Sendable {
+    package let roomID, partition: String
+    @Nullable package var region: String?
+    package init(roomID: String, partition: String, region: String?) {
+        (self.roomID, self.partition) = (roomID, partition)
+        self.region = region
+    }
+}
+
 /// An open abuse report, which concerns either the user `userID` or the room `roomID`.
 package struct AbuseReportSummary: Codable, Sendable {
     package let id: String

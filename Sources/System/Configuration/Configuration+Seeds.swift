@@ -1,4 +1,14 @@
+import Primitives
+
 extension Configuration.Cluster {
+    /// The port for connections between nodes, unless an address names another.
+    package static let defaultPort: UInt16 = 8_449
+
+    /// Parses an entry of `cluster.seeds`, or returns nil if it is invalid.
+    package static func address(ofSeed text: String) -> (host: String, port: UInt16)? {
+        HostAndPort.parse(text).map { ($0.host, $0.port ?? defaultPort) }
+    }
+
     /// The minimum length of the join secret in bytes. A machine that impersonates a seed receives a
     /// MAC of the secret and can test guesses offline, so the secret must be a random key.
     static let joinSecretBytesMin = 32
@@ -48,6 +58,7 @@ extension ConfigurationLoader {
                 "`cluster.advertise_address` and `cluster.join_secret_file` require `cluster.seeds`"
             )
         }
+        checkSeedAddresses()
         if cluster.advertiseAddress.map(cluster.seeds.contains) != true {
             addError(
                 whereSet("cluster.advertise_address"),
@@ -66,6 +77,23 @@ extension ConfigurationLoader {
                 "the join secret in \(file) has fewer than 32 characters. Generate one with "
                     + "`openssl rand -hex 32`."
             )
+        }
+    }
+
+    private mutating func checkSeedAddresses() {
+        let location = whereSet("cluster.seeds")
+        var seen: Set<String> = []
+        for text in configuration.cluster.seeds {
+            guard let (host, port) = Configuration.Cluster.address(ofSeed: text) else {
+                addError(
+                    location,
+                    "`cluster.seeds` contains the invalid address \"\(text)\". Use HOST or "
+                        + "HOST:PORT."
+                )
+                continue
+            }
+            guard !seen.insert("\(host) \(port)").inserted else { continue }
+            addError(location, "`cluster.seeds` lists \(text) twice. List each node once.")
         }
     }
 }

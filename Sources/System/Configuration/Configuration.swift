@@ -141,7 +141,10 @@ package struct Configuration: Sendable, Equatable {
 
     /// The settings that apply only to multi-node clusters.
     package struct Cluster: Sendable, Equatable {
-        package var authStalenessSecondsMax = 10
+        /// Nil selects a default that depends on whether the cluster spans several regions.
+        package var authStalenessSecondsMax: Int?
+        package var region: String?
+        package var zone: String?
         package var seeds: [String] = []
         package var advertiseAddress: String?
         package var joinSecretFile: String?

@@ -267,6 +267,7 @@ struct ConfigurationLoader {
         resolvePaths(directory: directory)
         checkRegistration()
         checkCalls()
+        checkRegion()
         checkSeeds()
         checkProviders()
         checkLDAP()

@@ -97,7 +97,8 @@ extension ConfigurationSchema {
                 The number of partitions for users and rooms, from 1 to 4095. Keep the default
                 unless a benchmark of your workload shows a benefit. More partitions add no
                 storage capacity, because every node stores every partition. You cannot change the
-                number after the data directory has been created.
+                number after the data directory has been created. Half of the partitions are
+                reserved for the rooms of regions, and stay empty in a cluster without regions.
                 """
             )
         ]

@@ -300,8 +300,8 @@ package enum ConfigurationSchema {
         name: "cluster",
         documentation:
             "Settings for clusters of several nodes.",
-        settings: seedSettings + [
-            .integer(
+        settings: regionSettings + seedSettings + [
+            .optionalInteger(
                 "cluster.max_auth_staleness_seconds",
                 \.cluster.authStalenessSecondsMax,
                 2...3_600,
@@ -310,7 +310,8 @@ package enum ConfigurationSchema {
                 with the leader of that user's partition. After this time, the node responds with
                 HTTP 503, because the tokens might have been revoked on another node. A higher
                 value tolerates longer network failures, but a revoked token also remains usable
-                for longer on an isolated node.
+                for longer on an isolated node. If the value is null, the time is 10 seconds, or
+                3,600 seconds in a multi-region cluster.
                 """
             )
         ]

@@ -40,14 +40,35 @@ package struct Setting<Root: Sendable>: Sendable {
         _ documentation: String
     ) -> Setting {
         Setting(path: path, documentation: documentation) { root, raw throws(SettingProblem) in
-            let text = try scalar(raw, wanted: "an integer")
-            guard let number = Int(text.filter { $0 != "_" }) else {
-                throw SettingProblem(message: "must be an integer, not \"\(text)\"")
-            }
-            root[keyPath: field] = try checked(number, range) { String($0) }
+            root[keyPath: field] = try parseInteger(raw, in: range)
         } show: {
             String($0[keyPath: field])
         }
+    }
+
+    /// Returns a setting whose default depends on other circumstances, which null stands for.
+    static func optionalInteger(
+        _ path: String,
+        _ field: Field<Int?>,
+        _ range: ClosedRange<Int>,
+        _ documentation: String
+    ) -> Setting {
+        Setting(path: path, documentation: documentation) { root, raw throws(SettingProblem) in
+            root[keyPath: field] = raw == .null ? nil : try parseInteger(raw, in: range)
+        } show: {
+            $0[keyPath: field].map { String($0) } ?? "null"
+        }
+    }
+
+    private static func parseInteger(
+        _ raw: RawValue,
+        in range: ClosedRange<Int>
+    ) throws(SettingProblem) -> Int {
+        let text = try scalar(raw, wanted: "an integer")
+        guard let number = Int(text.filter { $0 != "_" }) else {
+            throw SettingProblem(message: "must be an integer, not \"\(text)\"")
+        }
+        return try checked(number, range) { String($0) }
     }
 
     static func bytes(

@@ -13,12 +13,29 @@ extension ErrorCatalogue {
             running do not allow the operation; the message gives the reason.
             """,
             """
-            Run `warbler cluster status`. Start the nodes that are down, and check that the nodes \
-            can reach each other on the cluster port (8449 by default). Service resumes \
-            automatically. If the address of a node has changed, run \
-            `warbler cluster address HOST` on that node. If a majority of the nodes is \
-            permanently lost, run `warbler cluster recover` on a remaining node. See \
-            Specs/HowTo/RecoverFromQuorumLoss.md.
+            Run `warbler cluster status`. The likely cause is a network partition, so check that \
+            the nodes can reach each other on the cluster port (8449 by default). Start the nodes \
+            that are down. Service resumes automatically. If the address of a node has changed, \
+            run `warbler cluster address HOST` on that node. If a majority of the nodes is \
+            permanently lost and switched off, run `warbler cluster recover` on a remaining node. \
+            See Specs/HowTo/RecoverFromQuorumLoss.md.
+            """
+        ),
+        Entry(
+            "E-CLUSTER-SPLIT",
+            "Nodes that a recovery excludes are still running",
+            """
+            A quorum loss recovery creates a new cluster. If the other nodes were only unreachable, \
+            they continue as a second cluster (a split brain), and the data of the two clusters \
+            cannot be merged. `warbler cluster recover` reports this code if it finds evidence that \
+            the other nodes ran after this node lost contact. Both sides log it if they reach each \
+            other after a recovery.
+            """,
+            """
+            Before a recovery, repair the network instead. If the other nodes are switched off, \
+            restore the newer backup, or accept the loss with `warbler cluster recover --yes \
+            --force`. After a recovery, stop the nodes of one cluster and add them to the other \
+            cluster as new nodes. See Specs/HowTo/RecoverFromQuorumLoss.md.
             """
         ),
         Entry(
@@ -35,6 +52,21 @@ extension ErrorCatalogue {
             complete. Then run `warbler cluster recover --yes` there. After the recovery, delete \
             the data on this machine with `warbler setup --uninstall --purge`, and add the machine \
             again with `warbler cluster add NAME`. See Specs/HowTo/RecoverFromQuorumLoss.md.
+            """
+        ),
+        Entry(
+            "E-CLUSTER-PLACEMENT",
+            "The nodes cannot meet the placement policy",
+            """
+            The survival goal `zone` needs nodes in three zones of the home region, and the goal \
+            `region` needs nodes in three regions. The cluster refuses a policy that its nodes \
+            cannot meet, and the removal of a running node that the policy needs.
+            """,
+            """
+            Run `warbler cluster status` to see the region and zone of each node. A node reports \
+            `cluster.region` and `cluster.zone` a few seconds after it starts. Add the missing \
+            nodes, or choose another policy with `warbler cluster placement`. See \
+            Specs/HowTo/SetUpRegions.md.
             """
         ),
         Entry(

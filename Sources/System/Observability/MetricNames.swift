@@ -163,12 +163,31 @@ extension MetricName {
         "Number of nodes whose copy of the audit log has diverged, as detected by this node. "
             + "A value above 0 indicates tampering (E-AUDIT-DIVERGED)."
     )
+    package static let placementGoalMet = MetricName(
+        .gauge,
+        "warbler_placement_goal_met",
+        "0 if the cluster, as this node sees it, does not meet the survival goal of its "
+            + "placement policy. 1 if it does, or if there is no policy."
+    )
+    package static let splitBrain = MetricName(
+        .gauge,
+        "warbler_split_brain",
+        "1 while this node is in contact with a node that a quorum loss recovery separated from "
+            + "its cluster (E-CLUSTER-SPLIT), otherwise 0."
+    )
     package static let peerUp = MetricName(
         .gauge,
         "warbler_peer_up",
         labels: ["peer"],
         "1 if this node can reach the peer, otherwise 0. The peer label is the ID of the "
             + "other node."
+    )
+    package static let peerRoundTripSeconds = MetricName(
+        .gauge,
+        "warbler_peer_round_trip_seconds",
+        labels: ["peer"],
+        "Network round-trip time to the peer: the lowest value of the last five seconds. It is "
+            + "absent while the peer is unreachable."
     )
     package static let peerSentBytes = MetricName(
         .counter,
@@ -272,9 +291,10 @@ extension MetricName {
         certificateExpiry,
         syncWaiters, messagesDropped, pushRequests, pushFailures,
         logSyncs, logEntries, logAppendedBytes, replayEntriesRemaining,
-        partitionsUnavailable,
-        auditDivergentNodes, peerUp, peerSentBytes, peerSendQueueBytes, peerDroppedMessages,
-        partitionIsLeader, partitionTerm, partitionCommitted, partitionApplied,
+        partitionsUnavailable, splitBrain,
+        auditDivergentNodes, peerUp, peerRoundTripSeconds, peerSentBytes, peerSendQueueBytes,
+        peerDroppedMessages,
+        placementGoalMet, partitionIsLeader, partitionTerm, partitionCommitted, partitionApplied,
         diskFreeBytes, diskState, keyEpoch,
         backupHealthy, backupDrillTime, backupDrillSeconds, backupDrillSuccess,
     ]

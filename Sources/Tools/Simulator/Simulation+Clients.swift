@@ -20,7 +20,9 @@ extension Simulation {
                 events.add(.client(number), at: now + population.retryDelay())
                 return
             }
-            population.begin(number, at: now)
+            returnToOwnNode(number)
+            let partitions = roomPartitions(at: population.clients[number].node)
+            population.begin(number, roomPartitions: partitions, at: now)
         }
         try send(number)
     }
@@ -64,7 +66,10 @@ extension Simulation {
     func attempt(_ number: Int, _ attempt: UInt64) {
         let client = population.clients[number]
         guard let operation = client.operation, operation.attempt == attempt else { return }
-        guard let process = nodes[client.node].process else {
+        // Only a node that serves reads can record writes for its local reads.
+        guard let process = nodes[client.node].process,
+            options.regions == nil || process.readPath != nil
+        else {
             let refused = NodeOutput.Outcome(
                 client: number,
                 attempt: attempt,
@@ -77,7 +82,13 @@ extension Simulation {
         population.clients[number].operation?.submittedAt = now
         population.clients[number].operation?.leaderTerm =
             histories[slots[operation.partition]].leader?.term
-        process.submit(operation.command, to: operation.partition, for: number, attempt: attempt)
+        process.submit(
+            operation.command,
+            to: operation.partition,
+            by: client.user,
+            for: number,
+            attempt: attempt
+        )
         wake(client.node)
         events.add(.timeout(client: number, attempt: attempt), at: now + Self.requestTimeout)
     }
@@ -96,7 +107,13 @@ extension Simulation {
                         + "\(operation.partition), but no node has applied that entry"
                 )
             }
+            // A claim that found no key commits nothing.
+            if answer != .text("{}") { try checkMajority(for: operation, at: client.node) }
             population.acknowledge(number, answer, at: now)
+            if options.regions != nil, !isHealed {
+                if !map.isShared(operation.partition) { report.regionalWrites += 1 }
+                try readBack(operation, at: index, by: number)
+            }
             try checkKeys(operation, answer)
             expect(operation, answer, of: number)
             report.requests += 1
@@ -137,6 +154,10 @@ extension Simulation {
         guard !isHealed else { return }
         if options.clients.roams {
             let node = population.anyNode(of: present)
+            population.clients[number].syncClient?.node = node
+        } else if options.regions != nil {
+            // The load balancer keeps each client on one node, as local reads require.
+            let node = population.clients[number].node
             population.clients[number].syncClient?.node = node
         }
         guard let syncClient = population.clients[number].syncClient else { return }

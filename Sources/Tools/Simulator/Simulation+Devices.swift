@@ -110,9 +110,9 @@ extension Simulation {
         let isInTouch =
             options.network.lost.perMille == 0 && !isHealed && node.impairedUntil < now
             && node.state != .leaving
-        let most =
-            isInTouch
-            ? contact.freshMilliseconds : max(contact.freshMilliseconds, contact.lostMilliseconds)
+        let limit =
+            options.regions == nil ? contact.lostMilliseconds : contact.multiRegionLostMilliseconds
+        let most = isInTouch ? contact.freshMilliseconds : max(contact.freshMilliseconds, limit)
         guard now - since > Span.milliseconds(most + 100) else { return }
         throw Violation(
             "revoked tokens are rejected",

@@ -93,6 +93,12 @@ extension Simulation {
         else {
             return false
         }
+        if let regions = options.regions {
+            // The same applies while the voters move, and the loss of a region is a second loss.
+            guard !regions.losesRegion, clusterOperator.requests.isEmpty, areMembersSettled,
+                placementProblem == nil
+            else { return false }
+        }
         return histories.allSatisfy { history in
             let slot = slots[history.partition]
             // The old configuration also decides until all nodes know that a membership change is
@@ -165,7 +171,10 @@ extension Simulation {
         guard let process = node.process, node.processEpoch == epoch, node.diskHangsUntil > now,
             node.pausedUntil < since, nodes.count > 1, !options.members.isOn
         else { return }
-        if let led = process.stepped.partitionStatuses().first(where: \.isLeader) {
+        // A hung scheduler cannot step down. `checkSchedulerHanging` covers that case.
+        if node.schedulerHangsUntil < since,
+            let led = process.stepped.partitionStatuses().first(where: \.isLeader)
+        {
             throw Violation(
                 "a node with a hung disk gives up leadership",
                 "node \(node.id) leads \(led.partition), but its disk has hung for "

@@ -46,21 +46,23 @@ extension Simulation {
             note("\(fault) on node \(node.id)")
             try crash(target)
             effect = .down(node: target)
-        case .isolation:
-            effect = cut(
-                others(than: target).flatMap {
-                    [DirectedLink(target, $0), DirectedLink($0, target)]
-                }
-            )
+        case .isolation: effect = cut(links(between: [target], and: others(than: target)))
         case .outboundIsolation: effect = cut(others(than: target).map { DirectedLink(target, $0) })
         case .networkPartition:
             let side = nodes.indices.filter { fault.choice >> UInt64($0) & 1 == 1 }
-            let rest = nodes.indices.filter { !side.contains($0) }
-            effect = cut(
-                side.flatMap { one in
-                    rest.flatMap { [DirectedLink(one, $0), DirectedLink($0, one)] }
-                }
-            )
+            effect = cut(links(between: side, and: Array(nodes.indices)))
+        case .regionCut:
+            effect = cut(links(between: machines(inRegionOf: target), and: Array(nodes.indices)))
+        case .brokenLink, .brokenRegionLink:
+            let isRegional = fault.kind == .brokenRegionLink
+            let near = isRegional ? machines(inRegionOf: target) : [target]
+            let candidates = present.filter { !near.contains($0) }
+            guard !candidates.isEmpty else { return }
+            let other = candidates[Int(fault.choice & 0xFF) % candidates.count]
+            let far = isRegional ? machines(inRegionOf: other) : [other]
+            note("node \(node.id) lost its link to node \(nodes[other].id)")
+            effect = cut(links(between: near, and: far))
+        case .regionLoss: guard try destroyRegion(of: target, fault) else { return }
         case .pause: node.pausedUntil = now + fault.lasts
         case .hungDisk: hang(target, for: fault.lasts)
         case .hungScheduler: hangScheduler(of: target, for: fault.lasts)
@@ -140,17 +142,22 @@ extension Simulation {
     func cutOff(_ leader: Int, by number: Int) {
         guard case .leaderChurn(let count, let last)? = activeFaults[number] else { return }
         for link in last { network.heal(from: link.from, to: link.to) }
-        let links = others(than: leader).flatMap {
-            [DirectedLink(leader, $0), DirectedLink($0, leader)]
-        }
-        for link in links { network.cut(from: link.from, to: link.to) }
-        activeFaults[number] = .leaderChurn(count: count, cut: links)
+        let isolating = links(between: [leader], and: others(than: leader))
+        for link in isolating { network.cut(from: link.from, to: link.to, at: now) }
+        activeFaults[number] = .leaderChurn(count: count, cut: isolating)
         note("node \(nodes[leader].id) was isolated just after its election")
     }
 
     private func cut(_ links: [DirectedLink]) -> FaultEffect {
-        for link in links { network.cut(from: link.from, to: link.to) }
+        for link in links { network.cut(from: link.from, to: link.to, at: now) }
         return .cuts(links)
+    }
+
+    /// Returns the links in both directions between `side` and those of `rest` that are not in it.
+    private func links(between side: [Int], and rest: [Int]) -> [DirectedLink] {
+        rest.filter { !side.contains($0) }.flatMap { other in
+            side.flatMap { [DirectedLink($0, other), DirectedLink(other, $0)] }
+        }
     }
 
     private func others(than node: Int) -> [Int] { nodes.indices.filter { $0 != node } }

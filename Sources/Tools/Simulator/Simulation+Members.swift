@@ -5,18 +5,26 @@ import Partitions
 import Primitives
 import Raft
 
-/// The simulated cluster operator, who adds, drains and removes nodes one at a time and retries
-/// unanswered commands on another node.
+/// The simulated cluster operator, who changes the nodes and the placement policy one command at a
+/// time and retries unanswered commands on another node.
 struct Operator {
-    struct NodeChangeRequest {
-        let node: Int
-        let change: ChangeNode.Change
+    enum Request {
+        case node(Int, ChangeNode.Change)
+        case placement(PlacementPolicy)
+
+        fileprivate var action: Command.Action {
+            switch self {
+            case .node(let number, let change):
+                .changeNode(ChangeNode(NodeID(UInt32(number) + 1), change))
+            case .placement(let policy): .setPlacementPolicy(SetPlacementPolicy(policy))
+            }
+        }
     }
 
     /// The client number under which the operator's outcomes are reported. No user has this number.
     static var client: Int { -1 }
 
-    var requests: [NodeChangeRequest] = []
+    var requests: [Request] = []
     /// The node that receives the commands.
     var node = 0
     private(set) var attempt: UInt64 = 0
@@ -28,7 +36,7 @@ struct Operator {
         return attempt
     }
 
-    mutating func finish() -> NodeChangeRequest {
+    mutating func finish() -> Request {
         done += 1
         return requests.removeFirst()
     }
@@ -38,7 +46,7 @@ struct Operator {
             Command(
                 id: CommandID(high: done &* 0x9E37_79B9_7F4A_7C15, low: .max - done),
                 resultLifetime: Command.generatedIDLifetime,
-                action: .changeNode(ChangeNode(NodeID(UInt32(request.node) + 1), request.change))
+                action: request.action
             )
         }
     }
@@ -55,8 +63,10 @@ extension Simulation {
         return present.first { $0 > node } ?? present[0]
     }
 
-    private func enqueue(_ change: ChangeNode.Change, of node: Int) {
-        clusterOperator.requests.append(Operator.NodeChangeRequest(node: node, change: change))
+    func enqueue(_ change: ChangeNode.Change, of node: Int) { enqueue(.node(node, change)) }
+
+    func enqueue(_ request: Operator.Request) {
+        clusterOperator.requests.append(request)
         if clusterOperator.requests.count == 1 {
             events.add(.clusterOperator(attempt: clusterOperator.startAttempt()), at: now)
         }
@@ -68,10 +78,15 @@ extension Simulation {
         guard let number = fault.machine else { return }
         let node = nodes[number]
         note("\(fault) on node \(node.id)")
-        node.state = .member
         enqueue(.join(NodeDescription(name: "n\(node.id)", address: "")), of: number)
         // Some machines start before the cluster knows about them.
-        events.add(.start(node: number), at: now + fault.lasts)
+        install(number, startingAt: now + fault.lasts)
+    }
+
+    /// Adds a machine with empty disks.
+    func install(_ number: Int, startingAt start: UInt64) {
+        nodes[number].state = .member
+        events.add(.start(node: number), at: start)
         events.add(.flush(node: number), at: now + machineRandom.within(options.flushGap))
         events.add(.read(node: number), at: now + Span.seconds(2))
     }
@@ -115,7 +130,12 @@ extension Simulation {
             .clusterOperator(attempt: clusterOperator.startAttempt()),
             at: now + Span.seconds(3)
         )
-        guard let process = nodes[clusterOperator.node].process else { return }
+        guard let process = nodes[clusterOperator.node].process else {
+            // With regions, the setup must not use up the fault phase.
+            guard options.regions != nil else { return }
+            let retry = now + Span.milliseconds(100)
+            return events.add(.clusterOperator(attempt: clusterOperator.startAttempt()), at: retry)
+        }
         process.submit(
             command,
             to: .control,
@@ -131,10 +151,13 @@ extension Simulation {
         }
         switch outcome.outcome {
         case .completed:
-            let request = clusterOperator.finish()
-            note("node \(nodes[request.node].id): \(request.change) was committed")
-            if request.change == .remove {
-                events.add(.decommission(node: request.node), at: now + Span.milliseconds(200))
+            switch clusterOperator.finish() {
+            case .node(let number, let change):
+                note("node \(nodes[number].id): \(change) was committed")
+                if change == .remove {
+                    events.add(.decommission(node: number), at: now + Span.milliseconds(200))
+                }
+            case .placement: note("the placement policy was committed")
             }
             events.add(.clusterOperator(attempt: clusterOperator.startAttempt()), at: now)
         // The operator frees space and retries.
@@ -179,12 +202,13 @@ extension Simulation {
     // MARK: In the end
 
     /// Whether the membership has converged: all partitions have the same one, three or five
-    /// voters, and all other nodes are learners.
+    /// voters, and all other nodes are learners. With regions, the voters may differ.
     var areMembersSettled: Bool {
         guard clusterOperator.requests.isEmpty, !nodes.contains(where: { $0.state == .leaving })
         else {
             return false
         }
+        guard options.regions == nil else { return areRegionalMembersSettled }
         let all = present.map { nodes[$0].id }
         let free = present.filter { nodes[$0].state == .member }.map { nodes[$0].id }
         let voters = histories[0].members.voters.map(\.node).sorted()

@@ -140,7 +140,7 @@ extension Simulation {
     }
 
     /// Checks the output of a node's step against the invariants and delivers it.
-    private func take(_ output: NodeOutput, from number: Int) throws {
+    func take(_ output: NodeOutput, from number: Int) throws {
         let node = nodes[number]
         if let failure = output.failure { throw failure }
         switch output.serving {
@@ -172,10 +172,13 @@ extension Simulation {
             node.applied[slot] = index
             if histories[slot].membersSince != before {
                 note("members of \(partition): \(histories[slot].members)")
+                lastMove = now
+                try checkRegionGoal()
             }
         }
         try checkClosedTimestamps(at: number)
         for read in output.reads { try check(read, at: number) }
+        for read in output.localReads { try check(read, at: number) }
         for (receiver, message) in output.messages { try send(message, from: number, to: receiver) }
         for outcome in output.outcomes { events.add(.response(outcome), at: now + clientLatency()) }
         for response in output.deviceResponses {
@@ -230,7 +233,9 @@ extension Simulation {
             try histories[slot].observe(leader: message.from, in: message.term)
             if histories[slot].leader?.replica != before {
                 note("\(message.from) leads \(slots.partitions[slot]) in term \(message.term)")
-                interruptLeadership(of: Int(message.from.node.raw) - 1)
+                lastMove = now
+                try checkRegionGoal()
+                interruptLeadership(of: message.from.machine)
             }
         default: try histories[slot].justify(message, by: node.disk.durable[slot])
         }

@@ -35,7 +35,8 @@ extension Simulation {
         case (.accountData, _): write = .accountData(population.clients[number].operationCount - 1)
         default: return
         }
-        population.clients[number].syncClient?.add(write, began: operation.began)
+        let origin = OwnWrites.Origin(node: population.clients[number].node, time: now)
+        population.clients[number].syncClient?.add(write, began: operation.began, origin: origin)
     }
 
     /// Returns whether the partition still has its leader of the given term.
@@ -66,7 +67,16 @@ extension Simulation {
                 case .event(_, let room), .room(let room): map.partition(of: room)
                 case .accountData: map.partition(of: user)
                 }
-            return !withheld.contains(home)
+            guard !withheld.contains(home) else { return false }
+            guard options.regions != nil else { return true }
+            let isCutOff = [home, map.partition(of: user)].contains { partition in
+                let replica = LocalReadHistory.Replica(
+                    node: syncClient.node,
+                    slot: slots[partition]
+                )
+                return localReads.wasCutOff(replica, during: writes.pollStart...now)
+            }
+            return !isCutOff && writes.isDueLocally(write, at: syncClient.node)
         }
         guard let first = missing.first else { return }
         throw Violation(

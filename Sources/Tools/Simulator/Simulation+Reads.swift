@@ -1,10 +1,11 @@
+import Keyspace
 import MultiRaft
 import Primitives
 
 /// Linearisable read barriers (ReadIndex). Every client request begins with one.
 extension Simulation {
     /// Starts a read on a node and records the true commit index, which only the simulation knows.
-    func read(_ number: Int) {
+    func read(_ number: Int) throws {
         // A read wakes a quiesced leader, and the leader must converge without that help.
         guard !isHealed else { return }
         events.add(
@@ -12,6 +13,11 @@ extension Simulation {
             at: now + machineRandom.within(Span.milliseconds(20)...Span.milliseconds(300))
         )
         guard let process = nodes[number].process, process.readPath != nil else { return }
+        // Barriers refresh a replica and would hide stale local reads, so most reads are local.
+        if options.regions != nil, machineRandom.happens(.perMille(800)) {
+            let client = machineRandom.below(population.clients.count)
+            return try readLocally(machineRandom.one(of: map.all), at: number, by: client)
+        }
         let slot = machineRandom.below(histories.count)
         process.read(slots.partitions[slot], knowing: histories[slot].lastCommitted)
         wake(number)

@@ -44,8 +44,10 @@ package final class Simulation {
         case device(Int)
         indirect case request(Device.Request, node: Int)
         indirect case deviceResponse(DeviceResponse)
-        /// A read barrier starts on a node.
+        /// A read starts on a node.
         case read(node: Int)
+        /// Records which nodes are cut off.
+        case sampleConnectivity
         case heal
         case checkConvergence
         /// The operator starts the next request or retries the current one.
@@ -96,6 +98,12 @@ package final class Simulation {
     var lastNodeWithLoss: Int?
     /// The time at which the last full disk has free space again.
     var spaceReturns: UInt64 = 0
+    var placement: PlacementChecker
+    /// The time at which the leader or the members of a partition last changed.
+    var lastMove: UInt64 = 0
+    /// Whether the voters have met the `region` goal, after which they must keep it.
+    var isRegionGoalMet = false
+    var localReads: LocalReadHistory
 
     package init(_ options: SimulationOptions) throws {
         self.options = options
@@ -116,11 +124,24 @@ package final class Simulation {
             until: faultPhaseEnd,
             RandomStreams(options.seed, .members)
         )
-        faults = usual + changes
-        machineCount = options.nodes + changes.count { $0.machine != nil }
+        var planned = usual + changes
+        if options.regions?.losesRegion == true {
+            let random = RandomStreams(options.seed, .regions, 1)
+            planned.append(
+                FaultPlan.regionLoss(number: planned.count + 1, until: faultPhaseEnd, random)
+            )
+        }
+        faults = planned
+        let regions =
+            options.regions?.regions
+            ?? Array(repeating: 0, count: options.nodes + changes.count { $0.machine != nil })
+        machineCount = regions.count
+        placement = PlacementChecker(options.regions?.layout, regions: regions)
+        localReads = LocalReadHistory(slots: slots.count)
         network = Network(
             options.network,
             nodes: machineCount,
+            regions: options.regions,
             RandomStreams(options.seed, .network)
         )
         let secret = Shared(RandomStreams(options.seed, .secrets))
@@ -174,6 +195,7 @@ package final class Simulation {
             events.add(.flush(node: number), at: machineRandom.within(options.flushGap))
             events.add(.read(node: number), at: Span.seconds(2))
         }
+        if let regions = options.regions { setUp(regions) }
         for fault in faults where !options.without.contains(fault.number) {
             events.add(.faultBegins(fault.number), at: fault.begins)
         }
@@ -233,7 +255,8 @@ package final class Simulation {
         case .device(let number): beginRequest(number)
         case .request(let request, let node): serve(request, node)
         case .deviceResponse(let response): try handleResponse(response)
-        case .read(let node): read(node)
+        case .read(let node): try read(node)
+        case .sampleConnectivity: sampleConnectivity()
         case .heal: try healFaults()
         case .checkConvergence: try checkConvergence()
         case .clusterOperator(let attempt): administer(attempt)
@@ -273,8 +296,11 @@ package final class Simulation {
     /// Checks whether the cluster has converged, and throws if a deadline has passed.
     private func checkConvergence() throws {
         let passed = now - closesSince
+        // The later rounds start with the leaders in place, because a move could hide a lost
+        // message.
         if population.isIdle, devices.isIdle(at: now), areMembersSettled, isEqual, areDisksHealthy,
-            isAllClosed, try areMessagesApplied
+            isAllClosed, placementProblem == nil, finalRoundsLeft > 1 || isAtRest,
+            try areMessagesApplied
         {
             if report.settledAfter == 0 { report.settledAfter = passed }
             finalRoundsLeft -= 1
@@ -303,6 +329,7 @@ package final class Simulation {
                     "after 120 s without a fault: \(memberships)"
                 )
             }
+            try checkPlacementAtDeadline()
             guard isAllClosed || !isEqual else {
                 throw Violation(
                     "the closed timestamp covers all entries after recovery",
@@ -386,6 +413,11 @@ package struct SimulationReport: Sendable {
     package var faults = 0
     package var leaderChanges = 0
     package var restarts = 0
+    /// The number of checked reads that a node served without a read barrier.
+    package var localReads = 0
+    /// The number of acknowledged writes to the rooms of a region.
+    package var regionalWrites = 0
+    package var lostRegions = 0
     /// The time from the end of the faults until convergence, in nanoseconds.
     package var settledAfter: UInt64 = 0
     package var isSettled = false
@@ -402,6 +434,11 @@ package struct SimulationReport: Sendable {
             && Double(leaderChanges) >= minutes
     }
 
+    /// Whether a run with regions had enough local reads and regional writes to be meaningful.
+    package var hasEnoughRegionalLoad: Bool {
+        Double(localReads) >= 100 * minutes && Double(regionalWrites) >= 5 * minutes
+    }
+
     package static func + (one: SimulationReport, other: SimulationReport) -> SimulationReport {
         var sum = one
         sum.nanoseconds += other.nanoseconds
@@ -411,6 +448,9 @@ package struct SimulationReport: Sendable {
         sum.faults += other.faults
         sum.leaderChanges += other.leaderChanges
         sum.restarts += other.restarts
+        sum.localReads += other.localReads
+        sum.regionalWrites += other.regionalWrites
+        sum.lostRegions += other.lostRegions
         sum.settledAfter = max(one.settledAfter, other.settledAfter)
         sum.fingerprint = one.fingerprint &* 31 &+ other.fingerprint
         return sum

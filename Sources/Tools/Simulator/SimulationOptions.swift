@@ -19,6 +19,8 @@ package struct SimulationOptions: Sendable {
     var disk = Delay(microseconds: 80...900, rarely: 5_000...60_000)
     var faults = FaultPlan.Settings()
     var members = MemberPlan.Settings()
+    /// The regions of the nodes, or nil for a cluster without labels and without a policy.
+    private(set) var regions: RegionScenario?
     /// The time after which an unreachable voter is replaced by a learner.
     var awaySeconds: UInt64 = 6
     var clients = Population.Settings()
@@ -68,13 +70,39 @@ package struct SimulationOptions: Sendable {
 
     /// Enables or disables membership changes.
     package mutating func changeMembers(_ isOn: Bool) { members.isOn = isOn }
+
+    /// Turns the run into one with regions. The nodes and the partitions then follow the layout.
+    ///
+    /// - Parameter layout: The layout, or nil to draw it from the seed.
+    package mutating func useRegions(_ layout: RegionLayout? = nil) {
+        var random = RandomStreams(seed, .regions)
+        let drawn = random.one(of: RegionLayout.allCases)
+        let scenario = RegionScenario(layout ?? drawn, &random)
+        regions = scenario
+        members.isOn = false
+        // The remaining nodes join after the start.
+        nodes = random.happens(.perMille(500)) && scenario.regions.count >= 5 ? 5 : 3
+        // Four partitions have no reserved block for a third region.
+        partitions = random.happens(.perMille(500)) && scenario.layout.sizes.count == 3 ? 6 : 4
+        clients.clients = 6 + random.below(3)
+        clients.roams = random.happens(.perMille(300))
+        contact.multiRegionLostMilliseconds = random.one(of: [contact.lostMilliseconds, 3_600_000])
+        // About half of the faults concern regions and links.
+        faults.kinds += Array(repeating: Fault.Kind.regionCut, count: 4)
+        faults.kinds += Fault.Kind.regional + Fault.Kind.regional
+        faults.gap = random.one(of: [
+            Span.milliseconds(500)...Span.seconds(3), Span.seconds(1)...Span.seconds(6),
+        ])
+    }
 }
 
 extension SimulationOptions: CustomStringConvertible {
     package var description: String {
-        let kinds = faults.kinds.map { "\($0)" }.joined(separator: " ")
+        let kinds = Fault.Kind.allCases.filter(faults.kinds.contains).map { "\($0)" }
+            .joined(separator: " ")
+        let location = regions.map { "\($0); " } ?? ""
         return """
-            seed \(seed): \(seconds) s, \(nodes) nodes, \(partitions) partitions, \
+            seed \(seed): \(location)\(seconds) s, \(nodes) nodes, \(partitions) partitions, \
             \(clients.clients) clients\(members.isOn ? ", \(members.nodes) target nodes" : "")\
             \(clients.roams ? ", roaming" : ""); staleness limit \(contact.lostMilliseconds) ms; \
             network delay \(network.delay), loss \(network.lost), duplication \

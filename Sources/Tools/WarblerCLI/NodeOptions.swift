@@ -150,6 +150,7 @@ struct NodeOptions: ParsableArguments {
         defer { progress.end() }
         // At first, the previous process may still be running.
         var isGone = false
+        let begunAt = Int64(WallTime.now.milliseconds)
         var silentSince = WallTime.now
         while WallTime.now < silentSince.adding(milliseconds: Self.startSeconds * 1_000) {
             usleep(200_000)
@@ -159,7 +160,9 @@ struct NodeOptions: ParsableArguments {
                 let status = try? response.decode(StatusResponse.self, isReply: true)
                 silentSince = WallTime.now
                 if status?.ready == true {
-                    if isGone { return }
+                    // A node in a surviving region is ready before the restart too, and the
+                    // restart can fit between two requests.
+                    if isGone || (status?.node?.startedAt ?? 0) > begunAt { return }
                     continue
                 }
                 isGone = true

@@ -39,8 +39,8 @@ struct Warbler: ParsableCommand {
         version: BuildInfo.versionLine(of: "warbler"),
         subcommands: [
             SetupCommand.self, LoginCommand.self, LogoutCommand.self,
-            UserCommands.self, ReportCommands.self, MediaCommands.self, LDAPCommands.self,
-            AuditCommands.self, StatusCommand.self, HealthCommand.self,
+            UserCommands.self, RoomCommands.self, ReportCommands.self, MediaCommands.self,
+            LDAPCommands.self, AuditCommands.self, StatusCommand.self, HealthCommand.self,
             ClusterCommands.self,
             RoleCommands.self, AccessCommands.self, ApprovalCommands.self,
             BackupCommands.self, SnapshotCommands.self, KeysCommands.self,

@@ -40,6 +40,17 @@ struct WarblerSim: ParsableCommand {
     )
     var members: Bool?
 
+    @Flag(help: "Simulate clusters with regions and a placement policy.")
+    var regions = false
+
+    @Option(
+        help: """
+            With --regions, the number of nodes in each region: 3+3, 3+1, 1+1+1 or 2+2+1. By \
+            default, the seed determines it.
+            """
+    )
+    var layout: String?
+
     @Option(
         parsing: .upToNextOption,
         help: ArgumentHelp("The numbers of the faults to omit.", valueName: "fault")
@@ -67,6 +78,14 @@ struct WarblerSim: ParsableCommand {
         }
         if let nodes, ![1, 3, 5].contains(nodes) {
             throw ValidationError("--nodes must be 1, 3 or 5")
+        }
+        if let layout, !regions || RegionLayout(rawValue: layout) == nil {
+            throw ValidationError(
+                "--layout requires --regions, and must be 3+3, 3+1, 1+1+1 or 2+2+1"
+            )
+        }
+        guard !regions || (nodes == nil && members == nil) else {
+            throw ValidationError("--regions cannot be combined with --nodes or --members")
         }
     }
 
@@ -113,6 +132,13 @@ struct WarblerSim: ParsableCommand {
             )
             throw ExitCode(2)
         }
+        guard !regions || total.hasEnoughRegionalLoad else {
+            printLine(
+                "Too little activity: a simulated minute must average at least 100 local reads "
+                    + "and 5 writes to regional rooms."
+            )
+            throw ExitCode(2)
+        }
     }
 
     private func options(_ seed: UInt64) -> SimulationOptions {
@@ -121,12 +147,15 @@ struct WarblerSim: ParsableCommand {
         options.without = Set(without)
         if let nodes { options.nodes = nodes }
         if let members { options.changeMembers(members) }
+        if regions { options.useRegions(layout.flatMap { RegionLayout(rawValue: $0) }) }
         return options
     }
 
     private func arguments(_ found: Shrinker.ShrinkResult) -> String {
         var text = nodes.map { " --nodes \($0)" } ?? ""
         if let members { text += members ? " --members" : " --no-members" }
+        if regions { text += " --regions" }
+        if let layout { text += " --layout \(layout)" }
         if let plant { text += " --plant \(plant)" }
         if !found.without.isEmpty {
             text += " --without " + found.without.sorted().map { "\($0)" }.joined(separator: " ")
@@ -136,6 +165,9 @@ struct WarblerSim: ParsableCommand {
 
     private func summary(of total: SimulationReport, seconds: Double) -> String {
         func perMinute(_ count: Int) -> String { tenths(Double(count) / total.minutes) }
+        let regional =
+            "\nwith regions: \(total.localReads) local reads, \(total.regionalWrites) writes to "
+            + "regional rooms, \(total.lostRegions) regions lost"
         return """
 
             \(seeds) runs, \(tenths(total.minutes)) simulated minutes in \(tenths(seconds)) s \
@@ -145,7 +177,7 @@ struct WarblerSim: ParsableCommand {
             \(perMinute(total.faults)) faults, \(perMinute(total.leaderChanges)) leader changes, \
             \(perMinute(total.restarts)) node starts, \(perMinute(total.iterations)) iterations
             converged at most \(tenths(Double(total.settledAfter) / 1e9)) s after the last fault; \
-            fingerprint \(String(total.fingerprint, radix: 16))
+            fingerprint \(String(total.fingerprint, radix: 16))\(regions ? regional : "")
             """
     }
 

@@ -85,13 +85,13 @@ struct LossTests {
         return found
     }
 
-    /// Creates an account in every partition, each with a room in every partition, to check that
-    /// keys, logs and all outboxes still work.
+    /// Creates an account in every shared partition, each with a room in every partition, to check
+    /// that keys, logs and all outboxes still work.
     private func checkStillWorks(_ node: Node<MemoryKeyValueStore>, _ scenario: String) async throws
     {
         var accounts: Set<PartitionID> = []
         var number = 0
-        while accounts.count < node.map.count {
+        while accounts.count < node.map.shared.count {
             number += 1
             let name: UserID = "@new\(number):test.example"
             let partition = node.map.partition(of: name)

@@ -83,6 +83,44 @@ struct DeliveryTests {
         }
     }
 
+    @Test(
+        "A full queue for an unavailable partition rejects only the commands that would add to it"
+    )
+    func fullQueue() throws {
+        let map = PartitionMap(count: 3)
+        let home = map.partition(of: RoomCreation.alice)
+        let others = map.all.filter { $0 != home }
+        var settings = SchedulerSettings()
+        (settings.outboxMessagesMax, settings.outboxStalledTicks) = (2, 5)
+        var host = try TestScheduler(Disks(), seed: 1, shared: others[0], settings: settings)
+        try RoomCreation.account(RoomCreation.alice, on: &host)
+        try host.settle()
+        let alice = try RoomCreation.member(RoomCreation.alice, host)
+        let remote = try create(1, by: alice, in: others[0], on: &host)
+        let local = try create(2, by: alice, in: others[1], on: &host)
+        try host.settle()
+        func rename(_ number: UInt64) throws -> CommandOutcome {
+            let profile = SetProfile(userID: alice.userID, displayName: "\(number)", avatarURL: nil)
+            return try host.perform(command(number, .setProfile(profile)), in: home)
+        }
+
+        host.peers = { $0.kind == .append ? nil : TestScheduler.agree($0) }
+        _ = try rename(3)
+        _ = try rename(4)
+        #expect(try members(of: local, host) == 3, "other targets are not delayed")
+        guard case .rejected(let error) = try rename(5) else { throw TestScheduler.Stuck() }
+        #expect(error.status == 503)
+        let added = try create(6, by: alice, in: home, on: &host)
+
+        host.peers = TestScheduler.agree
+        try host.settle()
+        #expect(try members(of: remote, host) == 3, "both acknowledged names arrive")
+        #expect(try members(of: added, host) == 1, "the rejected name has no effect")
+        _ = try rename(5)
+        try host.settle()
+        #expect(try members(of: remote, host) == 4, "the rejected command can be repeated")
+    }
+
     @Test("A new display name reaches many rooms a few at a time, and their updates are batched")
     func manyRooms() throws {
         var settings = SchedulerSettings()

@@ -97,6 +97,8 @@ struct CommandCodecTests {
         case .setBackupPlan: "setBackupPlan"
         case .recordDrill: "recordDrill"
         case .admitNode: "admitNode"
+        case .setPlacementPolicy: "setPlacementPolicy"
+        case .pauseLeaderBalancing: "pauseLeaderBalancing"
         case .appendRecord: "appendRecord"
         }
     }

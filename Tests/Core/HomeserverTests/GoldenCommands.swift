@@ -572,6 +572,18 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             ),
             hex: "480102090802010203683a31"
         ),
+        GoldenCommand(
+            action: .changeNode(ChangeNode(NodeID(258), .label(region: "eu", zone: "a"))),
+            hex: "460200000102000265750161"
+        ),
+        GoldenCommand(
+            action: .setPlacementPolicy(
+                SetPlacementPolicy(PlacementPolicy(homeRegion: "eu", goal: .region))
+            ),
+            hex: "4b0102026575"
+        ),
+        GoldenCommand(action: .setPlacementPolicy(SetPlacementPolicy(nil)), hex: "4b0100"),
+        GoldenCommand(action: .pauseLeaderBalancing(PauseLeaderBalancing()), hex: "4c01"),
         GoldenCommand(action: .appendRecord(AppendRecord(bytes: [9, 8])), hex: "5001020908"),
     ]
 }

@@ -95,6 +95,7 @@ struct GoldenFactTests {
         case .backupPlanSet: "backupPlanSet"
         case .backupDrilled: "backupDrilled"
         case .clusterRestored: "clusterRestored"
+        case .placementSet: "placementSet"
         case .recordAppended: "recordAppended"
         case .commandCompleted: "commandCompleted"
         }

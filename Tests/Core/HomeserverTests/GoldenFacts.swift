@@ -595,6 +595,18 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "5e010200000000000000090304"
                 + "01000506"
         ),
+        GoldenFact(
+            fact: .placementSet(
+                PlacementSet(
+                    PlacementRow(
+                        policy: PlacementPolicy(homeRegion: "eu", goal: .zone),
+                        regions: ["us", "eu"],
+                        balancingPausedUntil: 300
+                    )
+                )
+            ),
+            hex: "5f010102657502027573026575ac02"
+        ),
         GoldenFact(fact: .recordAppended(RecordAppended(bytes: [9, 8])), hex: "6401020908"),
         GoldenFact(
             fact: .commandCompleted(

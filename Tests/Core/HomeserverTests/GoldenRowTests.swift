@@ -189,6 +189,7 @@ struct GoldenRowTests {
             JoinTokenRow(token: JoinToken(hash: [9, 8], expiresAt: time)),
             "0102090880d095ffbc31"
         )
+        try check(PlacementRow(regions: ["eu"], balancingPausedUntil: 300), "010001026575ac02")
     }
 
     @Test("Role and erasure approval rows match their golden bytes")

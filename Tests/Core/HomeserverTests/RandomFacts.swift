@@ -469,6 +469,8 @@ struct RandomFacts {
                 )
             )
         case 10: return .recordAppended(RecordAppended(bytes: sealed()))
+        case 9 where target == 0:
+            return .placementSet(PlacementSet(PlacementRow(regions: ["r\(below(5))"])))
         case 9:
             let token = JoinToken(hash: mac(), expiresAt: now)
             return .joinTokenSet(

@@ -61,6 +61,20 @@ struct PaperElectionTests {
         #expect(sent.count { $0.kind == .vote && $0.term == group[1].term } >= 2)
     }
 
+    @Test("9.6 Of two simultaneous pre-candidates, one yields", arguments: [false, true])
+    func simultaneousPreVotes(yields: Bool) throws {
+        var group = try TestGroup(3) {
+            $0.preVote = true
+            $0.yieldsToRivals = yields
+        }
+        group.isolate(3)
+        group[1].campaign()
+        group[2].campaign()
+        group.settle()
+        #expect(group[1].role == (yields ? .leader : .candidate))
+        #expect(group[2].role == (yields ? .follower : .candidate))
+    }
+
     @Test("3.4 A candidate that times out starts another election")
     func restartsElection() throws {
         var group = try TestGroup(3)

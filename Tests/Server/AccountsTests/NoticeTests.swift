@@ -3,6 +3,7 @@ import GatewayCore
 import GatewayTestSupport
 import Homeserver
 import Identity
+import Keyspace
 import MatrixModel
 import MultiRaft
 import Queries
@@ -277,6 +278,8 @@ struct NoticeTests {
             reader.user = try await login("alice", at: server)
             _ = try await reader.next()
             #expect(reader.rooms.count == 2)
+            let map = server.node.map
+            #expect(reader.rooms.allSatisfy { map.isShared(map.partition(of: $0)) })
         }
     }
 

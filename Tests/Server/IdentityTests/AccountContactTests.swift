@@ -60,6 +60,23 @@ struct AccountContactTests {
         #expect(contact.isLost(lag: 11_001, now: at(69_001)))
     }
 
+    @Test("A multi-region cluster accepts tokens until the replica is an hour stale")
+    func multiRegion() {
+        func isLost(lag: UInt64, isMultiRegion: Bool) -> Bool {
+            CachedTokenValidator(
+                TokenFreshnessLimits(),
+                lag: { _ in lag },
+                catchUp: { _, done in done(false) },
+                now: { .zero },
+                schedule: { _, _ in {} },
+                isMultiRegion: { isMultiRegion }
+            ).isLost(PartitionID(1))
+        }
+        #expect(isLost(lag: 10_001, isMultiRegion: false))
+        #expect(!isLost(lag: 3_600_000, isMultiRegion: true))
+        #expect(isLost(lag: 3_600_001, isMultiRegion: true))
+    }
+
     @Test("A response that arrives after its waiters have left counts from the time of its request")
     func lateResponse() {
         var contact = Contact(TokenFreshnessLimits())

@@ -24,13 +24,16 @@ final class FollowingNode: @unchecked Sendable {
     private var timers: [@Sendable () -> Void] = []
     /// Whether the leaders on other nodes respond to this node's read barriers.
     var canReachLeaders = true
-    private var fresh: [PartitionID: MonotonicTime] = [:]
+    var unreachable: Set<PartitionID> = []
+    var now = MonotonicTime(nanoseconds: 1)
+    /// The last time at which each partition was known to be up to date.
+    var fresh: [PartitionID: MonotonicTime] = [:]
 
     /// Creates a node that has applied no entries yet.
     ///
     /// - Parameter isSingleNode: Whether the node assumes that it is never stale, because no other
     ///   node acknowledges writes.
-    init(_ world: SyncWorld, isSingleNode: Bool = true) {
+    init(_ world: SyncWorld, isSingleNode: Bool = true, isMultiRegion: Bool = false) {
         self.world = world
         feed = ChangeFeed { wakes in for wake in wakes { wake() } }
         service = ReadService(
@@ -39,10 +42,10 @@ final class FollowingNode: @unchecked Sendable {
             feed: feed,
             keys: { world.key($0) },
             barrier: { [unowned self] partitions, done in
-                guard canReachLeaders else { return }
+                guard canReachLeaders || (isMultiRegion && partitions.isEmpty) else { return }
                 for partition in partitions {
                     advance(partition)
-                    fresh[partition] = MonotonicTime(nanoseconds: 1)
+                    fresh[partition] = now
                 }
                 done(nil)
             },
@@ -51,8 +54,10 @@ final class FollowingNode: @unchecked Sendable {
             freshness: isSingleNode
                 ? .singleNode
                 : ReplicaFreshness(
-                    now: { MonotonicTime(nanoseconds: 1) },
-                    fresh: { [unowned self] in fresh }
+                    now: { [unowned self] in now },
+                    fresh: { [unowned self] in fresh },
+                    isMultiRegion: { isMultiRegion },
+                    unreachable: { [unowned self] in unreachable }
                 )
         )
         waiter = SyncWaiter(

@@ -47,6 +47,7 @@ struct KeyDerivationLabelTests {
         .thumbnail: "65ae1b4495ab390e34e8d19da8e3c1bcf5e543e6f07c6d7d1977f974bea646da",
         .peerKey: "340a476301f290049cf55cb86a845c49795d8bb327e0cccd9ed86ba56f8fe3c0",
         .seedProof: "971739ba2c72c0d99b3f0bee115be052be8289f962fde336b3a8747c0f447e34",
+        .recoveryProof: "9b12aca98a4f7700bf8860a65585e0c4b23f73ec8e4aa75fbcb27676dc93ec77",
         .backupSignature: "80a599f3f56499de197e9a8c397512f3c46d596630ed6a2a8cc756a8582a495c",
         .backupRecords: "1f9e6c17f5c66abad085640d075dee1613d31209d9ba8d13b73ba50f04bc6275",
         .backupCredentials: "8c99c33eed8ab02104887b644aaa2cb597dd9f0a61b2851818a2d7022ceec98b",

@@ -15,6 +15,10 @@ extension Node {
     /// the leader. It is empty on a single node.
     package var upToDateAt: [PartitionID: MonotonicTime] { shared.upToDateAt }
 
+    /// The partitions for which this node has had no contact with the leader or with a quorum for
+    /// about three seconds. It is empty unless the cluster spans several regions.
+    package var unreachablePartitions: Set<PartitionID> { shared.unreachablePartitions }
+
     /// Returns the milliseconds since the partition was last known to be up to date, or 0 on a
     /// single node.
     package func lagMilliseconds(_ partition: PartitionID) -> UInt64 {

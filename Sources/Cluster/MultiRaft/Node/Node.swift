@@ -140,12 +140,14 @@ package final class Node<Store: KeyValueStore>: Sendable {
     ) {
         self.settings = settings
         serverName = settings.serverName
-        map = PartitionMap(count: settings.partitions)
+        let map = PartitionMap(count: settings.partitions)
+        self.map = map
         logStore = log
         stateStore = state
         keys = KeyDirectory(store: state, ring: ring)
         let shared = NodeShared(entropy: entropy)
         self.shared = shared
+        shared.topology = Topology(map)
         self.time = time
         self.writeWatermark = writeWatermark
         self.send = send
@@ -174,6 +176,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
             after: { output in
                 for applied in output.applied {
                     shared.setApplied(applied.partition, applied.applied)
+                    if applied.partition == .control { shared.readTopology(from: state, map) }
                     for case .keysDestroyed(let ids) in applied.changes {
                         keys.forget(ids)
                         toScheduler.send(.keysChanged(ids))
@@ -183,6 +186,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
                 }
                 shared.record(output.faults)
                 shared.recordClocks(of: output)
+                if let ids = output.unreachablePartitions { shared.unreachablePartitions = ids }
                 shared.setFloor(output.floor)
                 if let nodes = output.peerNodes {
                     shared.others = nodes
@@ -351,6 +355,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
         }
         shared.spaces = try assignRowSpaces(map.groups, progress)
         keys.use(shared.spaces[.keys])
+        shared.readTopology(from: stateStore, map)
         let stored = RecoveredNode(
             logs: logs,
             findings: findings,
@@ -497,6 +502,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
         maker.commandObserver = { [shared] in shared.runningCommand = $0 }
         maker.hasPeers = !settings.peers.isEmpty
         maker.raft.usesStoreLiveness = true
+        maker.raft.yieldsToRivals = true
         maker.raft.batchesAppends = true
         maker.raft.delaysCommits = true
         maker.raft.catchUpReadBytes = NodeBounds.catchUpReadBytes

@@ -51,6 +51,7 @@ final class NodeShared: Sendable {
     private let steps = Atomic<UInt64>(0)
     private let running = Mutex<Command?>(nil)
     private let history = Mutex<Timeline?>(nil)
+    private let locations = Mutex(Topology.none)
 
     init(entropy: @escaping @Sendable (Int) -> [UInt8]) { random = entropy }
 
@@ -138,6 +139,11 @@ final class NodeShared: Sendable {
     func record(_ update: PeerPresence) {
         let listener = presence.withLock { $0 }
         listener?.handle(update)
+    }
+
+    var topology: Topology {
+        get { locations.withLock { $0 } }
+        set { locations.withLock { $0 = newValue } }
     }
 
     func setTimeline(_ timeline: Timeline) { history.withLock { $0 = timeline } }
@@ -283,6 +289,7 @@ final class NodeShared: Sendable {
     // MARK: Staleness
 
     private let freshness = Mutex<[PartitionID: MonotonicTime]>([:])
+    private let unreachable = Mutex<Set<PartitionID>>([])
     private let hasOthers = Atomic(true)
     private let otherNodes = Mutex<[NodeID]>([])
 
@@ -304,6 +311,11 @@ final class NodeShared: Sendable {
     }
 
     var upToDateAt: [PartitionID: MonotonicTime] { freshness.withLock { $0 } }
+
+    var unreachablePartitions: Set<PartitionID> {
+        get { unreachable.withLock { $0 } }
+        set { unreachable.withLock { $0 = newValue } }
+    }
 
     /// The location of each partition's rows. It is set before the first replica is opened, and
     /// changes only when a replica is replaced.

@@ -12,7 +12,12 @@ import Platform
 /// A consistent cut across the logs of all partitions except the key partition, taken at one
 /// timestamp.
 package struct LogCut<View: KeyValueReader>: Sendable {
+    /// The timestamp up to which the cut is complete in every partition.
     package private(set) var clock: HybridTimestamp
+    /// The partitions that are unavailable. If there are any, the cut continues past `clock`, and is
+    /// consistent only up to `clock`.
+    package private(set) var stalled: [PartitionID] = []
+    private var othersClock: HybridTimestamp?
     let logs: [PartitionID: MessageLog]
     private(set) var ends: [PartitionID: LogIndex]
 
@@ -32,6 +37,9 @@ package struct LogCut<View: KeyValueReader>: Sendable {
         }
     }
 
+    /// The timestamp up to which the cut is complete in the partitions that are not stalled.
+    package var latestClock: HybridTimestamp { othersClock ?? clock }
+
     package var partitions: [PartitionID] { logs.keys.sorted() }
 
     /// Returns the index and timestamp of a partition's last entry in the cut.
@@ -45,6 +53,19 @@ package struct LogCut<View: KeyValueReader>: Sendable {
     fileprivate func endingNow() throws -> LogCut {
         var cut = self
         cut.clock = try partitions.map { try end(of: $0).clock }.max() ?? .zero
+        return cut
+    }
+
+    /// Returns the same cut with its timestamp lowered to what is known of the stalled partitions.
+    ///
+    /// - Parameter closed: The closed timestamp of each stalled partition.
+    fileprivate func stalling(_ closed: [PartitionID: HybridTimestamp]) throws -> LogCut {
+        var cut = self
+        (cut.stalled, cut.othersClock) = (closed.keys.sorted(), clock)
+        for (partition, closedAt) in closed {
+            // A restart forgets the closed timestamp, but a log is complete up to its last entry.
+            cut.clock = min(cut.clock, max(closedAt, try end(of: partition).clock))
+        }
         return cut
     }
 
@@ -145,6 +166,9 @@ package struct CutFailure: Error, CustomStringConvertible {
 
 extension Node {
     private static var cutTimeoutSeconds: UInt64 { 20 }
+    /// The lag of a closed timestamp at which a partition counts as stalled, in milliseconds. It is
+    /// longer than an election.
+    private static var stallMilliseconds: UInt64 { 10_000 }
 
     /// Returns a consistent cut that contains every write acknowledged before this call. It blocks
     /// the caller but does not delay other work.
@@ -175,10 +199,23 @@ extension Node {
 
     /// Returns a cut at the lowest closed timestamp of all partitions, typically about a second
     /// ago, or nil if none is known yet. It contacts no other node.
+    ///
+    /// A reserved partition whose region is unavailable does not hold back the other partitions.
+    /// The cut lists it in `stalled`.
     package func cutClosedLogs() throws -> LogCut<Store.View>? {
         guard !isSingleNode else { return try cutLogs() }
-        let clock = map.groups.map { closedTimestamp($0) }.min() ?? .zero
-        return clock > .zero ? try cutLogs(at: clock) : nil
+        var closed = Dictionary(uniqueKeysWithValues: map.groups.map { ($0, closedTimestamp($0)) })
+        let control = (closed[.control] ?? .zero).wallTime
+        var stalled: [PartitionID: HybridTimestamp] = [:]
+        for partition in topology.isMultiRegion ? map.reserved : [] {
+            guard let closedAt = closed[partition],
+                closedAt.wallTime.adding(milliseconds: Self.stallMilliseconds) < control
+            else { continue }
+            stalled[partition] = closed.removeValue(forKey: partition)
+        }
+        guard let clock = closed.values.min(), clock > .zero else { return nil }
+        let cut = try cutLogs(at: clock)
+        return stalled.isEmpty ? cut : try cut.stalling(stalled)
     }
 
     package func logView() -> Store.View { logStore.view() }

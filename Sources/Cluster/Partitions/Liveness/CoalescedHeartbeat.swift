@@ -5,8 +5,8 @@ package import Primitives
 /// It reveals lagging replicas of a quiesced partition, and closes timestamps without a round of
 /// messages for each partition.
 ///
-/// Each statement in it remains true permanently, so a heartbeat may be lost, delayed, duplicated
-/// or reordered.
+/// Each statement about a replica remains true permanently, so a heartbeat may be lost, delayed,
+/// duplicated or reordered.
 package struct CoalescedHeartbeat: Hashable, Sendable {
     package var from: NodeID
     /// The sender's sequence number, which increases in send order. No two boots of a node use the
@@ -24,6 +24,10 @@ package struct CoalescedHeartbeat: Hashable, Sendable {
     package var space: StorageSpace
     /// Whether the sender is about to stop, so that no leadership should be transferred to it.
     package var isStopping: Bool
+    /// The peers with which the sender has been in two-way contact for several seconds.
+    package var reached: [NodeID]
+    /// The peers that the sender does not reach although another node does.
+    package var unreached: [NodeID]
     package var replicas: [ReplicaHeartbeat]
 
     package init(
@@ -34,6 +38,8 @@ package struct CoalescedHeartbeat: Hashable, Sendable {
         floor: HybridTimestamp,
         space: StorageSpace = .enough,
         isStopping: Bool = false,
+        reached: [NodeID] = [],
+        unreached: [NodeID] = [],
         replicas: [ReplicaHeartbeat]
     ) {
         self.from = from
@@ -43,6 +49,8 @@ package struct CoalescedHeartbeat: Hashable, Sendable {
         self.floor = floor
         self.space = space
         self.isStopping = isStopping
+        self.reached = reached
+        self.unreached = unreached
         self.replicas = replicas
     }
 }

@@ -56,13 +56,13 @@ extension SupportResponse: PeerPayload {
 
 extension CoalescedHeartbeat: PeerPayload {
     package static var kind: UInt8 { 18 }
-    /// Version 1 did not include the disk space.
-    package static var version: UInt8 { 2 }
+    /// Version 2 did not include the reached and unreached peers.
+    package static var version: UInt8 { 3 }
 
     /// A decoding limit that exceeds the possible number of partitions.
     private static let replicasMax = 1 << 17
-    /// The bit of the disk space field that holds `isStopping`.
-    private static let stoppingFlag: UInt8 = 0x80
+    /// A decoding limit that exceeds the possible number of nodes.
+    private static let nodesMax = 1 << 12
 
     package func encode(into writer: inout ByteWriter) {
         writer.u32(from.raw)
@@ -70,7 +70,12 @@ extension CoalescedHeartbeat: PeerPayload {
         writer.u64(lastReceived)
         writer.varint(wallTime)
         writer.u64(floor.raw)
-        writer.u8(UInt8(space.rawValue) | (isStopping ? Self.stoppingFlag : 0))
+        writer.u8(UInt8(space.rawValue))
+        writer.bool(isStopping)
+        for nodes in [reached, unreached] {
+            writer.varint(nodes.count)
+            for node in nodes { writer.u32(node.raw) }
+        }
         writer.varint(replicas.count)
         for replica in replicas { replica.encode(into: &writer) }
     }
@@ -82,9 +87,12 @@ extension CoalescedHeartbeat: PeerPayload {
         let wallTime = try reader.wallTime()
         let floor = HybridTimestamp(try reader.u64())
         let level = try reader.u8()
-        guard let space = StorageSpace(rawValue: Int(level & ~Self.stoppingFlag)) else {
+        guard let space = StorageSpace(rawValue: Int(level)) else {
             throw .unknownKind(UInt64(level))
         }
+        let isStopping = try reader.bool()
+        let reached = try Self.nodes(from: &reader)
+        let unreached = try Self.nodes(from: &reader)
         let count = try reader.count(limit: min(Self.replicasMax, reader.remaining))
         var replicas: [ReplicaHeartbeat] = []
         replicas.reserveCapacity(count)
@@ -96,9 +104,15 @@ extension CoalescedHeartbeat: PeerPayload {
             wallTime: wallTime,
             floor: floor,
             space: space,
-            isStopping: level & Self.stoppingFlag != 0,
+            isStopping: isStopping,
+            reached: reached,
+            unreached: unreached,
             replicas: replicas
         )
+    }
+
+    private static func nodes(from reader: inout ByteReader) throws(DecodeError) -> [NodeID] {
+        try reader.list(limit: nodesMax) { reader throws(DecodeError) in NodeID(try reader.u32()) }
     }
 }
 

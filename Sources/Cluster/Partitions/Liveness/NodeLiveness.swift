@@ -4,9 +4,11 @@ package import Primitives
 package struct LivenessSettings: Sendable {
     /// The interval between support requests.
     package var requestIntervalNanoseconds: UInt64 = 300_000_000
-    /// The duration of support that a node requests, and the most that it grants. It tolerates four
+    /// The duration of support that a node requests from a nearby peer. It tolerates four
     /// consecutive lost requests.
     package var supportNanoseconds: UInt64 = 1_500_000_000
+    /// The longest support that a node requests or grants.
+    package var supportNanosecondsMax: UInt64 = 2_500_000_000
     /// The clocks of two machines are assumed to drift apart by less than one part in this number.
     /// The recipient of support shortens its duration by that fraction.
     package var driftOneIn: UInt64 = 100
@@ -21,6 +23,14 @@ package struct LivenessSettings: Sendable {
     package var schedulerFatalStallNanoseconds: UInt64 = 20_000_000_000
 
     package init() {}
+
+    /// Returns the duration of support to request from a peer with the given round-trip time.
+    ///
+    /// A lost packet stalls a TCP connection for at least one round trip. The duration includes two
+    /// round trips, so that the support also survives the loss of the retransmission.
+    func requestedNanoseconds(roundTrip: UInt64) -> UInt64 {
+        min(supportNanoseconds + 2 * roundTrip, supportNanosecondsMax)
+    }
 }
 
 /// An input to `NodeLiveness`, in addition to the current time.
@@ -143,6 +153,7 @@ package struct NodeLiveness: Sendable {
     private var peers: [NodeID] = []
     private var grants: [SupportGrant] = []
     private var received: [NodeSupport.Received] = []
+    private var roundTrips: [NodeID: RoundTripSamples] = [:]
     private var withdrawals: UInt64 = 0
     private var nextRequests = MonotonicTime.zero
     /// The time of this boot's first requests. Responses to earlier requests are ignored.
@@ -262,6 +273,7 @@ package struct NodeLiveness: Sendable {
     private mutating func setPeers(_ nodes: [NodeID]) {
         peers = Set(nodes).subtracting([node]).sorted()
         received.removeAll { !peers.contains($0.by) }
+        roundTrips = roundTrips.filter { peers.contains($0.key) }
         // A grant to a removed peer is honoured like any other grant.
         if peers.isEmpty { proof = .none }
     }
@@ -298,7 +310,7 @@ package struct NodeLiveness: Sendable {
         guard request.sentNanoseconds > known.requestedAt else { return }
         grants[position].requestedAt = request.sentNanoseconds
         grants[position].floor = request.floor
-        let nanoseconds = min(request.nanoseconds, settings.supportNanoseconds)
+        let nanoseconds = min(request.nanoseconds, settings.supportNanosecondsMax)
         if known.endsNanoseconds == nil { grants[position].epoch = nextEpoch() }
         grants[position].endsNanoseconds = max(
             known.endsNanoseconds ?? .zero,
@@ -369,12 +381,13 @@ package struct NodeLiveness: Sendable {
         guard scheduler.stalledNanoseconds < settings.schedulerStallNanosecondsMax else { return }
         firstRequests = firstRequests ?? now
         for peer in peers {
+            let roundTrip = roundTrips[peer]?.nanoseconds ?? 0
             let request = SupportRequest(
                 from: node,
                 bootEpoch: bootEpoch,
                 bootTime: bootTime,
                 sentNanoseconds: now,
-                nanoseconds: settings.supportNanoseconds,
+                nanoseconds: settings.requestedNanoseconds(roundTrip: roundTrip),
                 foundFloor: foundFloor,
                 floor: floor
             )
@@ -401,17 +414,20 @@ package struct NodeLiveness: Sendable {
         guard let firstRequests, response.sentNanoseconds >= firstRequests else { return }
         if response.bootEpoch > bootEpoch { output.laterBootEpoch = response.bootEpoch }
         // Ignore a response to another boot of this node, whose support ended with it. Also ignore
-        // a grant that is longer than requested or precedes its request.
+        // a grant that is longer than any request or precedes its request.
         guard response.bootEpoch == bootEpoch, response.nanoseconds > 0,
             peers.contains(response.from),
-            response.nanoseconds <= settings.supportNanoseconds, response.sentNanoseconds <= now
+            response.nanoseconds <= settings.supportNanosecondsMax, response.sentNanoseconds <= now
         else { return }
+        roundTrips[response.from, default: RoundTripSamples()]
+            .add(nanoseconds: now.nanoseconds(since: response.sentNanoseconds))
         let drift = response.nanoseconds / settings.driftOneIn
         let ends = response.sentNanoseconds.adding(nanoseconds: response.nanoseconds - drift)
         let grant = NodeSupport.Received(
             by: response.from,
             epoch: response.epoch,
-            endsNanoseconds: ends
+            endsNanoseconds: ends,
+            roundTripNanoseconds: roundTrips[response.from]?.nanoseconds ?? 0
         )
         guard let position = received.firstIndex(where: { $0.by >= response.from }) else {
             received.append(grant)
@@ -421,7 +437,7 @@ package struct NodeLiveness: Sendable {
         if known.by != response.from {
             received.insert(grant, at: position)
         } else if ends > known.endsNanoseconds {
-            // Requests are processed in order, so a later expiry never has an earlier epoch.
+            // The peer honours the latest expiry that it has granted, in whichever response.
             received[position] = grant
         }
     }

@@ -20,11 +20,19 @@ package struct NodeSupport: Hashable, Sendable {
         package var epoch: UInt64
         /// The expiry time by this node's monotonic clock.
         package var endsNanoseconds: MonotonicTime
+        /// The lowest round-trip time of the recent requests to the peer.
+        package var roundTripNanoseconds: UInt64
 
-        package init(by: NodeID, epoch: UInt64, endsNanoseconds: MonotonicTime) {
+        package init(
+            by: NodeID,
+            epoch: UInt64,
+            endsNanoseconds: MonotonicTime,
+            roundTripNanoseconds: UInt64
+        ) {
             self.by = by
             self.epoch = epoch
             self.endsNanoseconds = endsNanoseconds
+            self.roundTripNanoseconds = roundTripNanoseconds
         }
     }
 

@@ -13,6 +13,7 @@ struct PeerTracker: Sendable {
     /// sent until then.
     var support: NodeSupport?
     var clocks = PeerClocks()
+    var links = LinkTable()
     /// The tick at which the next heartbeats are due.
     var nextTick: UInt64 = 0
     /// The final heartbeats of local replicas that went out of service, for peers that still follow
@@ -40,6 +41,11 @@ struct PeerTracker: Sendable {
     var lastReceived: [NodeID: UInt64] = [:]
     /// The leaders of partitions of which this node has no replica.
     private var leaders: [PartitionID: RemoteLeader] = [:]
+    /// For each partition without contact to its leader or a quorum, the number of consecutive
+    /// checks that have found none.
+    var checksWithoutContact: [PartitionID: Int] = [:]
+    /// The partitions from which this node is cut off. It is empty without regions.
+    var unreachablePartitions: Set<PartitionID> = []
     /// Whether this node must not lead, because its disk is stalled or its clock is skewed.
     var isUnfit = false
     /// Whether the local clock disagrees with the majority.

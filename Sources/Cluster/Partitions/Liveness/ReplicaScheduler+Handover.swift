@@ -26,12 +26,12 @@ extension ReplicaScheduler {
     package mutating func handoverProgress() -> HandoverProgress {
         guard hasQuorumWithoutThisNode() else { return .impossible }
         // This node's vote may be needed until the successor has won its election.
-        return partitions.allSatisfy { remoteLeader(of: $0) != nil } ? .complete : .inProgress
+        return ownPartitions().allSatisfy { remoteLeader(of: $0) != nil } ? .complete : .inProgress
     }
 
     private mutating func hasQuorumWithoutThisNode() -> Bool {
         let staying = peerTracker.nodes.filter(peerTracker.isStaying)
-        return !staying.isEmpty && hasMajorityInAllPartitions(staying)
+        return !staying.isEmpty && hasMajorityInOwnPartitions(staying)
     }
 
     /// Starts a transfer for each partition that this node leads and is not yet transferring.
@@ -57,7 +57,8 @@ extension ReplicaScheduler {
     /// Returns the next leader of a partition, or `nil` if no transfer is due.
     ///
     /// The criteria are, in this order: the previous attempt did not fail with this voter, its log
-    /// is up to date, it has the most disk space, and it leads the fewest partitions.
+    /// is up to date, it has the most disk space, it has the fewest broken links, it is in the
+    /// partition's region, and it leads the fewest partitions.
     private mutating func successor(
         for partition: PartitionID,
         _ leaderships: [NodeID: Int]
@@ -65,6 +66,7 @@ extension ReplicaScheduler {
         guard let status = with(partition, { $0.raft.isLeader ? $0.raft.status() : nil }) ?? nil,
             status.transferee == .none
         else { return nil }
+        let region = topology.region(of: partition)
         let candidates = status.members.filter {
             !$0.isLearner && peerTracker.isStaying($0.id.node)
         }
@@ -72,10 +74,13 @@ extension ReplicaScheduler {
             let isUpToDate =
                 member.state == .replicate
                 && member.match.raw + Self.lagEntriesMax >= status.last.index.raw
-            let rank = [
+            let isLocal = region == nil || topology.region(of: member.id.node) == region
+            let rank: [Int] = [
                 member.id == peerTracker.lastSuccessors[partition] ? 1 : 0,
                 isUpToDate ? 0 : 1,
                 (peerTracker.spaces[member.id.node] ?? .critical).rawValue,
+                unreached(by: member.id.node).count,
+                isLocal ? 0 : 1,
                 leaderships[member.id.node] ?? 0,
             ]
             return (id: member.id, rank: rank)

@@ -9,6 +9,7 @@ extension ReplicaScheduler {
     /// Passes the current support between nodes to every replica.
     mutating func take(_ support: NodeSupport, now: MonotonicTime) {
         peerTracker.support = support
+        peerTracker.links.note(support, now: now, tick: tick)
         let isUnfit = peerTracker.isUnfit
         for id in partitions { with(id) { $0.take(support, now, isUnfit: isUnfit) } }
     }
@@ -24,6 +25,9 @@ extension ReplicaScheduler {
         } else {
             peerTracker.stopping.remove(heartbeat.from)
         }
+        let earliest = peerTracker.tick(ofSent: heartbeat.lastReceived)
+        let peers = peerTracker.nodes
+        peerTracker.links.note(heartbeat, sentAfter: earliest, peers: peers, tick: tick)
         noteFreshness(heartbeat, &output)
         for other in heartbeat.replicas {
             guard hasReplica(of: other.partition) else {
@@ -52,6 +56,7 @@ extension ReplicaScheduler {
         guard tick >= peerTracker.nextTick else { return }
         peerTracker.nextTick = tick + settings.heartbeatTicks
         findPeers(&output)
+        findUnreachablePartitions(&output)
         // The clock of a node without peers is correct by definition.
         if peerTracker.nodes.isEmpty {
             peerTracker.clocks = PeerClocks()
@@ -109,16 +114,25 @@ extension ReplicaScheduler {
     }
 
     /// Returns whether the other voters that are live and have a correct clock form a majority in
-    /// every partition. Otherwise this node may be the only remaining one with all entries, and
+    /// its partitions. Otherwise this node may be the only remaining one with all entries, and
     /// then no other node can win an election.
     private mutating func isSpare(_ reading: ClockReading) -> Bool {
         let healthy = peerTracker.nodes.filter { peerTracker.isLive($0) && isTimely($0, reading) }
-        return hasMajorityInAllPartitions(healthy)
+        return hasMajorityInOwnPartitions(healthy)
     }
 
-    /// Returns whether `nodes` hold a majority of the votes in every partition.
-    mutating func hasMajorityInAllPartitions(_ nodes: [NodeID]) -> Bool {
-        partitions.allSatisfy { id in
+    /// Returns the partitions in which this node votes, or all partitions if it votes in none. An
+    /// outage of another region does not affect them.
+    mutating func ownPartitions() -> [PartitionID] {
+        let voting = partitions.filter { id in
+            with(id) { $0.raft.configuration.isVoter($0.raft.id) } ?? false
+        }
+        return voting.isEmpty ? partitions : voting
+    }
+
+    /// Returns whether `nodes` hold a majority of the votes in each of `ownPartitions()`.
+    mutating func hasMajorityInOwnPartitions(_ nodes: [NodeID]) -> Bool {
+        ownPartitions().allSatisfy { id in
             let voters = with(id) { $0.raft.configuration.voters } ?? []
             return voters.isEmpty || 2 * voters.count { nodes.contains($0.node) } > voters.count
         }
@@ -204,6 +218,8 @@ extension ReplicaScheduler {
         let number = numbers.take()
         peerTracker.noteSent(number, tick)
         output.heartbeat = number
+        let reached = peerTracker.nodes.filter { peerTracker.links.isSteady($0, tick) }
+        let unreached = self.unreached(by: own)
         for node in peerTracker.nodes {
             let heartbeat = CoalescedHeartbeat(
                 from: own,
@@ -215,6 +231,8 @@ extension ReplicaScheduler {
                 // to it.
                 space: peerTracker.isUnfit ? .critical : space,
                 isStopping: peerTracker.isStopping,
+                reached: reached,
+                unreached: unreached,
                 replicas: heartbeats
             )
             output.peerMessages.append((node, .heartbeat(heartbeat)))

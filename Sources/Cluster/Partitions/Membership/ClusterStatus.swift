@@ -22,6 +22,11 @@ package struct ClusterStatus: Hashable, Sendable {
         package var behind: UInt64?
         /// The disk space that the node reports.
         package var space = StorageSpace.enough
+        /// The network round-trip time from this node, or `nil` for this node itself and for a node
+        /// that it does not reach.
+        package var roundTripMilliseconds: UInt32?
+        /// The running nodes to which the node has a broken link.
+        package var unreached: [NodeID] = []
 
         package init(id: NodeID, silentTicks: UInt64? = nil) {
             self.id = id
@@ -39,6 +44,8 @@ package struct ClusterStatus: Hashable, Sendable {
         package var outgoing: [NodeID]
         /// The highest commit index that any replica has reported.
         package var committed = LogIndex.zero
+        /// The node of the last known leader, which may be down.
+        package var leader: NodeID?
 
         package init(_ partition: PartitionID, voters: [NodeID], outgoing: [NodeID] = []) {
             self.partition = partition
@@ -74,6 +81,14 @@ package struct ClusterStatus: Hashable, Sendable {
     package func isUp(_ node: NodeID) -> Bool {
         guard let seen = nodes.first(where: { $0.id == node }), !seen.hasEnded else { return false }
         return seen.silentTicks.map { $0 < Self.silentTicksMax } ?? false
+    }
+
+    /// A pair of running nodes that cannot reach each other, if there is one.
+    package var brokenLink: (from: NodeID, to: NodeID)? {
+        for node in nodes {
+            if let other = node.unreached.first { return (node.id, other) }
+        }
+        return nil
     }
 
     /// The number of further node failures that the cluster tolerates in the worst case. It is
@@ -144,6 +159,7 @@ extension ReplicaScheduler {
                 heartbeats.first { $0.partition == id }?.commit
             }
             group.committed = reportedCommits.reduce(commit, max)
+            group.leader = leader == .none ? nil : leader.node
             groups.append(group)
         }
         guard let own = own ?? membership.awaited.values.first?.replica.node else { return nil }
@@ -151,7 +167,13 @@ extension ReplicaScheduler {
         for (id, records) in behind { nodes[id]?.behind = records }
         for (id, space) in peerTracker.spaces { nodes[id]?.space = space }
         for id in peerTracker.ended.union(peerTracker.stopping) { nodes[id]?.hasEnded = true }
+        for grant in peerTracker.support?.received ?? [] where reaches(grant.by) {
+            let milliseconds = (grant.roundTripNanoseconds + 500_000) / 1_000_000
+            nodes[grant.by]?.roundTripMilliseconds = UInt32(clamping: milliseconds)
+            nodes[grant.by]?.unreached = unreached(by: grant.by)
+        }
         var this = node(own)
+        this.unreached = unreached(by: own)
         this.silentTicks = 0
         this.space = space
         nodes[own] = this

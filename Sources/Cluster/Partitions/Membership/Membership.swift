@@ -1,3 +1,4 @@
+import Homeserver
 import KeyValue
 import MessageLog
 import Primitives
@@ -36,14 +37,14 @@ struct Membership: Sendable {
     var seconds: UInt32 = 0
     /// The tick of the last known two-way contact with each node.
     var lastContact: [NodeID: UInt64] = [:]
-    /// The tick since which this node has led the control partition. A node's downtime is counted
-    /// from this tick at the earliest.
-    var controlLeaderSince: UInt64?
+    var leaders = LeaderHistory()
     /// The cluster's nodes according to the control partition, or `nil` if they must be read again.
     var clusterMembers: [ClusterMember]?
     /// The removed nodes according to the control partition. If a node is in neither list, the
     /// local control partition is too stale to know it.
     var removed: Set<NodeID> = []
+    /// The topology at the time when `clusterMembers` was last read.
+    var topology = Topology.none
     /// The replicas that other nodes have asked to add to partitions led here.
     var joining: [PartitionID: [NodeID: ReplicaID]] = [:]
     /// The replicas that each node last asked to add, regardless of the leader. The node's earlier
@@ -63,14 +64,17 @@ struct Membership: Sendable {
         lastContact[node].map { tick - $0 < ClusterStatus.silentTicksMax } ?? false
     }
 
+    /// Returns the reachability of a node for the leader of `partition`. Downtime is counted from
+    /// the start of the leadership at the earliest, because this node may have been cut off before.
     func presence(
         of node: NodeID,
+        for partition: PartitionID,
         _ tick: UInt64,
         _ settings: SchedulerSettings
     ) -> PlacedNode.Presence {
         let last = lastContact[node]
         if let last, tick - last < settings.missingTicks { return .present }
-        guard let controlLeaderSince else { return .missing }
-        return tick - max(last ?? 0, controlLeaderSince) >= settings.downTicks ? .down : .missing
+        guard let since = leaders.leaderships[partition]?.sinceTick else { return .missing }
+        return tick - max(last ?? 0, since) >= settings.downTicks ? .down : .missing
     }
 }

@@ -1,3 +1,4 @@
+package import Homeserver
 package import Primitives
 package import Raft
 
@@ -31,14 +32,17 @@ package struct PlacedNode: Hashable, Sendable {
         self.isDraining = isDraining
         self.presence = presence
     }
+
+    /// Whether the node should keep or receive a vote.
+    var isUsable: Bool { !isDraining && presence != .down }
 }
 
 /// The planner for a partition's membership. Every node has a replica, and one, three or five
 /// replicas vote. The plan is a pure function of the fields and is recomputed after each step.
 ///
-/// The leader of the control partition chooses the voters, and the leaders of all other partitions
-/// follow that choice. The voters are therefore the same everywhere without being stored
-/// separately.
+/// The leader of the control partition chooses the voters, and the leaders of the other partitions
+/// follow that choice, so the voters need not be stored separately. A partition of a region other
+/// than the home region chooses its own voters.
 package struct Placement: Sendable {
     /// One step towards the intended membership.
     package enum Step: Hashable, Sendable {
@@ -60,6 +64,9 @@ package struct Placement: Sendable {
     /// The members on removed nodes that are still reachable. Their votes count until they leave
     /// the configuration.
     package var leavers: [ReplicaID]
+    package var topology: Topology
+    /// The partition whose membership is planned.
+    package var partition: PartitionID
 
     package init(
         members: VoterConfiguration,
@@ -67,7 +74,9 @@ package struct Placement: Sendable {
         nodes: [PlacedNode],
         caughtUp: [ReplicaID],
         departing: [NodeID] = [],
-        leavers: [ReplicaID] = []
+        leavers: [ReplicaID] = [],
+        topology: Topology = .none,
+        partition: PartitionID = .control
     ) {
         self.members = members
         self.leader = leader
@@ -75,6 +84,8 @@ package struct Placement: Sendable {
         self.caughtUp = caughtUp
         self.departing = departing
         self.leavers = leavers
+        self.topology = topology
+        self.partition = partition
     }
 
     // MARK: Choosing voters
@@ -93,8 +104,8 @@ package struct Placement: Sendable {
         let others = nodes.filter { node in
             !holders.contains(node) && !node.isDraining && node.presence == .present
         }
-        let staying = holders.filter { !$0.isDraining && $0.presence != .down }
-        let leaving = holders.filter { $0.isDraining || $0.presence == .down }
+        let staying = holders.filter(\.isUsable)
+        let leaving = holders.filter { !$0.isUsable }
         let ready = others.filter { isReady($0.replica) }
         var count = Self.voterCount(of: staying.count + ready.count)
         let present = Self.voterCount(of: holders.count)
@@ -109,7 +120,8 @@ package struct Placement: Sendable {
             + ready
             + leaving.filter { $0.presence != .down }
             + leaving.filter { $0.presence == .down }
-        return candidates.prefix(count).map(\.id).sorted()
+        let voters = votersUnderPolicy(among: candidates, expected: staying + others)
+        return (voters ?? Array(candidates.prefix(count))).map(\.id).sorted()
     }
 
     // MARK: Planning changes
@@ -163,7 +175,13 @@ package struct Placement: Sendable {
         let leaving = members.voters.filter { !target.contains($0) }
         guard !entering.isEmpty || !leaving.isEmpty else { return nil }
         let ready = entering.filter(isReady)
-        if ready.count == entering.count { return target.sorted() }
+        if ready.count == entering.count {
+            // When all voters change, as in a move to another region, the leader stays for one more
+            // step. It can then transfer its leadership, which avoids an election.
+            let keepsLeader =
+                topology.policy != nil && target.count >= 3 && entering.count == target.count
+            return (keepsLeader ? Array(target.dropLast()) + [leader] : target).sorted()
+        }
         let replaced =
             leaving.filter { !isPresent($0) } + leaving.filter { isPresent($0) && $0 != leader }
             + leaving.filter { isPresent($0) && $0 == leader }
@@ -174,7 +192,10 @@ package struct Placement: Sendable {
             // that has no successor on its node.
             let position =
                 left.firstIndex { $0.node == incoming.node }
-                ?? left.firstIndex { gone in !entering.contains { $0.node == gone.node } }
+                ?? left.firstIndex { gone in
+                    !entering.contains { $0.node == gone.node }
+                        && canReplaceEarly(gone.node, with: incoming.node)
+                }
             guard let position else { continue }
             let gone = left.remove(at: position)
             voters.removeAll { $0 == gone }

@@ -1,4 +1,4 @@
-import Homeserver
+package import Homeserver
 package import KeyValue
 import MessageLog
 package import Primitives
@@ -6,6 +6,9 @@ import Raft
 
 /// Adds and replaces this node's replicas, and reconciles the membership of partitions.
 extension ReplicaScheduler {
+    /// The topology according to the local control partition, up to a second ago.
+    package var topology: Topology { membership.topology }
+
     // MARK: Local replicas that do not exist yet
 
     /// Asks the partition's leader to add a new replica. This node's existing data for the
@@ -138,6 +141,14 @@ extension ReplicaScheduler {
             membership.requestedReplicas[node] = joiningReplicas.replicas
             peerTracker.ended.remove(node)
         }
+        // A lost replica cannot report that it no longer leads. Its node is live, so a follower
+        // that processed one of its last messages late would never campaign.
+        for replica in joiningReplicas.replicas {
+            let leader = with(replica.partition) { $0.raft.leader } ?? ReplicaID.none
+            guard leader.node == replica.id.node, leader < replica.id else { continue }
+            with(replica.partition) { $0.raft.leaderResigned() }
+            touch(replica.partition)
+        }
         for replica in joiningReplicas.replicas where isReady(replica.partition) {
             // A node without a replica sends no heartbeats.
             membership.lastContact[replica.id.node] = tick
@@ -154,15 +165,13 @@ extension ReplicaScheduler {
             let found = try with(.control, { try $0.clusterMembers() })
         {
             (membership.clusterMembers, membership.removed) = found
+            membership.topology =
+                try with(.control) { try $0.decider.rows.topology($0.decider.map) } ?? topology
         }
         announce(&output)
+        moveLeaders(reading)
         guard let clusterMembers = membership.clusterMembers, !clusterMembers.isEmpty else {
             return
-        }
-        if !isReady(.control) {
-            membership.controlLeaderSince = nil
-        } else if membership.controlLeaderSince == nil {
-            membership.controlLeaderSince = tick
         }
         // A stale control partition could cause a newly joined node to be removed from partitions
         // that already include it.
@@ -170,7 +179,8 @@ extension ReplicaScheduler {
         for id in partitions {
             try requestRepair(id, &output)
             guard isCurrent else { continue }
-            // The control partition chooses the voters, and the other partitions follow it.
+            // The control partition chooses the voters, and the other partitions of its region
+            // follow it.
             let pattern = with(.control) { $0.raft.configuration.voters.map(\.node) }
             guard let pattern else { continue }
             let departing =
@@ -183,20 +193,22 @@ extension ReplicaScheduler {
                 guard replica.isReady, !isSingleNode else { return nil }
                 if let settled {
                     let joiningReplicas = view.joining[id] ?? [:]
-                    let aim = id == .control ? nil : pattern
+                    let home = view.topology.effectivePolicy?.homeRegion
+                    let aim = id != .control && view.topology.region(of: id) == home ? pattern : nil
                     let unknown = replica.raft.configuration.members.map(\.node).filter { node in
                         !view.removed.contains(node) && !clusterMembers.contains { $0.id == node }
                     }
                     let staying = departing + unknown
                     replica.reconcileMembers(
                         clusterMembers,
+                        view.topology,
                         aim,
                         staying,
                         settled,
                         joiningReplicas,
                         reading
                     ) {
-                        view.presence(of: $0, tick, settings)
+                        view.presence(of: $0, for: id, tick, settings)
                     }
                 }
                 return replica.raft.commitIndex
@@ -299,6 +311,7 @@ extension PartitionReplica {
     /// - Parameter joiningReplicas: The replicas that ask to be added, by node.
     fileprivate mutating func reconcileMembers(
         _ clusterMembers: [Membership.ClusterMember],
+        _ topology: Topology,
         _ pattern: [NodeID]?,
         _ departing: [NodeID],
         _ settled: LogIndex,
@@ -334,7 +347,9 @@ extension PartitionReplica {
             leavers: members.filter { member in
                 !clusterMembers.contains { $0.id == member.node }
                     && presence(member.node) == .present
-            }
+            },
+            topology: topology,
+            partition: id
         )
         // If Raft rejects the step now, it is retried in the next round.
         switch placement.next(towards: pattern ?? placement.chosenVoters()) {

@@ -18,7 +18,8 @@ package struct Delivery: Hashable, Sendable {
 /// The leader's in-memory queue of messages that other partitions have yet to apply.
 ///
 /// Several messages may be in flight to one target. Each names its predecessor, so the target
-/// applies them in order regardless of arrival order. Acknowledgements are cumulative.
+/// applies them in order regardless of arrival order. Acknowledgements are cumulative. Each target
+/// has its own queue, so an unavailable target does not delay the others.
 struct Outbox: Sendable {
     /// A message in flight.
     struct OutgoingMessage: Sendable {
@@ -40,12 +41,21 @@ struct Outbox: Sendable {
         private(set) var applied: UInt64?
         /// The sequence number up to which the acknowledgement is recorded in this partition.
         var acknowledged: UInt64 = 0
+        /// The total size of `messages`.
+        private(set) var bytes = 0
+        /// The tick at which the target last applied a message or the queue was last empty.
+        private(set) var progressTick: UInt64 = 0
 
+        var count: Int { messages.count }
         var waiting: Int { messages.count - inFlight }
         var isEmpty: Bool { messages.isEmpty }
         var last: UInt64? { messages.last?.sequence }
 
-        mutating func add(_ sequence: UInt64, _ fact: [UInt8]) { messages.append((sequence, fact)) }
+        mutating func add(_ sequence: UInt64, _ fact: [UInt8], tick: UInt64) {
+            if isEmpty { progressTick = tick }
+            messages.append((sequence, fact))
+            bytes += fact.count
+        }
 
         mutating func dispatch(atMost most: Int) -> [OutgoingMessage] {
             let end = min(messages.count, most)
@@ -66,8 +76,10 @@ struct Outbox: Sendable {
             return isInFlight
         }
 
-        mutating func markApplied(upTo sequence: UInt64) {
+        mutating func markApplied(upTo sequence: UInt64, tick: UInt64) {
             let count = messages.prefix { $0.sequence <= sequence }.count
+            bytes -= messages[..<count].reduce(0) { $0 + $1.fact.count }
+            progressTick = tick
             messages.removeFirst(count)
             inFlight = max(0, inFlight - count)
             applied = max(applied ?? 0, sequence)
@@ -81,9 +93,14 @@ struct Outbox: Sendable {
     private var backingOff: Set<PartitionID> = []
     /// The targets that have applied a message since the last check.
     private var moved: Set<PartitionID> = []
+    /// The targets that have applied none of their queued messages for several seconds.
+    private var stalled: Set<PartitionID> = []
+    /// The stalled targets whose queues have reached a limit.
+    private(set) var full: Set<PartitionID> = []
+    private var ticks: UInt64 = 0
 
     mutating func add(_ target: PartitionID, _ sequence: UInt64, _ fact: [UInt8]) {
-        queues[target, default: Queue()].add(sequence, fact)
+        queues[target, default: Queue()].add(sequence, fact, tick: ticks)
         waiting.insert(target)
     }
 
@@ -100,15 +117,16 @@ struct Outbox: Sendable {
     var due: [PartitionID] { waiting.isEmpty ? [] : waiting.subtracting(backingOff).sorted() }
 
     /// Returns the limit on in-flight messages to one target: `most`, or an equal share of `inAll`
-    /// if that is smaller, but at least one.
+    /// if that is smaller, but at least one. Stalled targets take no share.
     func inFlightLimit(_ most: Int, inAll: Int) -> Int {
         let targets = queues.values.reduce(0) { $1.isEmpty ? $0 : $0 + 1 }
-        return min(most, max(1, inAll / max(1, targets)))
+        return min(most, max(1, inAll / max(1, targets - stalled.count)))
     }
 
-    /// Returns the messages to send so that up to `most` are in flight.
+    /// Returns the messages to send so that up to `most` are in flight, or one to a stalled target.
     mutating func dispatch(to target: PartitionID, atMost most: Int) -> [OutgoingMessage] {
-        let outgoing = queues[target]?.dispatch(atMost: most) ?? []
+        let limit = stalled.contains(target) ? 1 : most
+        let outgoing = queues[target]?.dispatch(atMost: limit) ?? []
         note(target)
         return outgoing
     }
@@ -123,7 +141,9 @@ struct Outbox: Sendable {
 
     /// Records that the target has applied a message, and therefore all earlier ones.
     mutating func applied(_ slot: OutboxSlot) {
-        queues[slot.target]?.markApplied(upTo: slot.sequence)
+        queues[slot.target]?.markApplied(upTo: slot.sequence, tick: ticks)
+        stalled.remove(slot.target)
+        full.remove(slot.target)
         moved.insert(slot.target)
         note(slot.target)
     }
@@ -150,6 +170,16 @@ struct Outbox: Sendable {
         }
     }
 
-    /// Allows targets that did not accept a message to be retried. Called on every tick.
-    mutating func endBackoff() { backingOff.removeAll(keepingCapacity: true) }
+    /// Allows targets that did not accept a message to be retried, and finds the stalled targets.
+    mutating func tick(_ settings: SchedulerSettings) {
+        ticks += 1
+        backingOff.removeAll(keepingCapacity: true)
+        for (target, queue) in queues
+        where !queue.isEmpty && ticks - queue.progressTick >= settings.outboxStalledTicks {
+            stalled.insert(target)
+            if queue.count >= settings.outboxMessagesMax || queue.bytes >= settings.outboxBytesMax {
+                full.insert(target)
+            }
+        }
+    }
 }

@@ -17,6 +17,16 @@ struct Proposal: Sendable {
     var origin: Delivery?
 }
 
+extension MatrixError {
+    /// The command needs keys or outbox space that only an unavailable partition can provide.
+    static let dependsOnUnavailablePartition = MatrixError(
+        .unknown,
+        "This change affects a part of the server that is unavailable. Try again later.",
+        status: 503,
+        fields: [JSONValue.Member("retry_after_ms", 10_000)]
+    )
+}
+
 extension PartitionReplica {
     /// Decides a command and proposes the resulting facts in one atomic step.
     mutating func handle(
@@ -46,7 +56,7 @@ extension PartitionReplica {
         decider.random.reseed(reading.entropy)
         commandObserver?(command)
         defer { commandObserver?(nil) }
-        switch try decider.decide(command, context) {
+        switch try decide(command, context) {
         case .rejected(let error):
             // A rejection is not confirmed by a quorum, so it must not be based on a stale state
             // store.
@@ -94,6 +104,31 @@ extension PartitionReplica {
             )
             try propose(proposal, at: next, reading, into: &output)
         }
+    }
+
+    /// Decides a command, and rejects it if it would add a message to a full outbox queue.
+    ///
+    /// Commands that may use the disk reserve may also exceed this limit. They revoke access, or
+    /// they deliver a message that another partition has already committed.
+    private mutating func decide(_ command: Command, _ context: DecisionContext) throws -> Decision
+    {
+        guard !outbox.full.isEmpty else { return try decider.decide(command, context) }
+        var action = command.action
+        if case .audited(let audited) = action { action = audited.action }
+        guard !action.isAllowedOnLowDisk else { return try decider.decide(command, context) }
+        // Only the facts show the targets. Restoring a copy undoes the decision without the pause
+        // that `discardSpeculativeState` would impose on all other commands.
+        var before = decider
+        let decision = try decider.decide(command, context)
+        guard case .append(let facts, _) = decision else { return decision }
+        for case .outboxQueued(let message) in facts
+        where outbox.full.contains(PartitionID(message.target)) {
+            // Random bytes must not be used twice.
+            before.random = decider.random
+            decider = before
+            return .rejected(.dependsOnUnavailablePartition)
+        }
+        return decision
     }
 
     /// Preserves the order of messages from one partition: while one waits for a key or a row,

@@ -69,8 +69,13 @@ extension PartitionReplica {
             )
             return false
         }
-        if let refusal = decider.space.receiptRejection {
-            respond(token, .rejected(refusal), &output)
+        do {
+            if let refusal = try decider.space.receiptRejection ?? decider.rejection(of: set) {
+                respond(token, .rejected(refusal), &output)
+                return false
+            }
+        } catch {
+            respond(token, .unavailable("partition \(id) cannot read the room"), &output)
             return false
         }
         receipts.add(set, token)

@@ -84,9 +84,12 @@ struct ReadRounds: Sendable {
     /// Schedules a round to be retried at `tick`, because the partition had no leader.
     mutating func postpone(_ number: UInt64, to tick: UInt64) { rounds[number]?.retryTick = tick }
 
-    /// Returns the rounds that have been outstanding for at least `ticks`.
-    func late(_ tick: UInt64, after ticks: UInt64) -> [UInt64] {
-        rounds.filter { tick - $0.value.sinceTick >= ticks }.keys.sorted()
+    /// Returns the rounds that have been outstanding for at least `ticks`, and those that wait for
+    /// an unreachable partition.
+    func late(_ tick: UInt64, after ticks: UInt64, unreachable: Set<PartitionID>) -> [UInt64] {
+        rounds.filter { _, round in
+            tick - round.sinceTick >= ticks || unreachable.contains(round.partition)
+        }.keys.sorted()
     }
 
     mutating func noteSent(_ number: UInt64, in term: Term) { rounds[number]?.term = term }

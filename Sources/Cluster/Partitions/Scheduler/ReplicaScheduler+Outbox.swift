@@ -1,6 +1,7 @@
 import Homeserver
 import KeyValue
 import Keyspace
+import MatrixModel
 import Primitives
 import Projections
 import Raft
@@ -206,21 +207,28 @@ extension ReplicaScheduler {
 
 extension PartitionReplica {
     /// Fails the commands that have waited for keys for at least `ticks`.
-    mutating func giveUp(_ tick: UInt64, after ticks: UInt64, _ output: inout SchedulerOutput) {
+    ///
+    /// - Parameter canGetKeys: Whether the key partition is reachable. If it is not, the commands
+    ///   are rejected at once, so that the gateway does not retry them.
+    mutating func giveUp(
+        _ tick: UInt64,
+        after ticks: UInt64,
+        canGetKeys: Bool,
+        _ output: inout SchedulerOutput
+    ) {
         // A message from another partition never times out, because later messages are queued
         // behind it.
         func isLate(_ one: DeferredCommand) -> Bool {
-            one.delivery == nil && one.until == nil && tick - one.sinceTick >= ticks
+            one.delivery == nil && one.until == nil
+                && (!canGetKeys || tick - one.sinceTick >= ticks)
         }
         let late = deferred.filter(isLate)
         guard !late.isEmpty else { return }
-        for one in late {
-            respond(
-                one.token,
-                .unavailable("a required encryption key is not available yet"),
-                &output
-            )
-        }
+        let outcome: CommandOutcome =
+            canGetKeys
+            ? .unavailable("a required encryption key is not available yet")
+            : .rejected(.dependsOnUnavailablePartition)
+        for one in late { respond(one.token, outcome, &output) }
         deferred.removeAll(where: isLate)
     }
 }

@@ -39,7 +39,8 @@ extension ReplicaScheduler {
     /// the remote leader itself may have been lost.
     mutating func repeatReads(_ output: inout SchedulerOutput) {
         guard !reads.isEmpty else { return }
-        for number in reads.late(tick, after: settings.readTicks) {
+        let unreachable = peerTracker.unreachablePartitions
+        for number in reads.late(tick, after: settings.readTicks, unreachable: unreachable) {
             output.responses += reads.fail(number).map { .read(token: $0, nil) }
         }
         var terms: [PartitionID: Term] = [:]

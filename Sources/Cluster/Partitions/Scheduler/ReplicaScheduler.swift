@@ -109,6 +109,7 @@ package struct ReplicaScheduler: Sendable {
             // peers.
             return !PartitionFault.isVital(partition) || membership.awaited[partition] == nil
         }
+        if startsWithoutLeader(partition) { return true }
         return try with(partition) { try $0.isServing } ?? false
     }
 
@@ -488,12 +489,13 @@ package struct ReplicaScheduler: Sendable {
     private mutating func onTick(_ reading: ClockReading, _ output: inout SchedulerOutput) throws {
         tick += 1
         for id in replicas.ids {
+            let canGetKeys = !peerTracker.unreachablePartitions.contains(.keys)
             with(id) { [tick, settings] replica in
                 replica.raft.tick()
                 replica.campaignIfDue()
-                replica.outbox.endBackoff()
+                replica.outbox.tick(settings)
                 replica.releaseLate(tick, after: settings.propagationTicks, &output)
-                replica.giveUp(tick, after: settings.parkedTicks, &output)
+                replica.giveUp(tick, after: settings.parkedTicks, canGetKeys: canGetKeys, &output)
             }
             touched.insert(id)
         }

@@ -189,6 +189,8 @@ package struct SchedulerOutput: Sendable {
     package var peerMessages: [(to: NodeID, message: PeerMessage)] = []
     /// The other nodes that hold this node's partitions, or `nil` if they have not changed.
     package var peerNodes: [NodeID]?
+    /// The partitions from which this node is cut off, or `nil` if they have not changed.
+    package var unreachablePartitions: Set<PartitionID>?
     /// The timestamps closed since the last iteration. The state store contains every entry that
     /// the partition will ever commit up to that time (`ClosedTimestamp`).
     package var closed: [(PartitionID, HybridTimestamp)] = []

@@ -22,6 +22,12 @@ package struct SchedulerSettings: Sendable {
     /// display name change can produce messages for hundreds of rooms. The limit lets commands run
     /// in between.
     package var messagesInFlightTotal = 32
+    /// The time after which a target that applies none of its queued messages is stalled (5 s).
+    package var outboxStalledTicks: UInt64 = 50
+    /// The limits of one partition's queue for one stalled target. Commands that would add to a
+    /// full queue are rejected.
+    package var outboxMessagesMax = 10_000
+    package var outboxBytesMax = 4 << 20
     /// The maximum number of requests from this node's clients in flight to remote leaders.
     package var requestsMax = 8_192
     /// The interval after which a read repeats its request to the leader (1 s). The read fails
@@ -52,5 +58,10 @@ package struct SchedulerSettings: Sendable {
     package var rollbackCheckTicks: UInt64 = 20
     /// The downtime after which another node replaces a voter (10 min).
     package var downTicks: UInt64 = 6_000
+    /// The time for which a node must be up before leaders return to it (10 s).
+    package var steadyTicks: UInt64 = 100
+    /// Without a placement policy, the time for which all voters must be up and unchanged before
+    /// the leaders are spread over them (2 min).
+    package var balanceTicks: UInt64 = 1_200
     package init() {}
 }

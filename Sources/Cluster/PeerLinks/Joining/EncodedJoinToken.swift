@@ -40,33 +40,13 @@ package struct EncodedJoinToken: Hashable, Sendable, CustomStringConvertible {
 extension PeerAddress {
     /// Parses `host:port`. An IPv6 address must be in brackets.
     package init?(_ text: String) {
-        guard let colon = text.lastIndex(of: ":"),
-            let port = UInt16(text[text.index(after: colon)...])
-        else { return nil }
-        var host = text[..<colon]
-        if host.hasPrefix("["), host.hasSuffix("]") {
-            host = host.dropFirst().dropLast()
-        } else if host.contains(":") {
-            return nil
-        }
-        guard port > 0, Self.isHost(host) else { return nil }
-        self.init(host: String(host), port: port)
+        guard let (host, port) = HostAndPort.parseWithPort(text) else { return nil }
+        self.init(host: host, port: port)
     }
 
-    /// Parses a host with an optional port: `host`, `host:port`, `fd00::2`, `[fd00::2]` or
-    /// `[fd00::2]:port`.
+    /// Parses a host with an optional port.
     package static func parts(of text: String) -> (host: String, port: UInt16?)? {
-        if let whole = PeerAddress(text) { return (whole.host, whole.port) }
-        let isBare = text.count(where: { $0 == ":" }) > 1 && !text.hasPrefix("[")
-        return PeerAddress(isBare ? "[\(text)]:1" : "\(text):1").map { ($0.host, nil) }
-    }
-
-    /// Returns whether `text` can be a host name or address. Spaces are rejected because they
-    /// separate fields, including in files.
-    package static func isHost(_ text: some StringProtocol) -> Bool {
-        let brackets = [UInt8(ascii: "["), UInt8(ascii: "]")]
-        return (1...hostBytesMax).contains(text.utf8.count)
-            && text.utf8.allSatisfy { 0x21...0x7E ~= $0 && !brackets.contains($0) }
+        HostAndPort.parse(text)
     }
 }
 

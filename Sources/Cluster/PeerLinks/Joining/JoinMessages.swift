@@ -41,7 +41,7 @@ package struct JoinRequest: Hashable, Sendable {
         guard secret.count == Self.secretCount else {
             throw .malformed("the join request has no token")
         }
-        guard address.host.isEmpty || PeerAddress.isHost(address.host), address.port > 0 else {
+        guard address.host.isEmpty || HostAndPort.isHost(address.host), address.port > 0 else {
             throw .malformed("the join request has no valid address")
         }
     }

@@ -2,7 +2,6 @@ import Primitives
 
 /// The host and port of a node.
 package struct PeerAddress: Hashable, Sendable, CustomStringConvertible {
-    package static let hostBytesMax = 255
     package var host: String
     package var port: UInt16
 
@@ -18,7 +17,7 @@ package struct PeerAddress: Hashable, Sendable, CustomStringConvertible {
 package enum LinkProtocol {
     /// The protocol version, which must be equal on both nodes. Increment it when a frame changes.
     /// Messages are versioned separately.
-    package static let version: UInt16 = 4
+    package static let version: UInt16 = 5
 }
 
 /// The handshake request that a node sends first on an outbound connection. The TLS handshake
@@ -70,7 +69,7 @@ package struct Hello: Equatable {
             self.lane = lane
             let host = try reader.string()
             let port = try reader.u16()
-            guard host.utf8.count <= PeerAddress.hostBytesMax else {
+            guard host.utf8.count <= HostAndPort.hostBytesMax else {
                 throw LinkFailure.malformed("invalid host name length \(host.utf8.count)")
             }
             address = host.isEmpty || port == 0 ? nil : PeerAddress(host: host, port: port)

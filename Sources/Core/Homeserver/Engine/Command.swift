@@ -102,6 +102,8 @@ package struct Command: Hashable, Sendable {
         case setBackupPlan(SetBackupPlan)
         case recordDrill(RecordDrill)
         case admitNode(AdmitNode)
+        case setPlacementPolicy(SetPlacementPolicy)
+        case pauseLeaderBalancing(PauseLeaderBalancing)
         // Log benchmark
         case appendRecord(AppendRecord)
     }
@@ -178,6 +180,8 @@ extension Command.Action {
         case .setBackupPlan(let command): command
         case .recordDrill(let command): command
         case .admitNode(let command): command
+        case .setPlacementPolicy(let command): command
+        case .pauseLeaderBalancing(let command): command
         case .appendRecord(let command): command
         }
     }
@@ -262,6 +266,10 @@ extension Command.Action {
         case SetBackupPlan.kind: self = .setBackupPlan(try .read(version, from: &reader))
         case RecordDrill.kind: self = .recordDrill(try .read(version, from: &reader))
         case AdmitNode.kind: self = .admitNode(try .read(version, from: &reader))
+        case SetPlacementPolicy.kind:
+            self = .setPlacementPolicy(try .read(version, from: &reader))
+        case PauseLeaderBalancing.kind:
+            self = .pauseLeaderBalancing(try .read(version, from: &reader))
         case AppendRecord.kind: self = .appendRecord(try .read(version, from: &reader))
         default: throw .unknownKind(UInt64(kind))
         }

@@ -84,6 +84,7 @@ package enum Fact: Sendable, Hashable {
     case backupPlanSet(BackupPlanSet)
     case backupDrilled(BackupDrilled)
     case clusterRestored(ClusterRestored)
+    case placementSet(PlacementSet)
     // Log benchmark
     case recordAppended(RecordAppended)
     // Command results
@@ -161,6 +162,7 @@ package enum Fact: Sendable, Hashable {
         case .backupPlanSet(let fact): fact
         case .backupDrilled(let fact): fact
         case .clusterRestored(let fact): fact
+        case .placementSet(let fact): fact
         case .recordAppended(let fact): fact
         case .commandCompleted(let fact): fact
         }
@@ -251,6 +253,7 @@ package enum Fact: Sendable, Hashable {
         case BackupPlanSet.kind: self = .backupPlanSet(try read(version, &reader))
         case BackupDrilled.kind: self = .backupDrilled(try read(version, &reader))
         case ClusterRestored.kind: self = .clusterRestored(try read(version, &reader))
+        case PlacementSet.kind: self = .placementSet(try read(version, &reader))
         case RecordAppended.kind: self = .recordAppended(try read(version, &reader))
         case CommandCompleted.kind: self = .commandCompleted(try read(version, &reader))
         default: throw .unknownKind(UInt64(kind))

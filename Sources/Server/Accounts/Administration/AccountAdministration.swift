@@ -121,7 +121,7 @@ package struct AccountAdministration: Sendable {
 
     /// Returns all accounts, ordered by user ID.
     package func list() async throws -> [AccountView] {
-        try await gateway.reading.latestOfAll().accounts()
+        try await gateway.reading.latestOfShared().accounts()
     }
 
     /// Parses a localpart, which is converted to lower case, or a full user ID on this server.

@@ -90,11 +90,19 @@ extension Gateway {
 
     /// Derives a room ID with a secret key. If the ID could be guessed, other users could find out
     /// whether this user has received a warning.
+    ///
+    /// The result is the first candidate in a shared partition, so that notices do not depend on
+    /// any region but the home region.
     private func noticeRoomID(of userID: UserID, _ number: Int) -> RoomID {
         let key = node.tokenKey.expanded(for: .serverNoticeRoomID)
-        let mac = Cipher.hmacSHA256(key: key, Array("\(number) \(userID)".utf8))
-        let localpart = Base64.encode(mac.prefix(18), urlSafe: true)
-        return RoomID(trusted: "!\(localpart):\(settings.serverName)")
+        var attempt = 0
+        while true {
+            let mac = Cipher.hmacSHA256(key: key, Array("\(number) \(attempt) \(userID)".utf8))
+            let localpart = Base64.encode(mac.prefix(18), urlSafe: true)
+            let roomID = RoomID(trusted: "!\(localpart):\(settings.serverName)")
+            if node.map.isShared(node.map.partition(of: roomID)) { return roomID }
+            attempt += 1
+        }
     }
 
     /// Creates the room if it does not exist, and joins the user if necessary.

@@ -216,7 +216,7 @@ extension Gateway {
 /// Operations on the accounts that are linked to LDAP, for use by LDAP sync.
 extension AccountAdministration {
     package func ldapMembers() async throws -> [LDAPSyncPlan.Member] {
-        try await gateway.reading.latestOfAll().accounts().compactMap { account in
+        try await gateway.reading.latestOfShared().accounts().compactMap { account in
             guard !account.isDeactivated else { return nil }
             let subjects = try account.factors().identities.filter(\.isLDAP).map(\.subject)
             return subjects.isEmpty

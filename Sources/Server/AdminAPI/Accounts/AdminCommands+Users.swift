@@ -29,7 +29,7 @@ extension AdminCommands {
             throw Health.withoutQuorum
         } catch let error as MatrixError {
             // Without a quorum, the usual advice to try again would not help.
-            let lacksQuorum = error.status == 503 && health.reasons.contains(.noQuorum)
+            let lacksQuorum = error.status == 503 && health.lacksQuorum
             guard !lacksQuorum else { throw Health.withoutQuorum }
             let isFull = error == MatrixError.storageFull
             throw AdminFailure(

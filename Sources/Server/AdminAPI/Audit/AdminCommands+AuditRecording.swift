@@ -50,7 +50,7 @@ extension AdminCommands {
     /// Records an attempt that had no effect. The entry is skipped without a quorum, so that the
     /// caller does not wait for one a second time.
     private func recordAttempt(_ event: AuditEvent) {
-        if !health.reasons.contains(.noQuorum) { try? record(event) }
+        if !health.lacksQuorum { try? record(event) }
     }
 
     /// Records the outcome of an action, or spools it on disk if the audit log cannot be written.

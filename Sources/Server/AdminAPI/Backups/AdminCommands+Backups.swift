@@ -241,6 +241,7 @@ extension AdminCommands {
     ) -> BackupStatusResponse.Target {
         let errorMessage =
             shipper.failure(of: target) ?? found.errorMessage
+            ?? found.newest.flatMap(source.stallDescription)
             ?? (drills.errorMessage.isEmpty ? nil : drills.errorMessage)
         let ends = found.newest?.ends ?? [:]
         let waiting = source.shippedEnds.reduce(0 as UInt64) { sum, end in

@@ -151,8 +151,8 @@ extension AdminCommands {
 
     // MARK: Leadership
 
-    /// Moves the leadership of partitions to a node. Leadership does not return automatically to a
-    /// node that was down.
+    /// Moves the leadership of the partitions in which a node votes to that node, and pauses leader
+    /// balancing so that they stay there.
     func transferLeadership(
         _ request: NameRequest,
         _ progress: (AdminValue) -> Void
@@ -168,7 +168,10 @@ extension AdminCommands {
                     + "or not a voter. Check `warbler cluster status`."
             )
         }
+        _ = try submit(.pauseLeaderBalancing(PauseLeaderBalancing()), to: .control)
         let end = WallTime.now.adding(milliseconds: Self.transferSeconds * 1_000)
+        // Without a policy, a node that is becoming a voter will soon vote in every partition.
+        let partitions = node.topology.effectivePolicy == nil ? before.groups.count : votes
         var reported = -1
         while true {
             // Repeat the request for replicas that had not caught up.
@@ -178,11 +181,11 @@ extension AdminCommands {
             let leads = clusterState.nodes.first { $0.id == found.id }?.leads ?? 0
             if leads != reported { progress(["leader_count": .integer(Int64(leads))]) }
             reported = leads
-            guard leads < clusterState.groups.count, WallTime.now < end else {
+            guard leads < partitions, WallTime.now < end else {
                 return NodeChangeResponse(
                     name: found.name,
                     leaderCount: Int64(leads),
-                    partitions: Int64(clusterState.groups.count)
+                    partitions: Int64(partitions)
                 )
             }
         }
@@ -212,7 +215,7 @@ extension AdminCommands {
             let seen = clusterState.nodes.first { $0.id == found.id }
             let (votes, leads) = (seen?.votes ?? 0, seen?.leads ?? 0)
             // Keeping a voter that is about to leave is better than having fewer than three copies.
-            let isNeeded = clusterState.nodes.count <= 3
+            let isNeeded = clusterState.nodes.count <= 3 || node.topology.needsVote(of: found.id)
             let isLate = WallTime.now > end
             let hasHandedOver = leads == 0 && (votes == 0 || isNeeded)
             let files =
@@ -231,6 +234,7 @@ extension AdminCommands {
                     name: found.name,
                     drained: leads == 0,
                     voterCount: Int64(votes),
+                    warning: placementWarning(without: found.id),
                     nextStep: files.map {
                         "Keep the node running until its media is replicated. \($0.text)"
                     }
@@ -275,6 +279,7 @@ extension AdminCommands {
                     + "would have no quorum. Start the nodes that are down, or add a node first."
             )
         }
+        try checkGoal(without: found, clusterState)
         if !request.force,
             let files = try view.filesBehind(without: found.id, clusterState, isPermanent: true)
         {
@@ -285,10 +290,12 @@ extension AdminCommands {
                     + "Wait until they are replicated, or pass --force to accept their loss."
             )
         }
+        let warning = placementWarning(without: found.id)
         try change(found.id, .remove)
         return NodeChangeResponse(
             name: found.name,
             removed: true,
+            warning: warning,
             nextStep: "If the node is running, wait until it has destroyed its keys and exited."
         )
     }

@@ -9,7 +9,9 @@ import Queries
 /// The commands that list and close abuse reports.
 extension AdminCommands {
     private func openReports() throws(AdminFailure) -> [ReportView] {
-        try waiting { [gateway] in try await gateway.reading.latestOfAll().reports() }
+        try waiting { [gateway] in
+            try await gateway.reading.latestOfAll(.confirmedIfReachable).reports()
+        }
     }
 
     /// Returns the ID of a report. For example, `7-1042` is the report created by log entry 1042 of

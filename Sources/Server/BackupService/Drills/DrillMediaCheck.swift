@@ -30,9 +30,9 @@ struct DrillMediaCheck {
     func check(_ checkNotStopped: () throws -> Void) throws {
         var found = try compareListing()
         if found.missing.count > manifest.files.waiting {
-            // This node may not have applied recent deletions yet.
+            // This node may not have applied recent deletions yet. Files belong to accounts.
             let node = source.node
-            try blocking { try await node.readBarrier(node.map.all) }
+            try blocking { try await node.readBarrier(node.map.shared) }
             found = try compareListing()
         }
         var wrong = found.missing.count > manifest.files.waiting ? found.missing : []

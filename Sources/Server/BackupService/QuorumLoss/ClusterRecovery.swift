@@ -2,7 +2,6 @@ package import AdminDefinitions
 package import AdminProtocol
 import Backups
 package import Configuration
-import Dispatch
 import Encryption
 import Glibc
 import KeyFiles
@@ -57,9 +56,13 @@ package struct ClusterRecovery: Sendable {
                     by: view.links,
                     keys: &keys
                 )
-                return try run(&survivor, isConfirmed: request.confirm, progress)
+                return try run(&survivor, request, status.groups, progress)
             }
-            if let result { return result }
+            if let result {
+                // The node restarts after the admin socket has sent this response.
+                if request.confirm { kill(getpid(), SIGTERM) }
+                return result
+            }
             throw AdminFailure(
                 code: "E-ADMIN-BUSY",
                 message: "Quorum loss recovery is already in progress on this node."
@@ -69,23 +72,26 @@ package struct ClusterRecovery: Sendable {
 
     private func run(
         _ survivor: inout QuorumLossRecoverySource,
-        isConfirmed: Bool,
+        _ request: RecoverRequest,
+        _ groups: [ClusterStatus.Group],
         _ progress: (AdminValue) -> Void
     ) throws -> ClusterRecoverResponse {
-        let rows = try partitionReports(survivor)
+        let rows = try partitionReports(survivor, groups)
         let completeTime = survivor.agreed?.pointInTime ?? .zero
         // If the machine's clock was set back, the cluster continues after its last recorded time.
         let isAhead = completeTime.wallTime > WallTime.now
-        guard isConfirmed else {
+        let obstacle = try findObstacle(survivor, isForced: request.force)
+        guard request.confirm else {
             return ClusterRecoverResponse(
                 completeUntil: Int64(completeTime.milliseconds),
                 partitions: rows,
                 nextStep: (isAhead ? "The cluster's clock is ahead of this machine's clock. " : "")
                     + "This was a dry run. Writes after \(utc(completeTime)) may be lost, "
-                    + "and the other nodes will be removed permanently. To proceed, "
-                    + "run `warbler cluster recover --yes`."
+                    + "and the other nodes will be removed permanently. "
+                    + (obstacle?.message ?? "To proceed, run `warbler cluster recover --yes`.")
             )
         }
+        if let obstacle { throw obstacle }
         let directory = configuration.data.directory
         var settings = configuration
         settings.data.directory = RecoveredDirectory.path(in: directory)
@@ -102,14 +108,14 @@ package struct ClusterRecovery: Sendable {
         }
         // The other nodes may have returned while the copy was written.
         try checkMajorityIsLost()
+        if let obstacle = try findObstacle(survivor, isForced: request.force) { throw obstacle }
+        try checkNothingWasCommitted(since: survivor)
         isComplete = true
         if configuration.keys.provider == .env {
             let key = hexadecimal(files.root.secret.exposedBytes)
             RecoveredDirectory.rootKey.withLock { $0 = (configuration.keys.variable, key) }
         }
         try RecoveredDirectory.commit(in: directory)
-        // The delay allows the response to be sent first.
-        DispatchQueue.global().asyncAfter(deadline: .now() + 0.2) { kill(getpid(), SIGTERM) }
         return ClusterRecoverResponse(
             completeUntil: Int64(completeTime.milliseconds),
             entries: Int64(written.records),
@@ -145,6 +151,47 @@ package struct ClusterRecovery: Sendable {
         }
     }
 
+    /// Returns why a recovery would now lose writes or leave a second cluster running, or nil if it
+    /// can proceed.
+    private func findObstacle(
+        _ survivor: QuorumLossRecoverySource,
+        isForced: Bool
+    ) throws -> AdminFailure? {
+        let status = try view.clusterStatus()
+        let lost = Set(status.withoutQuorum)
+        // A sole voter cannot be deprived of its quorum if it is the node that recovers.
+        let writable = status.groups.count { $0.voters.count > 1 && !lost.contains($0.partition) }
+        guard writable == 0 else {
+            return AdminFailure(
+                code: "E-CLUSTER-QUORUM",
+                message: "\(writable) of \(status.groups.count) partitions still have a quorum and "
+                    + "accept writes, which the recovery would lose. First stop the other running "
+                    + "nodes one at a time, until no partition has a quorum. See "
+                    + "Specs/HowTo/RecoverFromRegionLoss.md."
+            )
+        }
+        guard !isForced, let evidence = try evidenceOfRunningNodes(survivor) else { return nil }
+        return AdminFailure(
+            code: "E-CLUSTER-SPLIT",
+            message: evidence + " If you are sure that the other nodes are switched off, and "
+                + "you accept the loss of their newer data, add --force."
+        )
+    }
+
+    /// Throws if this node has applied an entry that the recovered copy lacks.
+    private func checkNothingWasCommitted(since survivor: QuorumLossRecoverySource) throws {
+        for partition in survivor.partitions {
+            let known = survivor.agreed?.ends[partition] ?? .zero
+            guard node.applied(partition) > max(known, try survivor.end(of: partition).index)
+            else { continue }
+            throw AdminFailure(
+                code: "E-CLUSTER-QUORUM",
+                message: "Partition \(partition) received new writes during the recovery, so "
+                    + "nothing was changed. Check that no partition has a quorum, and try again."
+            )
+        }
+    }
+
     /// Throws unless there is space for a second copy of the log and the state store.
     private func checkDiskSpace(in directory: String) throws {
         let size = try ["log", "state"].reduce(0) { size, name in
@@ -165,11 +212,13 @@ package struct ClusterRecovery: Sendable {
     }
 
     /// Describes the surviving data of each partition.
+    ///
+    /// - Parameter groups: The status of the partitions before `survivor` was read.
     private func partitionReports(
-        _ survivor: QuorumLossRecoverySource
+        _ survivor: QuorumLossRecoverySource,
+        _ groups: [ClusterStatus.Group]
     ) throws -> [ClusterRecoverResponse.Partition] {
-        let groups = try view.clusterStatus().groups
-        return try survivor.partitions.map { partition in
+        try survivor.partitions.map { partition in
             let (last, other) = try survivor.end(of: partition)
             let completeUntil = survivor.completeUntil[partition] ?? .zero
             let applied = survivor.agreed?.ends[partition] ?? .zero

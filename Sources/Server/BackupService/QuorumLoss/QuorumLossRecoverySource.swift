@@ -1,6 +1,7 @@
 import Backups
 import Homeserver
 import KeyValue
+import Keyspace
 import MessageLog
 import MultiRaft
 import NodeRuntime
@@ -54,6 +55,15 @@ struct QuorumLossRecoverySource: RestoreSource {
         keys rows: inout RebuiltRows
     ) throws {
         self.source = source
+        // During a dry run, partitions with a quorum keep advancing. Read their progress before the
+        // logs, so that the logs cover it.
+        let closed = ClosedTimestampFile.read(in: source.directory)
+        var closedAt: [PartitionID: HybridTimestamp] = [:]
+        var agreed: [PartitionID: LogIndex] = [:]
+        for partition in source.node.map.groups {
+            closedAt[partition] = max(closed, source.node.closedTimestamp(partition))
+            agreed[partition] = try source.node.storedAppliedIndex(partition)
+        }
         let all = try source.node.cutForSalvage()
         let tails = try Self.tails(source.node, all, others, links)
         let cut = all.ending(
@@ -90,12 +100,10 @@ struct QuorumLossRecoverySource: RestoreSource {
         )
         (self.manifest, self.cut, self.tails) = (manifest, cut, tails)
         // Entries are in timestamp order, and none can be added before the closed timestamp.
-        let closed = ClosedTimestampFile.read(in: source.directory)
         var whole: [PartitionID: HybridTimestamp] = [:]
         var corruptCounts: [PartitionID: UInt64] = [:]
-        var agreed: [PartitionID: LogIndex] = [:]
         for partition in cut.partitions {
-            let applied = try source.node.storedAppliedIndex(partition)
+            let applied = agreed[partition] ?? .zero
             let end = try cut.end(of: partition).index
             let last = tails[partition]?.records.last?.index ?? end
             // For keys that were already applied, the state store is sufficient.
@@ -105,11 +113,8 @@ struct QuorumLossRecoverySource: RestoreSource {
             let missing = partition == .keys ? 0 : applied.raw - min(applied.raw, last.raw)
             corruptCounts[partition] = UInt64(corruption.count) + missing
             let sound = min(applied, end, corruption.first?.previous ?? end)
-            let known =
-                corruptCounts[partition] == 0
-                ? max(closed, source.node.closedTimestamp(partition)) : .zero
+            let known = corruptCounts[partition] == 0 ? closedAt[partition] ?? .zero : .zero
             whole[partition] = max(known, try cut.clock(of: partition, at: sound))
-            agreed[partition] = applied
         }
         (completeUntil, self.corruptCounts) = (whole, corruptCounts)
         self.agreed = AgreedEnd(pointInTime: whole.values.min() ?? .zero, ends: agreed)
@@ -187,7 +192,7 @@ struct QuorumLossRecoverySource: RestoreSource {
                 if found.first?.term == own.term {
                     found.removeFirst()
                 } else {
-                    found = try fetch(behind: node.applied(partition))
+                    found = try fetch(behind: min(node.applied(partition), own.index))
                 }
                 guard let end = found.last else { continue }
                 // As in an election, prefer the later term and then the longer log.

@@ -74,7 +74,7 @@ package struct RestoreCluster {
     /// Returns the target with the most recent data. Other targets may hold backups from before an
     /// earlier restore.
     private func newestTarget(of recovery: RecoveryFile) throws -> String? {
-        var newest: (place: String, state: SnapshotManifest)?
+        var newest: (place: String, timeline: UInt64, clock: HybridTimestamp)?
         for target in recovery.targets {
             let found: BackupManifest?
             do { found = try recovery.open(target).newestManifest(signedBy: recovery.signer) } catch
@@ -87,14 +87,13 @@ package struct RestoreCluster {
                     exitStatus: 78
                 )
             }
-            guard let state = found?.state, state.clock > .zero else {
+            guard let found, found.state.clock > .zero else {
                 writeError("Skipping \(target), because it contains no complete backup.")
                 continue
             }
-            let isLater = newest.map {
-                ($0.state.timelineNumber, $0.state.clock) < (state.timelineNumber, state.clock)
-            }
-            if isLater ?? true { newest = (target, state) }
+            let (timeline, clock) = (found.state.timelineNumber, found.latestClock)
+            let isLater = newest.map { ($0.timeline, $0.clock) < (timeline, clock) }
+            if isLater ?? true { newest = (target, timeline, clock) }
         }
         return newest?.place
     }
@@ -169,22 +168,23 @@ package struct RestoreCluster {
     }
 
     /// Returns the timestamp up to which to restore.
-    private func end(of manifest: SnapshotManifest, isOver: Bool = false) throws -> HybridTimestamp
-    {
-        guard let restorePoint else { return manifest.clock }
+    ///
+    /// - Parameter latest: The end of the backup.
+    /// - Parameter isSuperseded: Whether nothing followed `latest`, so that any later time is valid.
+    private func end(upTo latest: HybridTimestamp, isSuperseded: Bool) throws -> HybridTimestamp {
+        guard let restorePoint else { return latest }
         let second = try Self.time(restorePoint)
         let end = HybridTimestamp(second.adding(milliseconds: 999), counter: .max)
-        if isOver { return end }
         // Commands display the end of a backup rounded down to a second, so that second is valid.
-        guard second <= manifest.clock.wallTime else {
+        guard isSuperseded || second <= latest.wallTime else {
             throw StartFailure(
                 "E-RESTORE-TIME",
                 "Cannot restore to \(restorePoint), because the backup ends at "
-                    + "\(utc(manifest.clock)). Specify an earlier time, or omit --to.",
+                    + "\(utc(latest)). Specify an earlier time, or omit --to.",
                 exitStatus: 64
             )
         }
-        return min(end, manifest.clock)
+        return min(end, latest)
     }
 
     private func restore<Source: RestoreSource & ~Copyable>(
@@ -193,9 +193,11 @@ package struct RestoreCluster {
         let directory = configuration.data.directory
         let note = RestoreMarker.path(in: directory)
         let manifest = reader.manifest
-        let end =
-            reader.isSuperseded
-            ? try min(end(of: manifest, isOver: true), manifest.clock) : try end(of: manifest)
+        let stall = reader.stall
+        let latest = stall?.othersUntil ?? manifest.clock
+        var end = try end(upTo: latest, isSuperseded: reader.isSuperseded)
+        // The second that commands display as the end of the consistent part selects exactly that.
+        if restorePoint != nil, utc(end) == utc(manifest.clock) { end = min(end, manifest.clock) }
         guard manifest.mode == mode.name else {
             throw StartFailure(
                 "E-NODE-BENCH",
@@ -240,6 +242,16 @@ package struct RestoreCluster {
         try removeFile(note)
         try NodeFiles.syncParentDirectory(of: note)
         if let problem = written.audit.problem { writeError("Warning: \(problem)") }
+        let isPastStall = end > manifest.clock
+        if let stall, isPastStall {
+            writeError(
+                """
+                Warning: \(stall.describe(since: manifest.clock)). In the rooms of the \
+                unavailable partitions, all later changes are lost. To restore all rooms to the \
+                same time instead, repeat the restore with --to "\(utc(manifest.clock))".
+                """
+            )
+        }
         if let problem = reader.readError {
             writeError(
                 """
@@ -255,8 +267,8 @@ package struct RestoreCluster {
             "partitions": .integer(Int64(manifest.partitions)),
             "timestamp": .integer(Int64(end.milliseconds)),
             "entries": .integer(Int64(written.records)),
-            "excluded_until": end < manifest.clock
-                ? .integer(Int64(manifest.clock.milliseconds)) : .null,
+            "complete_until": .integer(Int64(min(end, manifest.clock).milliseconds)),
+            "excluded_until": end < latest ? .integer(Int64(latest.milliseconds)) : .null,
             "restored_keys": .array(written.revivedOwners.map { .string($0.raw) }),
             "corrupt_files": .integer(Int64(written.corruptFiles)),
         ]

@@ -74,7 +74,7 @@ struct RestoredLogs {
         restoration = Restoration(
             Timeline(cluster: manifest.cluster, number: manifest.timelineNumber + 1),
             as: NodeID(manifest.lastNode.raw + 1),
-            clock: max(now, HybridTimestamp(manifest.clock.raw + 1))
+            clock: max(now, HybridTimestamp(max(manifest.clock, end).raw + 1))
         )
     }
 
@@ -278,7 +278,7 @@ struct RestoredLogs {
             timeline: manifest.timelineNumber + 1,
             historyID: Entropy.bytes(8).reduce(0) { $0 << 8 | UInt64($1) } | 1,
             at: WallTime.now,
-            restorePoint: (agreed?.pointInTime ?? end).wallTime,
+            restorePoint: (agreed?.pointInTime ?? min(end, manifest.clock)).wallTime,
             ends: logs.keys.sorted().map { partition in
                 // It is unknown how much of another timeline's audit log this timeline shared.
                 let isForeign = partition == .audit && audit.isOfLaterTimeline

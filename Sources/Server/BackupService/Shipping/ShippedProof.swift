@@ -32,8 +32,10 @@ extension SnapshotSource {
         guard try newest.lineage == lineage(), try node.keys.nextKeyID() >= newest.state.nextKeyID
         else { return true }
         let latest = newest.writerSummary.clocks.values.max() ?? .zero
-        guard node.isSingleNode || cut.clock >= latest else { return false }
-        for (partition, clock) in newest.writerSummary.clocks {
+        guard node.isSingleNode || cut.latestClock >= latest else { return false }
+        // Another node may have received more entries of a partition before it stalled.
+        for (partition, clock) in newest.writerSummary.clocks
+        where !cut.stalled.contains(partition) {
             let last = newest.ends[partition] ?? .zero
             let own = try cut.knownClock(of: partition, at: last)
             guard try cut.end(of: partition).index >= last, own ?? clock == clock else {

@@ -91,6 +91,15 @@ package struct SnapshotSource: Sendable {
         return Dictionary(uniqueKeysWithValues: partitions.map { ($0, node.applied($0)) })
     }
 
+    /// Describes the stalled partitions of a backup and their regions, or returns nil if there are
+    /// none.
+    package func stallDescription(of manifest: BackupManifest) -> String? {
+        guard let stall = manifest.stall else { return nil }
+        let topology = node.topology
+        let regions = Set(stall.partitions.compactMap { topology.region(of: $0) })
+        return stall.describe(since: manifest.state.clock, regions: regions.sorted())
+    }
+
     /// Returns the timestamp of the first log entry. Any later point in time can be restored.
     package func beginning() throws -> HybridTimestamp {
         let view = node.logStore.view()

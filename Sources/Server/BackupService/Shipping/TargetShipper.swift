@@ -169,10 +169,8 @@ final class TargetShipper: @unchecked Sendable {
                 status.partition == .keys
                     || status.applied <= newest?.ends[status.partition] ?? .zero
             }
-            let isFresh =
-                newest.map { $0.writtenAt.adding(milliseconds: Self.idleMilliseconds) > now }
-                ?? false
-            guard !isIdle || !isFresh || wantsBase || needsManifest || media.isBehind else {
+            let isFresh = isIdle && isManifestFresh(at: now)
+            guard !isFresh || wantsBase || needsManifest || media.isBehind else {
                 return
             }
             guard let cut = try source.node.cutClosedLogs() else { throw closedTimestampPending() }
@@ -201,6 +199,9 @@ final class TargetShipper: @unchecked Sendable {
             // After a partial shipment, the backup is complete only up to the previous time.
             let before = isBranching ? .zero : newest?.state.clock ?? .zero
             next.state.clock = isComplete ? max(next.state.clock, before) : before
+            if isComplete {
+                next.recordStall(BackupStall(cut.stalled, othersUntil: cut.latestClock))
+            }
             // During a large shipment, the next object is encrypted while this one uploads. Writing
             // a manifest would wait for the upload.
             guard
@@ -233,6 +234,7 @@ final class TargetShipper: @unchecked Sendable {
                 if isDone { pendingDeletions.removeFirst() }
             }
             guard !isComplete else {
+                if let stall = source.stallDescription(of: next) { throw NotReady(stall) }
                 let isBehind = seen.contains { status in
                     status.partition != .keys
                         && status.applied > next.ends[status.partition] ?? .zero
@@ -242,6 +244,16 @@ final class TargetShipper: @unchecked Sendable {
                 throw closedTimestampPending()
             }
         }
+    }
+
+    /// Returns whether the newest manifest can remain while there are no new entries.
+    private func isManifestFresh(at now: WallTime) -> Bool {
+        guard let newest, newest.stall == nil,
+            newest.writtenAt.adding(milliseconds: Self.idleMilliseconds) > now
+        else { return false }
+        guard !source.node.isSingleNode, let status = source.node.cluster() else { return true }
+        // New manifests show a node that is cut off that the rest of the cluster is running.
+        return status.nodes.allSatisfy { status.isUp($0.id) }
     }
 
     /// Returns the reason why this node cannot confirm that it is up to date. One lagging partition
@@ -322,6 +334,7 @@ final class TargetShipper: @unchecked Sendable {
         next.branches = newest.branches
         next.writerSummary = newest.writerSummary
         next.checkpoint = newest.checkpoint
+        next.stall = newest.stall
         if !isOwn {
             let restored = try source.node.view().reader(.control).restorations().last
             next.branch(

@@ -32,6 +32,8 @@ extension Endpoint {
         if let view = try? await reading.latest(users.map(\.id) + [call.user]) {
             found = try users.compactMap { try call.keys(of: $0, in: view) }
         } else {
+            // On a node that is cut off, an empty result would make the client encrypt for nobody.
+            if reading.readsLocally { _ = try await reading.latest([call.user]) }
             // Some partition is unavailable. Return the keys from the others, so that their users
             // can receive messages.
             for some in Dictionary(grouping: users, by: { call.partition(of: $0.id) }).values {
@@ -96,8 +98,10 @@ extension Endpoint {
             throw MatrixError.missingParam("from and to")
         }
         let rooms = try await call.ownAccount().roomsJoined()
+        // The changes in an unreachable room arrive with a later sync.
         let lists = try await call.gateway.reading.latest(
-            rooms.map { ByteString($0) } + [ByteString(call.user)]
+            rooms.map { ByteString($0) } + [ByteString(call.user)],
+            .confirmedIfReachable
         )
         .deviceLists(for: call.requester, from: from, to: to)
         var writer = JSONWriter()

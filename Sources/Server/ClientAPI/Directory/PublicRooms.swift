@@ -36,6 +36,6 @@ extension Call {
                 "Cannot list the rooms of another server because this server does not support federation"
             )
         }
-        return Reply(try await gateway.reading.latestOfAll().publicRooms(request))
+        return Reply(try await latestOfAll().publicRooms(request))
     }
 }

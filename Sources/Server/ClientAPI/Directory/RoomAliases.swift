@@ -9,7 +9,7 @@ extension Endpoint {
     static let roomAliases = Endpoint(.get, "/rooms/{roomId}/aliases") { call in
         let roomID: RoomID = call.lookupKey("roomId")
         // A room's aliases can be in any partition.
-        let view = try await call.gateway.reading.latestOfAll()
+        let view = try await call.latestOfAll()
         return Reply(try view.aliases(roomID: roomID, by: call.requester))
     }
 }

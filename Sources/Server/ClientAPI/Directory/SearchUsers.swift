@@ -14,7 +14,7 @@ extension Endpoint {
             throw MatrixError.invalidParam("limit must be a positive integer")
         }
         return Reply(
-            try await call.gateway.reading.latestOfAll()
+            try await call.latestOfAll()
                 .users(named: term, limit: limit.map { Int(clamping: $0) }, by: call.requester)
         )
     }

@@ -16,8 +16,8 @@ extension Endpoint {
         guard try await call.room(roomID).membership(of: call.user) == .join else {
             throw MatrixError.forbidden("You are not in this room")
         }
-        // A room's aliases can be in any partition.
-        try await call.gateway.reading.latestOfAll().checkAliasCount(of: roomID)
+        // A room's aliases can be in any shared partition.
+        try await call.gateway.reading.latestOfShared().checkAliasCount(of: roomID)
         try await call.perform(
             .reserveAlias(
                 ReserveAlias(alias: alias, roomID: roomID, creator: call.user, confirm: true)

@@ -12,7 +12,8 @@ extension Endpoint {
         let roomID = try call.roomID()
         let (user, reason) = try call.target(try call.body())
         try call.countInvitations(1)
-        let member = try await call.account(user).member()
+        // The account's leader withdraws the invitation if the account was just deactivated.
+        let member = try await call.locally { try await $0.account(user).member() }
         try await call.change(
             MembershipChange(
                 roomID: roomID,

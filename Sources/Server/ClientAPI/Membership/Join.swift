@@ -25,29 +25,55 @@ extension Endpoint {
 }
 
 extension Call {
+    /// Returns a room and the caller's profile for a member event.
+    ///
+    /// In a multi-region cluster, both can come from the local replica. The room's leader applies
+    /// the authorisation rules again, and the account's leader undoes a deactivated user's join.
+    func roomAndOwnMember(_ roomID: RoomID) async throws -> (room: RoomView, member: Member) {
+        try await locally { call in
+            let view = try await call.latest(roomID, call.user)
+            return (try view.existingRoom(roomID), try view.ownAccount(call.user).member())
+        }
+    }
+
     fileprivate func join(_ roomID: RoomID, _ reason: String?) async throws -> Reply {
-        let room = try await room(roomID)
-        let member = try await ownAccount().member()
-        var content = MemberContents(.join, of: member, reason: reason)
-        content.authoriser = try await authoriser(of: room)
-        return try await change(
-            MembershipChange(roomID: roomID, target: user, content: content)
-        ).roomReply
+        let (room, member) = try await roomAndOwnMember(roomID)
+        let content = MemberContents(.join, of: member, reason: reason)
+        var join = MembershipChange(roomID: roomID, target: user, content: content)
+        let allowedRooms = try room.roomsThatAdmit(user)
+        var rejection: MatrixError?
+        if allowedRooms.isEmpty {
+            do throws(MatrixError) {
+                return try await change(join).roomReply
+            } catch {
+                // The room may have become restricted since the local replica's state.
+                guard error.code == .forbidden else { throw error }
+                rejection = error
+            }
+        }
+        join.content.authoriser = try await authoriser(in: roomID, expecting: allowedRooms)
+        if let rejection, join.content.authoriser == nil { throw rejection }
+        return try await change(join).roomReply
     }
 
     /// For a restricted room, returns a member who may authorise the join, if the caller is in one
     /// of the allowed rooms. The command carries this user, and the room's leader checks the
     /// remaining rules.
-    func authoriser(of room: RoomView) async throws -> UserID? {
-        let rules = try room.joinRules()
-        guard rules.rule?.isRestricted == true else { return nil }
-        switch try room.membership(of: user) {
-        case .join, .invite, .ban: return nil
-        case .leave, .knock: break
-        }
-        guard try await isInAny(of: rules.allowedRooms), let power = try room.power() else {
-            return nil
-        }
+    ///
+    /// The leader cannot check the allowed rooms, so these reads are always linearizable.
+    ///
+    /// - Parameter expected: The allowed rooms, if they are known from an earlier read. They then
+    ///   share the read barrier of the room.
+    func authoriser(in roomID: RoomID, expecting expected: [RoomID] = []) async throws -> UserID? {
+        var view = try await gateway.reading.latest([roomID] + expected)
+        let room = try view.existingRoom(roomID)
+        let allowedRooms = try room.roomsThatAdmit(user)
+        guard !allowedRooms.isEmpty else { return nil }
+        if allowedRooms != expected { view = try await gateway.reading.latest(allowedRooms) }
+        guard
+            try allowedRooms.contains(where: { try view.room($0)?.membership(of: user) == .join }),
+            let power = try room.power()
+        else { return nil }
         let candidates =
             [power.create.sender] + power.create.additionalCreators
             + (power.levels?.users.keys.sorted() ?? [])
@@ -67,10 +93,17 @@ extension Call {
             "Cannot join the room because no member on this server has permission to invite users"
         )
     }
+}
 
-    private func isInAny(of rooms: [RoomID]) async throws -> Bool {
-        let known = rooms.prefix(100)
-        let view = try await gateway.reading.latest(known)
-        return try known.contains { try view.room($0)?.membership(of: user) == .join }
+extension RoomView {
+    /// Returns up to 100 rooms whose members may join this restricted room. The list is empty if
+    /// the room is not restricted, or if the user's membership already decides about a join.
+    fileprivate func roomsThatAdmit(_ user: UserID) throws -> [RoomID] {
+        let rules = try joinRules()
+        guard rules.rule?.isRestricted == true else { return [] }
+        switch try membership(of: user) {
+        case .join, .invite, .ban: return []
+        case .leave, .knock: return Array(rules.allowedRooms.prefix(100))
+        }
     }
 }

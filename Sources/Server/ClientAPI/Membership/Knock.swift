@@ -11,8 +11,7 @@ extension Endpoint {
     static let knock = Endpoint(.post, "/knock/{roomIdOrAlias}", rate: .join) { call in
         let reason = try call.optionalBody().text("reason")
         let roomID = try await call.resolve(call.path("roomIdOrAlias"))
-        _ = try await call.room(roomID)
-        let member = try await call.ownAccount().member()
+        let member = try await call.roomAndOwnMember(roomID).member
         return try await call.change(
             MembershipChange(
                 roomID: roomID,

@@ -10,7 +10,7 @@ extension Endpoint {
         let request = call.request
         let roomID: RoomID = call.lookupKey("roomId")
         let from = request.query("from")
-        let view = try await call.gateway.reading.view(of: roomID, from: from)
+        let view = try await call.gateway.reading.view(of: roomID, from: from, call.consistency)
         return Reply(
             try view.messages(
                 MessagesRequest(

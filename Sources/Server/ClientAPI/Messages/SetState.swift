@@ -160,7 +160,7 @@ extension Call {
         let key = "join_authorised_via_users_server"
         var authoriser: UserID?
         if target == user, view["membership"]?.isString("join") == true {
-            authoriser = try await self.authoriser(of: try await room(roomID))
+            authoriser = try await self.authoriser(in: roomID)
         }
         guard authoriser != nil || view[key] != nil else { return content }
         var changed = JSONValue(view)

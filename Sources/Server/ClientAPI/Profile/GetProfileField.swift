@@ -31,7 +31,7 @@ extension Call {
         guard let user = UserID(path("userId")) else {
             throw MatrixError.invalidParam("Invalid user ID")
         }
-        guard let account = try await gateway.account(user) else {
+        guard let account = try await latest(user).account(user) else {
             throw MatrixError.notFound("User not found on this server")
         }
         return try account.profile()

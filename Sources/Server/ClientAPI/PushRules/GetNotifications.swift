@@ -11,7 +11,8 @@ extension Endpoint {
         let rooms = try await call.ownAccount().roomsJoined()
         return Reply(
             try await call.gateway.reading.latest(
-                rooms.map { ByteString($0) } + [ByteString(call.user)]
+                rooms.map { ByteString($0) } + [ByteString(call.user)],
+                call.consistency
             ).notifications(
                 from: call.request.query("from"),
                 limit: call.request.query("limit"),

@@ -27,8 +27,11 @@ extension Endpoint {
                 )
             )
         }
-        try await call.setReceipts(requests, in: roomID)
+        let receipts = try await call.receipts(requests, in: roomID)
+        // The room's partition and the account's partition commit their parts at the same time.
+        async let receiptsStored: Void = call.setReceipts(receipts)
         if let fullyRead { try await call.setFullyRead(fullyRead, in: roomID) }
+        try await receiptsStored
         return .empty
     }
 }

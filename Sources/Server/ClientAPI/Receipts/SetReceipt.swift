@@ -20,10 +20,9 @@ extension Endpoint {
         let type = ByteString(call.path("receiptType"))
         switch type {
         case "m.read", "m.read.private":
-            try await call.setReceipts(
-                [ReceiptRequest(type: type, eventID: call.lookupKey("eventId"), thread: thread)],
-                in: roomID
-            )
+            let eventID: EventID = call.lookupKey("eventId")
+            let request = ReceiptRequest(type: type, eventID: eventID, thread: thread)
+            try await call.setReceipts(try await call.receipts([request], in: roomID))
         case "m.fully_read":
             guard thread.isEmpty else {
                 throw MatrixError.invalidParam("thread_id is not allowed with m.fully_read")
@@ -56,44 +55,64 @@ extension JSONView {
 }
 
 extension Call {
-    func setReceipts(_ requests: [ReceiptRequest], in roomID: RoomID) async throws {
-        guard !requests.isEmpty else { return }
-        let view = try await latest(roomID)
-        let now = WallTime.now
-        let receipts = try requests.map { item in
-            Receipt(
-                userID: user,
-                type: item.type,
-                thread: item.thread,
-                eventID: item.eventID,
-                position: try view.receiptTarget(
-                    roomID: roomID,
-                    eventID: item.eventID,
+    /// Validates the requested receipts and looks up the positions of their events.
+    ///
+    /// The position of an event never changes, and the room's leader checks the membership again.
+    /// A read barrier is therefore needed only if the local replica does not allow a receipt.
+    func receipts(_ requests: [ReceiptRequest], in roomID: RoomID) async throws -> ReceiptsSet {
+        func read(_ view: ReadView) throws -> ReceiptsSet {
+            let now = WallTime.now
+            let receipts = try requests.map { item in
+                Receipt(
+                    userID: user,
+                    type: item.type,
                     thread: item.thread,
-                    by: requester
-                ),
-                timestamp: now
-            )
+                    eventID: item.eventID,
+                    position: try view.receiptTarget(
+                        roomID: roomID,
+                        eventID: item.eventID,
+                        thread: item.thread,
+                        by: requester
+                    ),
+                    timestamp: now
+                )
+            }
+            return ReceiptsSet(roomID: roomID, receipts: receipts)
         }
-        let set = ReceiptsSet(roomID: roomID, receipts: receipts)
-        let partition = partition(of: roomID)
-        _ = try await gateway.submitWithRetries { [node = gateway.node] done in
+        if let set = try? read(gateway.reading.localView()) { return set }
+        return try read(try await latest(roomID))
+    }
+
+    func setReceipts(_ set: ReceiptsSet) async throws {
+        guard !set.receipts.isEmpty else { return }
+        let partition = partition(of: set.roomID)
+        _ = try await gateway.submitWithRetries(confinedTo: partition) {
+            [node = gateway.node] done in
             node.submitReceipts(set, partition, done)
         }
     }
 
     /// Sets the fully read marker in the caller's room account data. The marker only moves forward,
     /// so a slower device cannot move it back.
+    ///
+    /// The first attempt reads the local replica without a read barrier. If its marker is out of
+    /// date, the account's leader rejects the conditional write.
     func setFullyRead(_ text: String, in roomID: RoomID) async throws {
         guard let eventID = EventID(text) else {
             throw MatrixError.invalidParam("Invalid event ID")
         }
+        func read(_ view: ReadView) throws -> (position: UInt64, before: Stored<UInt64?>) {
+            let position = try view.receiptTarget(roomID: roomID, eventID: eventID, by: requester)
+            return (position, try view.fullyRead(by: user, in: roomID))
+        }
+        var local = try? read(gateway.reading.localView())
+        // A marker without a position refers to a later event, which this node has not yet applied.
+        if let before = local?.before, before.value == nil, before.index != .zero { local = nil }
         let content: JSONValue = ["event_id": .string(eventID.raw)]
         try await gateway.retryingOnConflict {
-            // Both partitions must be current, because the marker may refer to a very recent event.
-            let view = try await latest(roomID, user)
-            let position = try view.receiptTarget(roomID: roomID, eventID: eventID, by: requester)
-            let before = try view.fullyRead(by: user, in: roomID)
+            let (position, before) =
+                if let known = local { known } else { try read(try await latest(roomID, user)) }
+            local = nil
             if let marked = before.value, marked >= position { return }
             try await perform(
                 .setAccountData(

@@ -12,38 +12,68 @@ import Queries
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3createroom>
 extension Endpoint {
     static let createRoom = Endpoint(.post, "/createRoom", rate: .createRoom) { call in
+        let body = try call.optionalBody()
         var request = try NewRoomRequest(
-            try call.optionalBody(),
+            body,
             defaultVersion: call.settings.defaultRoomVersion,
             server: call.settings.serverName,
             limits: call.settings.limits
         )
         request.encrypt(by: call.settings.newRoomEncryption)
-        return try await call.makeRoom(request).roomReply
+        let partitions = try call.roomPartitions(in: try body.text(regionField))
+        return try await call.makeRoom(request, in: partitions).roomReply
     }
 }
 
+/// The field of the request that names the region of the new room.
+private let regionField: StaticString = "io.warbler.region"
+
 extension Call {
+    /// Returns the partitions for a new room in a region, which defaults to this node's region.
+    fileprivate func roomPartitions(in region: String?) throws(MatrixError) -> [PartitionID] {
+        let topology = gateway.node.topology()
+        guard let region else {
+            return topology.roomPartitions(in: topology.region(of: gateway.node.number()))
+        }
+        let known = topology.regions.filter { !topology.members(in: $0).isEmpty }
+        guard known.contains(where: { $0.sameBytes(as: region) }) else {
+            throw .invalidParam(
+                known.isEmpty
+                    ? "This server has no regions. Omit \(regionField)."
+                    : "\(regionField) must be one of: \(known.sorted().joined(separator: ", "))"
+            )
+        }
+        return topology.roomPartitions(in: region)
+    }
+
     /// Creates a room.
     ///
-    /// - Parameter last: Events to append after the requested ones.
+    /// - Parameters:
+    ///   - partitions: The partitions that may store the room. There must be at least one.
+    ///   - last: Events to append after the requested ones.
     func makeRoom(
         _ request: NewRoomRequest,
+        in partitions: [PartitionID],
         last: [EventIntent] = []
     ) async throws -> CommandResult {
         try countRoom(inviting: request.invitees.count)
-        let creator = try await ownAccount().member()
-        var invitees: [Member] = []
-        for user in request.invitees { invitees.append(try await account(user).member()) }
+        // An account's leader undoes the membership if the account was just deactivated.
+        let members = try await locally { call in
+            let users = [call.user] + request.invitees
+            let view = try await call.gateway.reading.latest(users, call.consistency)
+            // Swift 6.3 crashes while optimising this closure if it returns a tuple and uses `map`.
+            var members = [try view.ownAccount(call.user).member()]
+            for invitee in request.invitees {
+                members.append(try view.activeAccount(invitee).member())
+            }
+            return members
+        }
+        let (creator, invitees) = (members[0], Array(members.dropFirst()))
         let events = try RoomDraft(request, creator: creator, invitees: invitees).events() + last
         // Up to room version 11, the server chooses the room ID. From version 12 it is the hash of
         // the create event, and the partition's leader finds an ID that maps to its partition.
-        let minted =
-            request.version.roomIDIsCreateHash
-            ? nil : mintRoomID(gateway.node.random(15), settings.serverName)
-        let home =
-            minted.map { partition(of: $0) }
-            ?? gateway.node.map.all.randomElement() ?? .control
+        let minted = request.version.roomIDIsCreateHash ? nil : mintRoomID(in: partitions)
+        let home = minted.map { partition(of: $0) } ?? partitions.randomElement() ?? .control
         if let alias = request.alias {
             try await perform(
                 .reserveAlias(
@@ -88,10 +118,15 @@ extension Call {
         }
     }
 
-    private func mintRoomID(_ random: [UInt8], _ server: String) -> RoomID {
+    /// Generates random room IDs until one maps to any of `partitions`.
+    private func mintRoomID(in partitions: [PartitionID]) -> RoomID {
         let letters = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz".utf8)
-        let local = random.map { letters[Int($0) % letters.count] }
-        return RoomID(trusted: "!\(String(decoding: local, as: UTF8.self)):\(server)")
+        while true {
+            let local = gateway.node.random(15).map { letters[Int($0) % letters.count] }
+            let text = "!\(String(decoding: local, as: UTF8.self)):\(settings.serverName)"
+            let roomID = RoomID(trusted: text)
+            if partitions.contains(partition(of: roomID)) { return roomID }
+        }
     }
 }
 

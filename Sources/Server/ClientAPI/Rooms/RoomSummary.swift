@@ -24,7 +24,7 @@ extension Call {
     fileprivate func roomSummary() async throws -> Reply {
         let roomID = try await resolve(path("roomIdOrAlias"))
         // The rooms that grant access to a restricted room are in other partitions.
-        return Reply(try await gateway.reading.latestOfAll().summary(of: roomID, by: requester))
+        return Reply(try await latestOfAll().summary(of: roomID, by: requester))
     }
 }
 
@@ -46,7 +46,7 @@ extension Endpoint {
         default: throw MatrixError.invalidParam("suggested_only must be true or false")
         }
         return Reply(
-            try await call.gateway.reading.latestOfAll()
+            try await call.latestOfAll()
                 .hierarchy(try call.roomID(), request, by: call.requester)
         )
     }

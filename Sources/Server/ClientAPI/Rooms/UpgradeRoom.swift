@@ -38,7 +38,9 @@ extension Endpoint {
             replacement = known
         } else {
             let plan = RoomUpgradePlan(of: roomID, transferable, to: version, by: call.user)
-            replacement = try await call.createReplacement(plan, creators)
+            // The new room stays in the partition, and thus in the region, of the old room.
+            let partition = call.partition(of: roomID)
+            replacement = try await call.createReplacement(plan, creators, in: partition)
             try await call.sendStateEvent(
                 RoomUpgradePlan.tombstone,
                 JSONValue.object([
@@ -76,7 +78,8 @@ extension Call {
 
     fileprivate func createReplacement(
         _ plan: RoomUpgradePlan,
-        _ creators: [UserID]
+        _ creators: [UserID],
+        in partition: PartitionID
     ) async throws -> RoomID {
         var request = try NewRoomRequest(
             .emptyObject,
@@ -99,9 +102,8 @@ extension Call {
                 )
             )
         }
-        guard case .room(let replacement) = try await makeRoom(request, last: last) else {
-            throw MatrixError.internalError
-        }
+        let result = try await makeRoom(request, in: [partition], last: last)
+        guard case .room(let replacement) = result else { throw MatrixError.internalError }
         for state in states.dropFirst(RoomUpgradePlan.initialStatesMax) {
             try await sendStateEvent(
                 state.type,

@@ -95,7 +95,7 @@ extension Endpoint {
             "Invalid login token. The token has expired or has already been used."
         )
         guard let partition = AccessToken.partition(of: loginToken, .login),
-            call.gateway.isDataPartition(partition)
+            call.gateway.storesAccounts(partition)
         else { throw refusal }
         let mac = AccessToken.mac(loginToken, key: call.gateway.node.tokenKey)
         let reading = call.gateway.reading

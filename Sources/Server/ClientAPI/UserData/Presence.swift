@@ -20,7 +20,7 @@ extension Endpoint {
             let view = try await call.latest(call.user, user)
             return Reply(try view.presence(of: user, by: call.requester))
         }
-        guard try await call.gateway.account(user) != nil else {
+        guard try await call.latest(user).account(user) != nil else {
             throw MatrixError.notFound("User not found on this server")
         }
         return Reply(["presence": "offline"])

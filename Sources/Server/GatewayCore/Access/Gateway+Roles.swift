@@ -43,7 +43,7 @@ extension Gateway {
     /// deactivated.
     package func holders(where isWanted: @Sendable (Role) -> Bool) async throws -> [RoleHolder] {
         _ = try await reading.latestAccess()
-        _ = try await reading.latestOfAll()
+        _ = try await reading.latestOfShared()
         var found: [RoleHolder] = []
         for user in roles.users(where: isWanted) { found.append(try await holder(user)) }
         return found.filter {

@@ -51,7 +51,7 @@ extension Gateway {
                 lease: .init(refreshGeneration: token.generation, endsAt: token.expiresAt)
             )
         }
-        guard let partition = AccessToken.partition(of: token), isDataPartition(partition) else {
+        guard let partition = AccessToken.partition(of: token), storesAccounts(partition) else {
             throw .unknownToken()
         }
         let mac = AccessToken.mac(token, key: node.tokenKey)
@@ -63,12 +63,12 @@ extension Gateway {
         _ text: String,
         _ kind: AccessToken.Kind
     ) -> RefreshTokens.Token? {
-        refreshTokens.read(text, kind).flatMap { isDataPartition($0.partition) ? $0 : nil }
+        refreshTokens.read(text, kind).flatMap { storesAccounts($0.partition) ? $0 : nil }
     }
 
-    /// Returns whether `partition` is a data partition, which can store accounts.
-    package func isDataPartition(_ partition: PartitionID) -> Bool {
-        (1...node.map.count).contains(Int(partition.raw))
+    /// Returns whether `partition`, which a client may have forged, can store accounts.
+    package func storesAccounts(_ partition: PartitionID) -> Bool {
+        node.map.isShared(partition)
     }
 
     /// Returns a token's session, after this node is current enough to know of any revocation.

@@ -5,7 +5,7 @@ package import Identity
 import Keyspace
 package import MatrixModel
 package import Primitives
-import Queries
+package import Queries
 
 /// The context of one HTTP request to an endpoint: the request, its authenticated session and the
 /// gateway.
@@ -14,6 +14,8 @@ package struct Call: Sendable {
     package let request: HTTPRequest
     /// The caller's session. Nil only for endpoints that do not require authentication.
     package let authenticated: Authenticated?
+    /// The consistency of `latest` and of the reads that are based on it.
+    package internal(set) var consistency = ReadConsistency.linearizable
 
     /// The session and token of an authenticated caller.
     package struct Authenticated: Sendable {

@@ -34,22 +34,50 @@ extension Gateway {
     ) async throws(MatrixError) -> CommandResult {
         try command.action.checkSize()
         let command = try await audited(command, in: partition)
-        return try await submitWithRetries { [node] in node.submit(command, partition, $0) }
+        let confined = command.action.isConfinedToPartition ? partition : nil
+        return try await submitWithRetries(confinedTo: confined) { [node] in
+            node.submit(command, partition, $0)
+        }
     }
 
     package typealias Submission = @Sendable (@escaping @Sendable (CommandOutcome) -> Void) -> Void
     typealias Completion = @Sendable (Result<CommandResult, MatrixError>) -> Void
 
     /// Submits an idempotent operation until it has a result or the deadline passes.
+    ///
+    /// - Parameter partition: The operation's partition, if the operation changes no other. The
+    ///   caller's next local reads of other partitions then need no read barrier.
     package func submitWithRetries(
-        _ submit: @escaping Submission
+        confinedTo partition: PartitionID? = nil,
+        _ operation: @escaping Submission
     ) async throws(MatrixError) -> CommandResult {
+        let submit = recording(operation, by: Call.currentUser.get(), confinedTo: partition)
         let result = await withCheckedContinuation { continuation in
             submit { [self] outcome in
                 proceed(after: outcome, retry, submit) { continuation.resume(returning: $0) }
             }
         }
         return try result.get()
+    }
+
+    /// Returns a submission that also records the completed write for the user's local reads.
+    private func recording(
+        _ submit: @escaping Submission,
+        by user: UserID?,
+        confinedTo partition: PartitionID?
+    ) -> Submission {
+        guard let user else { return submit }
+        return { [reading] done in
+            submit { outcome in
+                if case .completed(_, let index) = outcome {
+                    reading.recordWrite(
+                        by: user,
+                        confinedTo: partition.map { LocalReadPolicy.Position($0, index) }
+                    )
+                }
+                done(outcome)
+            }
+        }
     }
 
     /// Submits a command on the fast path for frequent commands, which runs from the event loop to
@@ -68,12 +96,18 @@ extension Gateway {
             responder.respond(response(to: error))
             return
         }
+        let user = call.user
         node.submitInline(command, partition) { [self] outcome in
-            if case .completed(let commandResult, _) = outcome {
+            if case .completed(let commandResult, let index) = outcome {
+                reading.recordWrite(command.action, by: user, in: partition, at: index)
                 responder.respond(HTTPResponse(json: reply(commandResult).body))
                 return
             }
-            let again: Submission = { [node] in node.submit(command, partition, $0) }
+            let again = recording(
+                { [node] in node.submit(command, partition, $0) },
+                by: user,
+                confinedTo: command.action.isConfinedToPartition ? partition : nil
+            )
             proceed(after: outcome, retry, again) { [self] result in
                 switch result {
                 case .success(let commandResult):

@@ -48,6 +48,23 @@ package struct EndpointDescriptor: Sendable {
     /// Whether the endpoint is a long poll that responds when there are updates.
     var isSync: Bool { path.hasSuffix("/sync") }
 
+    /// Whether a multi-region cluster serves the endpoint from the local replicas. Logins, devices
+    /// and encryption keys are absent, because stale data would compromise them.
+    var readsLocally: Bool {
+        if method == .post { return Self.localPostPaths.contains(path) }
+        return method == .get && Self.localGetPrefixes.contains { path.hasPrefix($0) }
+    }
+
+    private static let localGetPrefixes = [
+        "/rooms/", "/room_summary/", "/summary/", "/joined_rooms", "/mutual_rooms", "/directory/",
+        "/publicRooms", "/profile/", "/presence/", "/user/", "/pushrules", "/pushers",
+        "/notifications",
+    ]
+    /// Clients upload their filter at every start. A filter that already exists is only read.
+    private static let localPostPaths: Set = [
+        "/publicRooms", "/user_directory/search", "/user/{userId}/filter",
+    ]
+
     /// The full path templates, one for each prefix.
     var templates: [String] { prefixes.map { $0 + path } }
 }

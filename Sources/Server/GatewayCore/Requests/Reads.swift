@@ -4,12 +4,51 @@ package import MatrixModel
 package import Primitives
 package import Queries
 
-/// Linearizable reads for endpoints. Each read waits until this node has applied all previously
-/// acknowledged writes.
+/// Reads for endpoints. Each read waits until this node has applied all previously acknowledged
+/// writes, unless the call has a weaker `consistency`.
 extension Call {
+    /// The user whose request the current task handles, to whom the gateway attributes its writes.
+    static let currentUser = TaskLocal<UserID?>(wrappedValue: nil)
+
+    /// Runs the handler of an endpoint with the consistency that the endpoint needs.
+    func run(
+        _ handler: @Sendable (Call) async throws -> Reply,
+        for endpoint: EndpointDescriptor
+    ) async throws -> Reply {
+        try await Self.currentUser.withValue(authenticated?.session.userID) {
+            guard gateway.reading.readsLocally, endpoint.readsLocally else {
+                return try await handler(self)
+            }
+            return try await locally(handler)
+        }
+    }
+
+    /// Returns a copy of the call whose reads have the given consistency.
+    package func with(_ consistency: ReadConsistency) -> Call {
+        var call = self
+        call.consistency = consistency
+        return call
+    }
+
+    /// Runs `body` with local reads. If it fails with status 403 or 404, runs it again behind a
+    /// read barrier, because the user may have learned of a very recent write in some other way.
+    package func locally<Value>(_ body: (Call) async throws -> Value) async throws -> Value {
+        guard gateway.reading.readsLocally else { return try await body(self) }
+        do {
+            return try await body(with(.local(authenticated?.session.userID)))
+        } catch let error as MatrixError where error.status == 403 || error.status == 404 {
+            return try await body(with(.confirmedIfReachable))
+        }
+    }
+
     /// Returns an up-to-date view of the partitions that store these rooms, users and aliases.
     package func latest(_ ids: any ByteStringRepresentable...) async throws -> ReadView {
-        try await gateway.reading.latest(ids.map { ByteString($0) })
+        try await gateway.reading.latest(ids.map { ByteString($0) }, consistency)
+    }
+
+    /// Returns an up-to-date view of all partitions.
+    package func latestOfAll() async throws -> ReadView {
+        try await gateway.reading.latestOfAll(consistency)
     }
 
     /// The caller's identity in the form that queries take.
@@ -17,29 +56,18 @@ extension Call {
 
     /// The caller's own account.
     package func ownAccount() async throws -> AccountView {
-        guard let account = try await gateway.account(user), !account.isDeactivated else {
-            throw MatrixError.unknownToken()
-        }
-        return account
+        try await latest(user).ownAccount(user)
     }
 
     /// Returns an active local account, other than the server notices user. Throws a 404 error if
     /// there is none.
     package func account(_ user: UserID) async throws -> AccountView {
-        guard let account = try await gateway.account(user), !account.isDeactivated,
-            !account.isServerNoticesUser
-        else {
-            throw MatrixError.notFound("User not found on this server")
-        }
-        return account
+        try await latest(user).activeAccount(user)
     }
 
     /// Returns a room, or throws a 404 error if it does not exist.
     package func room(_ roomID: RoomID) async throws -> RoomView {
-        guard let room = try await latest(roomID).room(roomID) else {
-            throw MatrixError.notFound("Room not found")
-        }
-        return room
+        try await latest(roomID).existingRoom(roomID)
     }
 
     /// Resolves a room alias or parses a room ID.

@@ -22,6 +22,7 @@ package final class CachedTokenValidator: Sendable {
     private let catchUp: @Sendable (PartitionID, _ done: @escaping @Sendable (Bool) -> Void) -> Void
     private let now: @Sendable () -> MonotonicTime
     private let schedule: Schedule
+    private let isMultiRegion: @Sendable () -> Bool
     private let freshness = Mutex<[PartitionID: TokenFreshness<Waiter>]>([:])
 
     /// Creates a validator.
@@ -35,20 +36,33 @@ package final class CachedTokenValidator: Sendable {
         lag: @escaping @Sendable (PartitionID) -> UInt64,
         catchUp: @escaping @Sendable (PartitionID, @escaping @Sendable (Bool) -> Void) -> Void,
         now: @escaping @Sendable () -> MonotonicTime,
-        schedule: @escaping Schedule
+        schedule: @escaping Schedule,
+        isMultiRegion: @escaping @Sendable () -> Bool = { false }
     ) {
         self.limits = limits
         self.lag = lag
         self.catchUp = catchUp
         self.now = now
         self.schedule = schedule
+        self.isMultiRegion = isMultiRegion
+    }
+
+    /// The limits for the current topology, which can change while the node runs.
+    private var currentLimits: TokenFreshnessLimits {
+        var current = limits
+        if isMultiRegion() { current.lostMilliseconds = limits.multiRegionLostMilliseconds }
+        return current
     }
 
     private func update<Result: Sendable>(
         _ partition: PartitionID,
         _ body: (inout TokenFreshness<Waiter>) -> Result
     ) -> Result {
-        freshness.withLock { body(&$0[partition, default: TokenFreshness(limits)]) }
+        let limits = currentLimits
+        return freshness.withLock { states in
+            states[partition, default: TokenFreshness(limits)].limits = limits
+            return body(&states[partition, default: TokenFreshness(limits)])
+        }
     }
 
     /// Returns whether a cached session can be accepted without any further check.
@@ -60,7 +74,7 @@ package final class CachedTokenValidator: Sendable {
     /// were revoked on another node.
     package func isLost(_ partition: PartitionID) -> Bool {
         let lag = lag(partition)
-        guard lag > limits.lostMilliseconds else { return false }
+        guard lag > 0, lag > currentLimits.lostMilliseconds else { return false }
         return update(partition) { [now = now()] in $0.isLost(lag: lag, now: now) }
     }
 

@@ -7,6 +7,8 @@ package struct TokenFreshnessLimits: Sendable, Equatable {
     /// If a replica lags by more than this, the node no longer accepts tokens from its local state
     /// alone.
     package var lostMilliseconds: UInt64 = 10_000
+    /// The value that replaces `lostMilliseconds` in a multi-region cluster.
+    package var multiRegionLostMilliseconds: UInt64 = 3_600_000
     package init() {}
 }
 
@@ -35,7 +37,7 @@ package struct TokenFreshness<Waiter: Sendable>: Sendable {
         var waiters: [Waiter]
     }
 
-    private let limits: TokenFreshnessLimits
+    var limits: TokenFreshnessLimits
     /// The start time of the last successful check. The replica has everything that was committed
     /// before then.
     private var confirmedAt: MonotonicTime?

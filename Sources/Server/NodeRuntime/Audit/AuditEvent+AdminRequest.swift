@@ -13,7 +13,7 @@ extension AuditEvent {
     /// present is used.
     private static let subjects: [Substring: [String]] = [
         "user": ["name"], "role": ["name"], "cluster": ["name"], "keys": ["room_id"],
-        "media": ["uri", "name"],
+        "media": ["uri", "name"], "room": ["room_id"],
         "report": ["id"], "approval": ["id"], "audit": ["user"], "backup": ["target"],
         "snapshot": ["file"],
     ]

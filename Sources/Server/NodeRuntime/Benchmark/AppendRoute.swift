@@ -30,7 +30,7 @@ package struct AppendRoute: Sendable {
             resultLifetime: Command.generatedIDLifetime,
             action: .appendRecord(AppendRecord(bytes: request.body))
         )
-        let partition = node.map.partition(of: request.parameters["userId"] ?? "")
+        let partition = node.map.partition(of: UserID(trusted: request.parameters["userId"] ?? ""))
         node.submitInline(command, to: partition) { outcome in
             switch outcome {
             case .completed(_, let index):

@@ -20,6 +20,7 @@ extension ClusterLinks {
         _ machine: PeerKey,
         _ reply: @escaping @Sendable (JoinReply) -> Void
     ) {
+        if let answer = splitBrain.answer(request, from: machine, self) { return reply(answer) }
         if let seeds = seeds.withLock({ $0 }) { return admitSeed(request, machine, seeds, reply) }
         guard let node = state.withLock({ $0.node }) else {
             return reply(.retryLater("the node is still starting"))

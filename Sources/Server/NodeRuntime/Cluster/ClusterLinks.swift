@@ -61,11 +61,12 @@ package final class ClusterLinks: Sendable {
     private static let destructionAckMilliseconds: UInt64 = 30_000
 
     /// The port for peer connections, unless another process uses it.
-    static let defaultPort: UInt16 = 8_449
+    static let defaultPort = Configuration.Cluster.defaultPort
 
     package let survivors = QuorumLossRecoveryClient()
     package let auditMonitor = AuditDivergenceMonitor()
-    private let directory: String
+    package let splitBrain = SplitBrainMonitor()
+    let directory: String
     let serverName: String
     private let settings: SharedSettings
     let clusterRing: KeyRingService<ClusterKeyRing>
@@ -74,7 +75,7 @@ package final class ClusterLinks: Sendable {
     let state: Mutex<State>
     /// The queue that serialises updates of the member list.
     let queue = DispatchQueue(label: "wbl-cluster")
-    private let addressPublisher = NodeAddressPublisher()
+    private let publisher: NodeDescriptionPublisher
     /// The gateway that records joins in the audit log. It is nil until the node serves requests.
     package let recorder = Shared<Gateway?>(nil)
     /// The current list of seeds, or nil if nodes join with tokens.
@@ -86,10 +87,11 @@ package final class ClusterLinks: Sendable {
         directory = files.directory
         serverName = configuration.server.name
         settings = SharedSettings(configuration)
+        publisher = NodeDescriptionPublisher(configuration.cluster)
         clusterRing = files.clusterRing
         key = Self.key(of: files.nodeRing.ring)
         self.logger = logger
-        seeds = Shared(try SeedList(configuration.cluster))
+        seeds = Shared(SeedList(configuration.cluster))
         state = Mutex(State(file: try PeersFile.read(in: files.directory)))
     }
 
@@ -134,6 +136,7 @@ package final class ClusterLinks: Sendable {
     var inventory: BlobInventory? { state.withLock { $0.inventory } }
 
     package func stop() {
+        splitBrain.stop()
         queue.sync {
             state.withLock { $0.node = nil }
             disconnect()
@@ -376,10 +379,10 @@ package final class ClusterLinks: Sendable {
         var nodes = try Self.registeredPeers(of: node)
         // On a joining node that has not caught up, the state store is older than the file.
         guard let own = nodes.firstIndex(where: { $0.peer.node == file.own }) else { return }
-        if let here = self.own?.peer.address, here != nodes[own].peer.address {
-            nodes[own].peer.address = here
-            addressPublisher.publish(here, of: file.own, node, for: self)
-        }
+        let listed = nodes[own].peer.address
+        let here = self.own?.peer.address ?? listed
+        nodes[own].peer.address = here
+        publisher.publish(here == listed ? nil : here, of: file.own, node, for: self)
         for item in nodes.indices {
             let moved = state.withLock { $0.moved[nodes[item].peer.node] }
             guard let moved, moved.from == nodes[item].peer.address else { continue }

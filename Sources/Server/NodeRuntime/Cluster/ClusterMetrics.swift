@@ -18,9 +18,16 @@ package struct ClusterMetrics {
         metrics.family(.peerUp) { [cluster] in
             cluster.reachable.map { Metrics.Sample($0.isUp ? 1 : 0, "\($0.node)") }
         }
+        metrics.family(.peerRoundTripSeconds) { [maintenance] in
+            maintenance.nodes.compactMap { node in
+                node.roundTripMilliseconds.map { Metrics.Sample(Double($0) / 1_000, "\(node.id)") }
+            }
+        }
         metrics.gauge(.auditDivergentNodes) { [cluster] in
             Double(cluster.auditMonitor.result.findings.count)
         }
+        metrics.gauge(.placementGoalMet) { [maintenance] in maintenance.isGoalMet ? 1 : 0 }
+        metrics.gauge(.splitBrain) { [cluster] in cluster.splitBrain.alarm == nil ? 0 : 1 }
         family(.peerSentBytes, of: metrics) { (one: SendQueueCounters) in Double(one.sentBytes) }
         family(.peerSendQueueBytes, of: metrics) { (one: SendQueueCounters) in
             Double(one.waitingBytes)

@@ -60,14 +60,15 @@ extension ClusterView {
 
     /// Returns the number of missing files for each node that responds promptly.
     func filesMissing(_ cluster: ClusterStatus) -> [NodeID: UInt64] {
-        // The numbers cannot be determined without a quorum.
-        guard cluster.awaited == 0, cluster.withoutQuorum.isEmpty, let inventory = links.inventory
+        // The numbers cannot be determined without a quorum in the partitions that list the files.
+        guard cluster.awaited == 0, !cluster.withoutQuorum.contains(where: node.map.isShared),
+            let inventory = links.inventory
         else {
             return [:]
         }
         let up = cluster.nodes.map(\.id).filter { cluster.isUp($0) }
         let view = node.storedView()
-        let hasFiles = node.map.all.contains { partition in
+        let hasFiles = node.map.shared.contains { partition in
             (try? view.reader(partition).allMediaUsage().isEmpty) != true
         }
         guard hasFiles else { return Dictionary(uniqueKeysWithValues: up.map { ($0, 0) }) }

@@ -73,7 +73,7 @@ package struct ClusterView: Sendable {
         let own = members.first { $0.id == clusterStatus.own } ?? KnownNode(id: clusterStatus.own)
         // The quorums are unknown until this node has received all its replicas.
         func ifKnown(_ count: Int) -> Int64? { clusterStatus.awaited == 0 ? Int64(count) : nil }
-        return .init(
+        var summary = StatusResponse.Cluster(
             node: own.name,
             nodes: Int64(members.count),
             nodesUp: Int64(members.count { clusterStatus.isUp($0.id) }),
@@ -84,6 +84,10 @@ package struct ClusterView: Sendable {
             partitionsLed: Int64(clusterStatus.nodes.first { $0.id == own.id }?.leads ?? 0),
             failureTolerance: ifKnown(max(0, clusterStatus.failuresLeft))
         )
+        let regions = regionsWithoutQuorum(clusterStatus)
+        summary.regionsWithoutQuorum = regions.isEmpty ? nil : regions
+        summary.placement = placement(clusterStatus)
+        return summary
     }
 
     package func status() throws(AdminFailure) -> ClusterStatusResponse {
@@ -103,21 +107,18 @@ package struct ClusterView: Sendable {
         return ClusterStatusResponse(
             reportedBy: own,
             nodesUp: "\(up) of \(members.count)",
-            quorum: lost > 0
-                ? "no: \(lost) of \(clusterStatus.groups.count) partitions have no quorum"
-                : clusterStatus.awaited == 0
-                    ? "yes"
-                    : "unknown: this node has not received \(clusterStatus.awaited) of its replicas yet",
+            quorum: quorumText(clusterStatus),
             failureTolerance: clusterStatus.awaited > 0
                 ? "unknown" : .integer(Int64(max(0, clusterStatus.failuresLeft))),
             auditLog: auditLog.text,
-            nextStep: lost > 0 ? next : auditLog.advice ?? next,
+            nextStep: links.splitBrain.alarm ?? (lost > 0 ? next : auditLog.advice ?? next),
             configDifferences: settings.differences.isEmpty
                 ? .string(
                     settings.unreported.isEmpty
                         ? "none"
                         : "unknown: \(settings.unreported.joined(separator: ", ")) did not respond"
                 ) : .array(settings.differences.map { .string($0) }),
+            placement: placement(clusterStatus),
             nodes: nodes.map { node in
                 let files = missing[node.id].map { AdminValue.integer(Int64($0)) } ?? "unknown"
                 return line(node, clusterStatus, filesMissing: files)
@@ -173,7 +174,7 @@ package struct ClusterView: Sendable {
                 node.row?.state == .draining ? "draining" : "up"
             default: downSeconds.map { "down for \($0)s" } ?? "unknown"
             }
-        return NodeResponse(
+        var line = NodeResponse(
             name: node.name,
             id: Int64(node.id.raw),
             state: state,
@@ -185,10 +186,30 @@ package struct ClusterView: Sendable {
             address: node.row.map { $0.description.address },
             filesMissing: filesMissing
         )
+        if let description = node.row?.description {
+            line.region = description.region.isEmpty ? nil : description.region
+            line.zone = description.zone.isEmpty ? nil : description.zone
+        }
+        if node.id != clusterStatus.own, clusterStatus.isUp(node.id) {
+            line.roundTripMs = seen?.roundTripMilliseconds.map { Int64(max(1, $0)) }
+        }
+        return line
     }
 
     private func advice(_ clusterStatus: ClusterStatus, _ nodes: [KnownNode]) -> String {
+        if let link = clusterStatus.brokenLink,
+            let from = nodes.first(where: { $0.id == link.from }),
+            let to = nodes.first(where: { $0.id == link.to })
+        {
+            return "Repair the network between nodes \(from.name) and \(to.name). "
+                + "Both are running, but they cannot reach each other."
+        }
         let down = nodes.filter { !clusterStatus.isUp($0.id) }
+        if !down.isEmpty, let region = regionsWithoutQuorum(clusterStatus).first {
+            return "Check the network to region \(region), where the nodes may still be running, "
+                + "and start the nodes that are down. If the region is permanently lost, see "
+                + "Specs/HowTo/RecoverFromRegionLoss.md."
+        }
         if let first = down.first {
             // A node that has not received its own replicas cannot reliably assess the other nodes.
             guard clusterStatus.awaited == 0 else {
@@ -197,7 +218,12 @@ package struct ClusterView: Sendable {
             }
             return clusterStatus.withoutQuorum.isEmpty
                 ? "Start node \(first.name), or remove it if it is permanently lost."
-                : "Start node \(first.name). If a majority of the nodes is permanently lost, run `warbler cluster recover`."
+                : "Node \(first.name) is unreachable. The likely cause is a network partition, so "
+                    + "it may still be running. Repair the network, or start the nodes that are "
+                    + "down. Run `warbler cluster recover` only if a majority of the voters is "
+                    + "permanently lost and switched off. See Specs/HowTo/"
+                    + (node.topology.isMultiRegion
+                        ? "RecoverFromRegionLoss.md." : "RecoverFromQuorumLoss.md.")
         }
         // All nodes are up, but some have lost acknowledged writes.
         if !clusterStatus.withoutQuorum.isEmpty {
@@ -212,6 +238,7 @@ package struct ClusterView: Sendable {
         {
             return "Free disk space on node \(node.name). The node exits when its disk is full."
         }
+        if let advice = placementAdvice(clusterStatus) { return advice }
         switch nodes.count {
         case 1: return "For high availability, add two nodes with `warbler cluster add NAME`."
         case 2:

@@ -1,6 +1,7 @@
 import Glibc
 import KeyFiles
 import LogFiles
+import PeerLinks
 import Primitives
 package import Synchronization
 import Platform
@@ -109,6 +110,13 @@ package enum RecoveredDirectory {
             }
         }
         for path in [source, target] { try NodeFiles.syncParentDirectory(of: path + "/.") }
+    }
+
+    /// Returns the nodes that recoveries have excluded, for as long as the old data is kept.
+    static func formerPeers(in directory: String) -> [NamedPeer] {
+        ((try? NodeFiles.subdirectories(in: directory)) ?? [])
+            .filter { $0.hasPrefix(oldPrefix) }
+            .flatMap { (try? PeersFile.read(in: "\(directory)/\($0)"))?.others ?? [] }
     }
 
     /// Deletes pre-recovery data after its retention period. It contains old keys, and erased

@@ -31,8 +31,10 @@ package final class Health: Sendable {
     private struct State: Sendable {
         var reasons: [Reason] = [.replaying]
         var hints: [Reason: String] = [:]
+        var servesWithoutQuorum = false
         var replay: (@Sendable () -> ReplayProgress)?
         var faults: (@Sendable () -> [PartitionFault])?
+        var splitBrain: (@Sendable () -> String?)?
     }
     private let state = Mutex(State())
 
@@ -51,6 +53,15 @@ package final class Health: Sendable {
         add(reason)
     }
 
+    /// Sets whether the node can serve signed-in users without a quorum, as a node of a
+    /// multi-region cluster can for a limited time. Such a node stays ready.
+    package func setServesWithoutQuorum(_ serves: Bool) {
+        state.withLock { $0.servesWithoutQuorum = serves }
+    }
+
+    /// Whether the node lacks a quorum, even if it is ready.
+    package var lacksQuorum: Bool { state.withLock { $0.reasons.contains(.noQuorum) } }
+
     /// Sets the source of the replay progress.
     package func follow(_ replay: @escaping @Sendable () -> ReplayProgress) {
         state.withLock { $0.replay = replay }
@@ -61,10 +72,16 @@ package final class Health: Sendable {
         state.withLock { $0.faults = faults }
     }
 
+    /// Sets the source of the split brain alarm, which does not affect readiness.
+    func follow(splitBrain: @escaping @Sendable () -> String?) {
+        state.withLock { $0.splitBrain = splitBrain }
+    }
+
     package var faults: [PartitionFault] { state.withLock { $0.faults }.map { $0() } ?? [] }
 
     package var reasons: [Reason] {
-        let reasons = state.withLock { $0.reasons }
+        let (reasons, serves) = state.withLock { ($0.reasons, $0.servesWithoutQuorum) }
+        if serves, !reasons.contains(.replaying) { return reasons.filter { $0 != .noQuorum } }
         if reasons.contains(.waitingForSeeds) { return [.waitingForSeeds] }
         // Without a quorum, the remaining entries cannot be applied because other nodes have not
         // confirmed them.
@@ -89,8 +106,12 @@ package final class Health: Sendable {
             )
         }
         var hints = state.withLock { state in reasons.compactMap { state.hints[$0] } }
-        if reasons.contains(.noQuorum) { hints.append(Self.noQuorumHint) }
+        if lacksQuorum { hints.append(Self.noQuorumHint) }
         if reasons.contains(.outOfSpace) { hints.append(Self.lowDiskSpaceHint) }
+        if let alarm = state.withLock({ $0.splitBrain })?() {
+            report.splitBrain = true
+            hints.insert(alarm, at: 0)
+        }
         if !hints.isEmpty { report.hint = hints.joined(separator: " ") }
         let faults = self.faults
         if !faults.isEmpty { report.unavailablePartitions = faults.map(Self.describe) }
@@ -101,8 +122,9 @@ package final class Health: Sendable {
         "The disk is nearly full, so writes are rejected. Free space on the file system that "
         + "contains the data directory."
     private static let noQuorumHint =
-        "This node has no quorum: it cannot reach a majority of the voters. Run "
-        + "`warbler cluster status` to see which nodes are down."
+        "This node has no quorum: it cannot reach a majority of the voters. The likely cause "
+        + "is a network partition, and the other nodes may still be running. Run "
+        + "`warbler cluster status` to see which nodes are unreachable."
 
     /// The error for a command that needs a quorum when there is none.
     package static let withoutQuorum = AdminFailure(code: "E-CLUSTER-QUORUM", message: noQuorumHint)

@@ -1,22 +1,39 @@
 import Dispatch
+import Homeserver
+import Keyspace
 package import Logging
 import MultiRaft
 import Observability
 import Partitions
+import Primitives
 
 /// A monitor that makes `/readyz` report the loss of quorum. It runs from before the node serves
 /// until it stops.
+///
+/// In a multi-region cluster it ignores the partitions of the regions' own rooms, and a node
+/// without a quorum stays ready for as long as it accepts access tokens.
 ///
 /// `@unchecked Sendable`: `lost` is accessed only on the queue, and `timer` is written once.
 package final class QuorumMonitor: @unchecked Sendable {
     private let node: RocksNode
     private let health: Health
     private let logger: Logger
+    private let authStalenessMillisecondsMax: UInt64
     private let queue = DispatchQueue(label: "wbl-quorum")
     private let timer: any DispatchSourceTimer
     private var lost = LeaderLossDetector()
 
-    package init(_ node: RocksNode, _ health: Health, _ logger: Logger) {
+    /// Creates and starts the monitor.
+    ///
+    /// - Parameter authStalenessMillisecondsMax: The time for which a node of a multi-region
+    ///   cluster accepts access tokens without contact.
+    package init(
+        _ node: RocksNode,
+        _ health: Health,
+        _ logger: Logger,
+        authStalenessMillisecondsMax: UInt64
+    ) {
+        self.authStalenessMillisecondsMax = authStalenessMillisecondsMax
         self.node = node
         self.health = health
         self.logger = logger
@@ -32,14 +49,21 @@ package final class QuorumMonitor: @unchecked Sendable {
     }
 
     private func everySecond() {
-        let isLost = lost.check(node.partitions()) && !isReplaying
-        guard isLost != health.reasons.contains(.noQuorum) else { return }
+        let isMultiRegion = node.topology.isMultiRegion
+        let ignored = Set(isMultiRegion ? node.map.reserved : [])
+        let partitions = node.partitions().filter { !ignored.contains($0.partition) }
+        let isLost = lost.check(partitions) && !isReplaying(ignoring: ignored)
+        health.setServesWithoutQuorum(isMultiRegion && acceptsTokens)
+        guard isLost != health.lacksQuorum else { return }
         if isLost {
             health.add(.noQuorum)
             logger.log(
                 .error,
                 "quorum lost; most partitions have no leader",
-                [.code: "E-CLUSTER-QUORUM"]
+                [
+                    .code: "E-CLUSTER-QUORUM",
+                    .reason: "the likely cause is a network partition, or nodes that are down",
+                ]
             )
         } else {
             health.remove(.noQuorum)
@@ -49,7 +73,15 @@ package final class QuorumMonitor: @unchecked Sendable {
 
     /// Whether a replay explains the missing leaders. No node can lead until the membership entries
     /// have been applied.
-    private var isReplaying: Bool {
-        node.replay.remaining > 0 && node.cluster()?.withoutQuorum.isEmpty != false
+    private func isReplaying(ignoring ignored: Set<PartitionID>) -> Bool {
+        node.replay.remaining > 0
+            && node.cluster()?.withoutQuorum.allSatisfy(ignored.contains) != false
+    }
+
+    /// Whether the node still accepts the access tokens of most accounts.
+    private var acceptsTokens: Bool {
+        let shared = node.map.shared
+        let accepted = shared.count { node.lagMilliseconds($0) <= authStalenessMillisecondsMax }
+        return 2 * accepted >= shared.count
     }
 }

@@ -46,6 +46,8 @@ package final class NodeMaintenance: @unchecked Sendable {
     private let reportedFaults = Mutex<Set<PartitionID>>([])
     private let times = Mutex(Times())
     private let seen = Mutex<[PartitionStatus]>([])
+    private let goalMet = Mutex(true)
+    private let seenNodes = Mutex<[ClusterStatus.Node]>([])
     /// Accessed only by `everySecond`.
     private var scrubbed = LogScrub()
     private var closedTime: ClosedTimestampFile
@@ -111,10 +113,15 @@ package final class NodeMaintenance: @unchecked Sendable {
         queue.sync {}
     }
 
-    /// Refreshes the partition status and the disk space level.
+    /// Refreshes the partition status, the state of the survival goal and the disk space level.
     private func refreshStatus() {
         let partitions = node.partitions()
         seen.withLock { $0 = partitions }
+        let topology = node.topology
+        let cluster = node.isSingleNode && topology.policy == nil ? nil : node.cluster()
+        seenNodes.withLock { $0 = cluster?.nodes ?? [] }
+        let isMet = topology.policy == nil || cluster?.placementProblems(topology).isEmpty == true
+        goalMet.withLock { $0 = isMet }
         let (changed, level) = disk.refresh()
         // Low disk space affects only the partitions that this node leads.
         if level != .enough, partitions.contains(where: \.isLeader) {
@@ -229,6 +236,12 @@ package final class NodeMaintenance: @unchecked Sendable {
     /// The status of all partitions, at most one second old. It is cached so that metrics do not
     /// wait for the scheduler.
     package var partitions: [PartitionStatus] { seen.withLock { $0 } }
+
+    /// The status of the cluster's nodes, at most one second old.
+    var nodes: [ClusterStatus.Node] { seenNodes.withLock { $0 } }
+
+    /// Whether the cluster met its survival goal at most one second ago. True without a policy.
+    var isGoalMet: Bool { goalMet.withLock { $0 } }
 
     /// The time at which the state store was last flushed because of the age or number of unflushed
     /// entries.

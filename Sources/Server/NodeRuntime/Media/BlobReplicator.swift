@@ -19,6 +19,9 @@ import Platform
 /// A service that ensures that this node has exactly the uploaded files that the state store
 /// references.
 ///
+/// Files belong to accounts, so only the shared partitions reference them. An upload is durable on
+/// a majority of those partitions' voters, so it survives the same failures as a message there.
+///
 /// `@unchecked Sendable`: mutable state is either behind a lock or accessed only on the queue.
 package final class BlobReplicator: @unchecked Sendable {
     private static let fetchBatchSize = 1_000
@@ -114,11 +117,11 @@ package final class BlobReplicator: @unchecked Sendable {
     /// Counts the files referenced before this call, and those still missing. Passes nil to `done`
     /// if this node cannot determine the counts.
     package func count(_ done: @escaping @Sendable (BlobInventory.Count?) -> Void) {
-        node.readBarrier(node.map.all) { [self] barrierError in
+        node.readBarrier(node.map.shared) { [self] barrierError in
             guard barrierError == nil else { return done(nil) }
             queue.async { [self] in
                 let isKnown = processAll()
-                let named = try? node.map.all.reduce(0 as UInt64) { sum, partition in
+                let named = try? node.map.shared.reduce(0 as UInt64) { sum, partition in
                     try node.view().reader(partition).allMediaUsage()
                         .reduce(sum) { $0 + $1.row.files }
                 }
@@ -191,7 +194,7 @@ package final class BlobReplicator: @unchecked Sendable {
     // MARK: Replication
 
     /// Processes the new blob changes of all partitions and returns whether it reached the end.
-    private func processAll() -> Bool { node.map.all.reduce(true) { process($1) && $0 } }
+    private func processAll() -> Bool { node.map.shared.reduce(true) { process($1) && $0 } }
 
     /// Processes a partition's new blob changes and returns whether it reached the end.
     @discardableResult
@@ -274,7 +277,7 @@ package final class BlobReplicator: @unchecked Sendable {
     }
 
     private func updateUsage() {
-        let sum = try? node.map.all.reduce(0 as UInt64) { sum, partition in
+        let sum = try? node.map.shared.reduce(0 as UInt64) { sum, partition in
             try node.view().reader(partition).allMediaUsage().reduce(sum) { $0 + $1.row.bytes }
         }
         if let sum { usage.bytes.store(sum, ordering: .relaxed) }
@@ -284,7 +287,7 @@ package final class BlobReplicator: @unchecked Sendable {
     private func removeExpired() {
         guard let gateway = gateway.withLock({ $0 }) else { return }
         let led = node.partitions().filter(\.isLeader).map(\.partition)
-            .filter(node.map.all.contains)
+            .filter(node.map.isShared)
         guard !led.isEmpty else { return }
         // Finding the avatars reads all rooms, so it is done once. If it fails, no age limit
         // applies, but the media of erased users is still deleted.
@@ -330,8 +333,8 @@ package final class BlobReplicator: @unchecked Sendable {
             // A lagging or rebuilt replica references too few files, and would treat the rest as
             // orphans.
             let node = node
-            try gateway.waiting { try await node.readBarrier(node.map.all) }
-            for partition in node.map.all {
+            try gateway.waiting { try await node.readBarrier(node.map.shared) }
+            for partition in node.map.shared {
                 try node.readBlobChanges(of: partition) { notes, _ in
                     for note in notes where note.size != nil { orphans.remove(note.blob) }
                     return !isStopped.load(ordering: .relaxed)

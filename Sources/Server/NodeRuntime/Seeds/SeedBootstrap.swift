@@ -39,7 +39,7 @@ package struct SeedBootstrap {
     /// - Parameter reread: Reads the configuration again, so that a corrected list or secret needs
     ///   no restart.
     package func run(reread: () throws -> Configuration) throws {
-        guard var seeds = try SeedList(configuration.cluster) else { return }
+        guard var seeds = SeedList(configuration.cluster) else { return }
         // A missing root key is an error now, not after the other seeds have started.
         _ = try NodeFiles.rootKey(configuration)
         var reported = ""

@@ -34,34 +34,20 @@ struct SeedList: Sendable {
     let own: PeerAddress
     private let secret: Secret
 
-    /// Parses the settings, or returns nil if no seeds are configured.
-    ///
-    /// - Throws: `E-CONFIG` if an address is invalid or is listed twice.
-    init?(_ cluster: Configuration.Cluster) throws {
-        guard let own = cluster.advertiseAddress, let secret = cluster.joinSecret else {
-            return nil
-        }
-        addresses = try cluster.seeds.map(Self.parse)
-        self.own = try Self.parse(own)
+    /// Parses validated settings, or returns nil if no seeds are configured.
+    init?(_ cluster: Configuration.Cluster) {
+        guard let own = cluster.advertiseAddress.flatMap(Self.parse),
+            let secret = cluster.joinSecret
+        else { return nil }
+        addresses = cluster.seeds.compactMap(Self.parse)
+        self.own = own
         self.secret = secret
-        guard Set(addresses).count == addresses.count else {
-            throw StartFailure(
-                "E-CONFIG",
-                "`cluster.seeds` lists an address twice. List each node once.",
-                exitStatus: 78
-            )
-        }
     }
 
-    private static func parse(_ text: String) throws -> PeerAddress {
-        guard let (host, port) = PeerAddress.parts(of: text) else {
-            throw StartFailure(
-                "E-CONFIG",
-                "`cluster.seeds` contains the invalid address \"\(text)\". Use HOST or HOST:PORT.",
-                exitStatus: 78
-            )
+    private static func parse(_ text: String) -> PeerAddress? {
+        Configuration.Cluster.address(ofSeed: text).map {
+            PeerAddress(host: $0.host, port: $0.port)
         }
-        return PeerAddress(host: host, port: port ?? ClusterLinks.defaultPort)
     }
 
     /// Returns whether the address of a node's row is in the list.

@@ -27,7 +27,7 @@ extension ReadService {
     /// Returns the row of a file. If this node has no stored file with that ID, it reads again
     /// after a read barrier.
     package func mediaRow(_ id: MediaID) async throws -> MediaRow? {
-        guard map.all.contains(id.partition) else { return nil }
+        guard map.isShared(id.partition) else { return nil }
         let known = try mappingErrors { try view().reader(id.partition).media(id.text) }
         if case .stored? = known?.content { return known }
         let newest = try await latest(in: id.partition)

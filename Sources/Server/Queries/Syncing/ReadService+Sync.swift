@@ -310,8 +310,9 @@ extension ReadService {
         isPeek: Bool = false
     ) throws -> SyncPassResult {
         var deferred: Set<PartitionID> = []
+        var lacksKey = false
         while true {
-            let staleness = StalenessCheck(freshness, since: sync.began)
+            let staleness = stalenessCheck(for: sync.requester.userID, arrivingAt: sync.began)
             let listening = try listen(sync, isPeek: isPeek)
             var view = isPeek ? peek() : view()
             view.unreadPool = UnreadBudget.Pool()
@@ -325,14 +326,26 @@ extension ReadService {
             }
             let fetch = SyncFetch(sync, listening, view, account)
             let missing = fetch.missing.filter { !deferred.contains($0.partition) }
-            guard missing.isEmpty || isLast else { return .behind(missing) }
+            if !missing.isEmpty, !isLast {
+                let awaited = missing.filter { !staleness.unreachable.contains($0.partition) }
+                guard awaited.isEmpty else { return .behind(awaited) }
+                // Rooms would be missing from the full state and would never be sent.
+                if sync.fullState, sync.since != nil { throw MatrixError.behind }
+            }
+            // A member event in an unreachable partition would hold back all later changes of the
+            // account until the partition returns.
+            if !sync.fullState || sync.since == nil {
+                deferred.formUnion(staleness.unreachable.intersection(missing.map(\.partition)))
+            }
             do {
                 let response = try fetch.compose(deferring: deferred)
-                var stalePartitions = staleness.possiblyStale(sync.account, account.memberships)
+                var stalePartitions = staleness.possiblyStale(
+                    sync.account,
+                    account.memberships,
+                    applied: fetch.applied
+                )
                 // With the latest keys, the deferred rooms can be sent.
-                if deferred != withheld {
-                    stalePartitions.formUnion(staleness.possiblyStale(.keys, []))
-                }
+                if lacksKey, staleness.mayLackKeys { stalePartitions.insert(.keys) }
                 return .completed(
                     SyncPass(
                         body: response.body,
@@ -355,6 +368,7 @@ extension ReadService {
             } catch let failure as PartitionDeferred {
                 // Each iteration defers one more partition, so the loop terminates.
                 guard deferred.insert(failure.partition).inserted else { throw failure.cause }
+                lacksKey = true
             }
         }
     }

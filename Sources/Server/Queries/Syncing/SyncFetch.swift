@@ -64,7 +64,8 @@ struct SyncFetch {
     /// memberships refer to. Without them, updates such as a newly joined room would be delayed
     /// until the next sync.
     var missing: [StreamToken.Position] {
-        guard let since else { return [] }
+        // Without local reads, the read barriers of an initial sync have applied these positions.
+        guard let since else { return service.readsLocally ? missingEvents(after: .zero) : [] }
         var missing: [StreamToken.Position] = []
         // Both arrays are sorted by partition.
         let homes = account.rooms.value.partitions
@@ -80,7 +81,14 @@ struct SyncFetch {
             missing.append(StreamToken.Position(sync.account, since.account))
         }
         guard account.rooms.value.newest > since.account else { return missing }
-        for entry in account.memberships where entry.index > since.account {
+        return missing + missingEvents(after: since.account)
+    }
+
+    /// Returns the positions of the member events that this node has not applied, for the
+    /// memberships that changed after `index` of the account's partition.
+    private func missingEvents(after index: LogIndex) -> [StreamToken.Position] {
+        var missing: [StreamToken.Position] = []
+        for entry in account.memberships where entry.index > index {
             let event = StreamPosition(entry.position).index
             guard event > applied(entry.partition) else { continue }
             missing.append(StreamToken.Position(entry.partition, event))

@@ -296,7 +296,8 @@ package final class SyncWaiter: Sendable {
             }
             // Clients upload a filter immediately before using it, so this node may not have
             // applied it yet.
-            service.catchUp([service.map.partition(of: poll.userID)]) { [self] failure in
+            service.catchUp([service.map.partition(of: poll.userID)], .linearizable) {
+                [self] failure in
                 guard failure == nil else {
                     end(poll)?(.failure(.behind))
                     return
@@ -390,7 +391,7 @@ package final class SyncWaiter: Sendable {
             _ = poll.update { $0.expire() }
             execute(for: poll) { self.syncPass(poll, sync) }
         }
-        service.catchUp(partitions.sorted()) { [self] failure in
+        service.catchUp(partitions, .confirmedIfReachable) { [self] failure in
             guard race.isFirst() else { return }
             stop()
             if failure != nil { _ = poll.update { $0.expire() } }
@@ -463,7 +464,7 @@ private final class OnceFlag: Sendable {
 }
 
 extension MatrixError {
-    fileprivate static let behind = MatrixError(
+    static let behind = MatrixError(
         .unknown,
         "This server node is still catching up with the cluster. Try again.",
         status: 503

@@ -53,6 +53,11 @@ struct ReplicaHistory {
         return latest.count == 2 && groups.last?.since == index ? [latest[0]] : latest
     }
 
+    /// Returns whether the selected replicas could have committed the latest entries.
+    func couldCommit(among isSelected: (ReplicaID) -> Bool) -> Bool {
+        groups.suffix(2).contains { $0.members.isMajority(isSelected) }
+    }
+
     // MARK: What nodes say
 
     /// Records a message that only a leader sends, and checks that the term has no other leader.

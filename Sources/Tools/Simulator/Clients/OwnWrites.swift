@@ -2,7 +2,7 @@ import MatrixModel
 import Primitives
 
 /// A read-your-writes tracker. An acknowledged write must appear in the user's next `/sync`
-/// response from any node.
+/// response from any node. With local reads, another node has one second to receive the write.
 struct OwnWrites {
     enum Write: Hashable, Sendable {
         case event(EventID, room: RoomID)
@@ -11,6 +11,13 @@ struct OwnWrites {
         case accountData(UInt64)
     }
 
+    /// The node that acknowledged a write, and the time at which it did.
+    struct Origin {
+        var node: Int
+        var time: UInt64
+    }
+
+    private var origins: [Write: Origin] = [:]
     /// The writes that were acknowledged but have not yet appeared in a response.
     private var unseen: Set<Write> = []
     /// The writes that were unseen when the current poll began.
@@ -27,6 +34,7 @@ struct OwnWrites {
     mutating func add(
         _ write: Write,
         began: UInt64,
+        origin: Origin,
         _ timelines: [RoomID: SimulatedSyncClient.ReceivedTimeline]
     ) {
         let isKnown =
@@ -36,7 +44,9 @@ struct OwnWrites {
             case .room(let room): timelines[room] != nil
             case .accountData(let number): lastItem >= number
             }
-        if !isKnown { unseen.insert(write) }
+        guard !isKnown else { return }
+        unseen.insert(write)
+        origins[write] = origin
     }
 
     mutating func beginPoll(at time: UInt64) {
@@ -73,6 +83,12 @@ struct OwnWrites {
 
     /// The writes that the last response should have contained but did not.
     var missing: Set<Write> { expected.intersection(unseen) }
+
+    /// Returns whether the last poll had to contain a write even as a local read on `node`.
+    func isDueLocally(_ write: Write, at node: Int) -> Bool {
+        guard let origin = origins[write] else { return true }
+        return origin.node == node || origin.time + LocalReadHistory.stalenessMax <= pollStart
+    }
 }
 
 extension OwnWrites.Write {

@@ -34,11 +34,14 @@ struct Population {
     /// The number of completed rounds of final operations.
     private var closings = 0
     private var random: RandomStreams
+    /// One room ID for each data partition.
+    private let probes: [RoomID]
 
     init(_ settings: Settings, _ map: PartitionMap, nodes: Int, _ random: RandomStreams) {
         self.settings = settings
         self.map = map
         self.random = random
+        probes = map.all.map { Self.roomID("probe", in: [$0], map) }
         clients = (0..<settings.clients).map { Client($0, node: $0 % nodes) }
     }
 
@@ -61,8 +64,10 @@ struct Population {
     mutating func retryDelay() -> UInt64 { Span.milliseconds(random.within(20...250)) }
 
     /// Starts the next operation of a client.
-    mutating func begin(_ number: Int, at time: UInt64) {
-        let goal = nextGoal(of: clients[number])
+    ///
+    /// - Parameter roomPartitions: The partitions in which the client may create a room now.
+    mutating func begin(_ number: Int, roomPartitions: [PartitionID], at time: UInt64) {
+        let goal = nextGoal(of: clients[number], roomPartitions)
         let (action, partition) = request(for: goal, of: clients[number])
         clients[number].begin(goal, action, in: partition, at: time)
     }
@@ -70,7 +75,7 @@ struct Population {
     /// Starts a client's final operation.
     ///
     /// In the first round it causes messages between partitions. In later rounds it reserves an
-    /// alias, and the clients are spread over all data partitions.
+    /// alias, and the clients are spread over the shared partitions.
     mutating func beginLast(_ number: Int, at time: UInt64) {
         if closings == 0, clients[number].keyID != nil {
             let (action, partition) = request(for: .profile, of: clients[number])
@@ -78,7 +83,7 @@ struct Population {
             clients[number].isDone = true
             return
         }
-        let wanted = map.all[number % map.count]
+        let wanted = map.shared[number % map.shared.count]
         let operation = clients[number].operationCount
         let name = (0...).lazy.map {
             RoomAlias(trusted: "#last\($0)-\(number)-\(operation):sim.example")
@@ -89,7 +94,7 @@ struct Population {
         clients[number].isDone = true
     }
 
-    private mutating func nextGoal(of client: Client) -> Client.Goal {
+    private mutating func nextGoal(of client: Client, _ partitions: [PartitionID]) -> Client.Goal {
         let name = RoomAlias(
             trusted: "\(AuditedActions.prefix)\(client.number)-\(client.operationCount):sim.example"
         )
@@ -97,8 +102,9 @@ struct Population {
         let open = rooms.indices.filter { rooms[$0].isOpen && !client.rooms.contains($0) }
         if client.rooms.isEmpty || random.happens(.perMille(30)) {
             if let room = open.first, random.happens(.perMille(700)) { return .join(room) }
-            if rooms.count < settings.clients {
-                rooms.append(room(number: rooms.count))
+            if rooms.count < settings.clients, !partitions.isEmpty {
+                let id = Self.roomID("r\(rooms.count)", in: partitions, map)
+                rooms.append(Room(id: id, partition: map.partition(of: id)))
                 return .room(rooms.count - 1)
             }
             if !open.isEmpty { return .join(random.one(of: open)) }
@@ -122,10 +128,23 @@ struct Population {
         }
     }
 
-    private func room(number: Int) -> Room {
-        let id = RoomID(trusted: "!r\(number):sim.example")
-        return Room(id: id, partition: map.partition(of: id))
+    /// Returns the first ID that starts with `name` and belongs to one of the data partitions.
+    private static func roomID(
+        _ name: String,
+        in partitions: [PartitionID],
+        _ map: PartitionMap
+    ) -> RoomID {
+        var id = RoomID(trusted: "!\(name):sim.example")
+        var attempt = 0
+        while !partitions.contains(map.partition(of: id)) {
+            attempt += 1
+            id = RoomID(trusted: "!\(name)-\(attempt):sim.example")
+        }
+        return id
     }
+
+    /// Returns a room ID that belongs to a data partition. The room does not exist.
+    func anyRoomID(in partition: PartitionID) -> RoomID { probes[Int(partition.raw) - 1] }
 
     private func request(
         for goal: Client.Goal,

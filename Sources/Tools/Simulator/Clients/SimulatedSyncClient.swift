@@ -44,8 +44,8 @@ struct SimulatedSyncClient {
     }
 
     /// Records a write that was acknowledged to the device's user.
-    mutating func add(_ write: OwnWrites.Write, began: UInt64) {
-        ownWrites.add(write, began: began, rooms)
+    mutating func add(_ write: OwnWrites.Write, began: UInt64, origin: OwnWrites.Origin) {
+        ownWrites.add(write, began: began, origin: origin, rooms)
     }
 
     /// Processes a `/sync` response body.

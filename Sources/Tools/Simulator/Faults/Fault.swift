@@ -45,14 +45,24 @@ struct Fault: Sendable {
         case clocksAhead
         /// A node's Raft scheduler thread blocks while its other threads continue.
         case hungScheduler
+        /// The link between two nodes fails, and all other links keep working.
+        case brokenLink
+        /// A region is cut off from all other regions.
+        case regionCut
+        /// All links between two regions fail.
+        case brokenRegionLink
+        /// All nodes of a region are destroyed.
+        case regionLoss
 
-        /// The kinds that do not change the membership, excluding the `rare` kinds.
+        /// The kinds that need neither regions nor membership changes, excluding the `rare` kinds.
         static let usual = allCases.filter {
-            !([joining, drain, removal, longOutage] + rare).contains($0)
+            !([joining, drain, removal, longOutage, regionLoss] + rare + regional).contains($0)
         }
         /// The kinds that few runs use. They were added later, and listing them in `usual` would
         /// change the run of every seed.
-        static let rare = [clocksAhead, hungScheduler]
+        static let rare = [clocksAhead, hungScheduler, brokenLink]
+        /// The kinds that every run with regions uses.
+        static let regional = [regionCut, brokenRegionLink, brokenLink]
     }
 
     let number: Int
@@ -101,6 +111,19 @@ struct FaultPlan: Sendable {
             )
         }
     }
+
+    /// Draws the permanent loss of a region in the second half of the fault phase.
+    static func regionLoss(number: Int, until end: UInt64, _ random: RandomStreams) -> Fault {
+        var random = random
+        return Fault(
+            number: number,
+            kind: .regionLoss,
+            begins: random.within(end / 2...end * 9 / 10),
+            lasts: random.within(Fault.Kind.regionLoss.duration),
+            choice: random.next(),
+            seeksLeader: random.happens(.perMille(600))
+        )
+    }
 }
 
 extension Fault.Kind {
@@ -127,6 +150,10 @@ extension Fault.Kind {
         case .fatalDiskHang: Span.seconds(21)...Span.seconds(35)
         case .clocksAhead: Span.seconds(4)...Span.seconds(12)
         case .hungScheduler: Span.seconds(1)...Span.seconds(30)
+        // Some of these faults are long enough for voters and leaders to move.
+        case .brokenLink, .regionCut, .brokenRegionLink: Span.seconds(1)...Span.seconds(14)
+        // This is the time that the other regions may need to elect leaders.
+        case .regionLoss: Span.seconds(5)...Span.seconds(5)
         }
     }
 }

@@ -34,7 +34,8 @@ final class NodeGateway: Sendable {
             lag: { node.lagMilliseconds($0) },
             catchUp: { readService.catchUp($0, $1) },
             now: node.time.monotonic,
-            schedule: schedule
+            schedule: schedule,
+            isMultiRegion: { node.topology.isMultiRegion }
         )
         readService.whenTokensEnd { [sessions] in sessions.remove($0, devices: $1) }
     }

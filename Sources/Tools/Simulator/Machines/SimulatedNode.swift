@@ -8,6 +8,7 @@ import MessageLog
 import MultiRaft
 import Partitions
 import Primitives
+import Queries
 import Synchronization
 
 /// A simulated machine: a clock and a disk, which survive restarts, and the process that runs on
@@ -92,6 +93,9 @@ final class SimulatedNode {
         // A simulated minute has few messages between partitions. Small batches expose messages
         // that are discarded too early.
         settings.scheduler.acknowledgementBatchSize = 4
+        // Leaders return and spread within seconds, so that their moves overlap with the faults.
+        settings.scheduler.steadyTicks = 30
+        settings.scheduler.balanceTicks = 30
         settings.appendBytes = appendBytes ?? settings.appendBytes
         let process = try NodeProcess(on: self, cluster, settings, secrets)
         for slot in 0..<slots.count {
@@ -142,6 +146,17 @@ struct NodeOutput: Sendable {
         var isConfirmed: Bool
     }
 
+    /// A successful local read, with the entries that it had to contain.
+    struct LocalRead: Sendable {
+        var partition: PartitionID
+        var user: UserID
+        var began: UInt64
+        /// The last entry that this node had acknowledged to the user.
+        var ownWrite: LogIndex
+        /// The last entry that any node had acknowledged a second before the read.
+        var oldWrite: LogIndex
+    }
+
     /// A delayed job for the read thread pool.
     struct Timer: Sendable {
         var milliseconds: UInt64
@@ -153,6 +168,7 @@ struct NodeOutput: Sendable {
     var outcomes: [Outcome] = []
     var syncs: [Sync] = []
     var reads: [Read] = []
+    var localReads: [LocalRead] = []
     var deviceResponses: [DeviceResponse] = []
     /// The jobs for the read thread pool to run as soon as possible.
     var jobs: [SimulatedReadPath.Job] = []
@@ -253,13 +269,18 @@ final class NodeProcess {
         }
     }
 
+    /// Submits a command. Like the gateway, it records a user's write before it responds.
     func submit(
         _ command: Command,
         to partition: PartitionID,
+        by user: UserID? = nil,
         for client: Int,
         attempt: UInt64
     ) {
-        node.submit(command, to: partition) { [output] outcome in
+        node.submit(command, to: partition) { [output, service = readPath?.service] outcome in
+            if let user, case .completed(_, let index) = outcome {
+                service?.recordWrite(command.action, by: user, in: partition, at: index)
+            }
             output.change {
                 $0.outcomes.append(
                     NodeOutput.Outcome(client: client, attempt: attempt, outcome: outcome)

@@ -2,6 +2,7 @@ import ChangeFeeds
 import Homeserver
 import Identity
 import Keyspace
+import MatrixModel
 import MultiRaft
 import Partitions
 import Primitives
@@ -12,7 +13,7 @@ import Queries
 final class SimulatedReadPath: Sendable {
     typealias Job = @Sendable () -> Void
 
-    private let service: ReadService
+    let service: ReadService
     let gateway: NodeGateway
     private let syncs: SyncWaiter
     private let output: Shared<NodeOutput>
@@ -58,6 +59,14 @@ final class SimulatedReadPath: Sendable {
 
     /// Returns the `/sync` response that is available now, without waiting.
     func syncNow(_ request: SyncRequest) throws -> [UInt8] { try service.sync(request) }
+
+    /// Starts a local read of a room. A read that fails has no output, because clients retry it.
+    func start(_ read: NodeOutput.LocalRead, of room: RoomID) {
+        service.latest([room], .local(read.user)) { [output] result in
+            guard case .success = result else { return }
+            output.change { $0.localReads.append(read) }
+        }
+    }
 
     /// Starts a long poll. It responds once, or not at all if the node stops first.
     func sync(_ request: SyncRequest, for client: Int, poll: UInt64) {

@@ -12,14 +12,22 @@ struct Network {
     private var random: RandomStreams
     /// The number of active faults that cut each directed link.
     private var cuts: [Int]
+    /// The time since which each directed link has been cut without interruption.
+    private var cutSince: [UInt64]
+    /// The latency matrix: the delay that distance adds to each directed link, in nanoseconds.
+    private let latencies: [UInt64]
     /// The extra delay of each directed link, in nanoseconds.
     private var extraDelays: [UInt64]
 
-    init(_ quality: Quality, nodes: Int, _ random: RandomStreams) {
+    init(_ quality: Quality, nodes: Int, regions: RegionScenario?, _ random: RandomStreams) {
         self.quality = quality
         self.nodes = nodes
         self.random = random
         cuts = Array(repeating: 0, count: nodes * nodes)
+        cutSince = Array(repeating: 0, count: nodes * nodes)
+        latencies = (0..<nodes * nodes).map {
+            regions?.latency(from: $0 / nodes, to: $0 % nodes) ?? 0
+        }
         extraDelays = Array(repeating: 0, count: nodes * nodes)
     }
 
@@ -31,8 +39,8 @@ struct Network {
         // shift other draws.
         let isLost = random.happens(quality.lost)
         let isDuplicated = random.happens(quality.duplicated)
-        let delay = quality.delay.draw(&random) + extraDelays[link]
-        let second = quality.delay.draw(&random) + extraDelays[link]
+        let delay = quality.delay.draw(&random) + latencies[link] + extraDelays[link]
+        let second = quality.delay.draw(&random) + latencies[link] + extraDelays[link]
         guard cuts[link] == 0, !isLost else { return (nil, nil) }
         return (delay, isDuplicated ? second : nil)
     }
@@ -41,10 +49,38 @@ struct Network {
         if quality.lost.perMille < lost.perMille { quality.lost = lost }
     }
 
-    mutating func cut(from sender: Int, to receiver: Int) { cuts[sender * nodes + receiver] += 1 }
+    mutating func cut(from sender: Int, to receiver: Int, at time: UInt64) {
+        let link = sender * nodes + receiver
+        if cuts[link] == 0 { cutSince[link] = time }
+        cuts[link] += 1
+    }
+
     mutating func heal(from sender: Int, to receiver: Int) { cuts[sender * nodes + receiver] -= 1 }
 
     mutating func slow(from sender: Int, to receiver: Int, by nanoseconds: UInt64) {
         extraDelays[sender * nodes + receiver] = nanoseconds
+    }
+
+    var hasCuts: Bool { cuts.contains { $0 > 0 } }
+
+    /// Returns whether messages can pass between two nodes in both directions.
+    func isIntact(between one: Int, and other: Int) -> Bool {
+        cuts[one * nodes + other] == 0 && cuts[other * nodes + one] == 0
+    }
+
+    /// Returns `node` and the nodes that may have sent it a message since `time`, directly or
+    /// through other nodes. Returns nil if no link is cut.
+    func side(of node: Int, since time: UInt64) -> [Int]? {
+        guard hasCuts else { return nil }
+        var side = [node]
+        var position = 0
+        while position < side.count {
+            for sender in 0..<nodes where !side.contains(sender) {
+                let link = sender * nodes + side[position]
+                if cuts[link] == 0 || cutSince[link] > time { side.append(sender) }
+            }
+            position += 1
+        }
+        return side
     }
 }

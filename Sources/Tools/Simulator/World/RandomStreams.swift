@@ -5,7 +5,7 @@ import Primitives
 struct RandomStreams: Sendable {
     enum Purpose: UInt64 {
         case options = 1
-        case faults, network, disks, machines, clients, secrets, members, devices
+        case faults, network, disks, machines, clients, secrets, members, devices, regions
     }
 
     private var generator: SeededGenerator

@@ -20,7 +20,7 @@ struct ClusterCommands: ParsableCommand {
         subcommands: [
             ClusterStatusCommand.self, ClusterAdd.self, ClusterDrain.self, ClusterUndrain.self,
             ClusterTransfer.self, ClusterRemove.self, ClusterCanStop.self, ClusterAddress.self,
-            ClusterRecover.self, ClusterTokens.self,
+            ClusterPlacement.self, ClusterRecover.self, ClusterTokens.self,
         ]
     )
 }
@@ -39,7 +39,12 @@ struct ClusterStatusCommand: ParsableCommand {
 
             For each node, the table shows the number of partitions in which it is a voter and the \
             leader, and the number of committed log entries and uploaded media files that it has \
-            not received yet.
+            not received yet. It also shows the node's region and zone, and the round-trip time \
+            from the contacted node.
+
+            If the cluster has a placement policy, "placement" shows whether the survival goal is \
+            met. The quorum is "partial" if only the rooms of regions other than the home region \
+            have no quorum.
             """
     )
 
@@ -94,6 +99,56 @@ struct ClusterAdd: ParsableCommand {
     }
 }
 
+struct ClusterPlacement: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "placement",
+        abstract: "Show or set the home region and the failure that the cluster must survive.",
+        discussion: """
+            Without options, the command shows the placement policy and whether its goal is met. \
+            After you set a policy, voters and leaders move in the background. Each node takes its \
+            location from the settings `cluster.region` and `cluster.zone`.
+
+            With the goal `zone`, the voters of a partition are in one region. Writes in that \
+            region are fast, but the permanent loss of the region loses its latest writes. The \
+            home region needs nodes in three zones.
+
+            With the goal `region`, the voters are in at least three regions. The loss of any one \
+            region loses no acknowledged write, but every write waits for a second region.
+
+            Every node stores all data under either goal. See Specs/Explanation/MultiRegion.md.
+            """
+    )
+
+    /// The values of `--survive`.
+    enum Goal: String, CaseIterable, ExpressibleByArgument { case zone, region }
+
+    @Option(
+        help: ArgumentHelp(
+            "The region that leads the accounts, and the rooms that have no region of their own.",
+            valueName: "region"
+        )
+    )
+    var homeRegion: String?
+    @Option(help: ArgumentHelp("The failure to survive.", valueName: "goal")) var survive: Goal?
+    @Flag(help: "Delete the policy. Voters and leaders are then chosen regardless of location.")
+    var clear = false
+    @OptionGroup var node: NodeOptions
+
+    func validate() throws {
+        try require(
+            (homeRegion == nil) == (survive == nil),
+            "Use --home-region and --survive together."
+        )
+        try require(!clear || survive == nil, "--clear cannot be used with a new policy.")
+    }
+
+    func run() throws {
+        guard clear || survive != nil else { return node.show(try node.call(\.clusterPlacement)) }
+        let request = PlacementRequest(homeRegion: homeRegion, survive: survive?.rawValue)
+        node.show(try node.call(\.clusterPlacementSet, request))
+    }
+}
+
 struct ClusterDrain: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "drain",
@@ -131,9 +186,9 @@ struct ClusterTransfer: ParsableCommand {
         commandName: "transfer-leadership",
         abstract: "Make a node the leader of every partition in which it is a voter.",
         discussion: """
-            Leadership does not return automatically to a node that was down. Use this command to \
-            move it back, or to move it to the node that is nearest to your users. The command \
-            waits for up to 20 seconds and then prints how many partitions the node leads.
+            The command waits for up to 20 seconds and then prints how many partitions the node \
+            leads. It pauses leader balancing for ten minutes. Afterwards, the cluster spreads \
+            the leaders again. To keep leaders in a region, use `warbler cluster placement`.
             """
     )
 
@@ -156,7 +211,8 @@ struct ClusterRemove: ParsableCommand {
             again. The machine can join again as a new node.
 
             The command is refused if a partition would lose its quorum, or if the remaining nodes \
-            do not have enough copies of the uploaded media yet.
+            do not have enough copies of the uploaded media yet. A running node cannot be removed \
+            if the placement policy needs it.
 
             If `cluster.seeds` is set, delete the address of the node from the list of seeds and \
             stop the node instead. A removed node that is still listed joins again at its next \
@@ -252,6 +308,10 @@ struct ClusterRecover: ParsableCommand {
             works: if a majority returns, no recovery is needed and no data is lost. If you have a \
             backup that is newer than the surviving data, restore the backup instead.
 
+            Nodes that are unreachable because of a network partition keep running, and a recovery \
+            would create a second cluster. The command refuses if a backup shows that they ran \
+            after this node lost contact. It also refuses while any partition has a quorum.
+
             Without --yes, the command changes nothing. It reports the time up to which the data \
             is complete and the number of log entries that may be missing.
 
@@ -262,10 +322,12 @@ struct ClusterRecover: ParsableCommand {
     )
 
     @Flag(help: "Perform the recovery and permanently exclude the other nodes.") var yes = false
+    @Flag(help: "Recover despite evidence that the unreachable nodes are still running.")
+    var force = false
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let response = try node.call(\.clusterRecover, .init(confirm: yes))
+        let response = try node.call(\.clusterRecover, .init(confirm: yes, force: force))
         guard yes else { return node.show(response) }
         try node.awaitStart()
         node.show(response)

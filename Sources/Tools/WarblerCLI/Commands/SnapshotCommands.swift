@@ -122,12 +122,15 @@ func verifyContents<Source: RestoreSource & ~Copyable>(_ source: inout Source) t
         if case .records(_, let entries) = item { records += entries.count }
     }
     if let auditError = source.auditError { throw ArchiveError.corrupt(auditError) }
-    return [
+    let summary: AdminValue = [
         "server_name": .string(source.manifest.serverName),
         "timestamp": .integer(Int64(source.manifest.clock.milliseconds)),
         "entries": .integer(Int64(records)),
         "valid": .bool(true),
     ]
+    guard let stall = source.stall else { return summary }
+    let warning = stall.describe(since: source.manifest.clock)
+    return .object((summary.object ?? []) + [.init("warning", .string(warning))])
 }
 
 /// Runs a verification and prints its result. A failure exits with status 2.

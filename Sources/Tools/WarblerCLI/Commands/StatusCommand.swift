@@ -58,6 +58,7 @@ struct StatusSummary {
             ("Uptime", [node.map { Report.duration(milliseconds: $0.uptimeSeconds * 1_000) }]),
             ("Cluster", [status.cluster.map(cluster)]),
             ("Partitions", [status.cluster.map(partitions)]),
+            ("Placement", [status.cluster?.placement.map(placement)]),
             ("Disk", [node.map(disk)]),
             ("Backup", status.backup.map(backups) ?? []),
             ("Restore drill", (status.backup?.status?.drills ?? []).map(drill)),
@@ -76,12 +77,13 @@ struct StatusSummary {
         guard status.ready else {
             return "not ready: " + status.reasons.map(describe).joined(separator: "; ")
         }
-        var problems: [String] = []
+        var problems = status.splitBrain == true ? ["split brain"] : []
         if let cluster = status.cluster {
             let down = cluster.nodes - cluster.nodesUp
             if down > 0 { problems.append("\(counted(down, "node")) down") }
             let lost = cluster.partitions - (cluster.partitionsAvailable ?? cluster.partitions)
             if lost > 0 { problems.append("\(counted(lost, "partition")) without a quorum") }
+            if cluster.placement?.goalMet == false { problems.append("survival goal not met") }
         }
         for fault in status.unavailablePartitions ?? [] {
             problems.append("partition \(fault.partition) unavailable on this node [\(fault.code)]")
@@ -113,6 +115,9 @@ struct StatusSummary {
         guard let available = cluster.partitionsAvailable else {
             return up + ", quorum unknown"
         }
+        if let regions = cluster.regionsWithoutQuorum {
+            return up + ", no quorum for the rooms of region " + regions.joined(separator: ", ")
+        }
         guard available == cluster.partitions else { return up + ", quorum lost" }
         let failures = counted(cluster.failureTolerance ?? 0, "more node failure")
         return up + ", quorum available, tolerates \(failures)"
@@ -123,6 +128,11 @@ struct StatusSummary {
         let available = cluster.partitionsAvailable.map { "\($0) of \(total) available" }
         return (available ?? "\(total), availability unknown")
             + ", \(cluster.partitionsLed) led by this node"
+    }
+
+    private func placement(_ placement: PlacementResponse) -> String {
+        "home region \(placement.homeRegion ?? "none"), goal \(placement.survive ?? "none"), "
+            + (placement.goalMet == true ? "met" : "not met; see `warbler cluster status`")
     }
 
     private func disk(_ node: StatusResponse.Node) -> String {

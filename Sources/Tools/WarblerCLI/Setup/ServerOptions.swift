@@ -69,6 +69,12 @@ struct ServerOptions: ParsableArguments {
     )
     var data: String?
 
+    @Option(help: ArgumentHelp("The region in which this node runs.", valueName: "name"))
+    var region: String?
+
+    @Option(help: ArgumentHelp("The zone of this node within its region.", valueName: "name"))
+    var zone: String?
+
     private var tlsChoices: Int { [tlsCert != nil, acmeEmail != nil, behindProxy].count { $0 } }
 
     func validate() throws {
@@ -140,6 +146,8 @@ struct ServerOptions: ParsableArguments {
     func settings(changing current: Configuration?, name: String?) -> Settings {
         var settings: Settings = [:]
         settings["data.directory"] = data
+        settings["cluster.region"] = region
+        settings["cluster.zone"] = zone
         let before = current?.listen[0] ?? Configuration.Listener()
         let certificate = acmeEmail == nil ? tlsCert : Certbot.certificateFile
         let usesTLS = tlsChoices > 0 ? certificate != nil : before.usesTLS

@@ -76,10 +76,29 @@ struct SetupCommand: ParsableCommand {
             valueName: "count"
         )
     )
-    var nodes = 1
+    var nodes: Int?
+
+    @Option(
+        help: ArgumentHelp(
+            "Run a trial cluster with these regions, such as eu,us,asia. The first is the home "
+                + "region. With three or more regions, each gets one node and the survival goal "
+                + "is `region`. Otherwise each gets three nodes and the goal is `zone`.",
+            valueName: "names"
+        ),
+        transform: { try TrialRegions($0) }
+    )
+    var regions: TrialRegions?
 
     func validate() throws {
-        try require((1...7).contains(nodes), "--nodes must be a number from 1 to 7.")
+        let sizes = (regions?.nodesMin ?? 1)...TrialCluster.sizeMax
+        try require(
+            nodes.map(sizes.contains) ?? true,
+            "--nodes must be a number from \(sizes.lowerBound) to \(sizes.upperBound)."
+        )
+        try require(
+            regions == nil || (server.region ?? server.zone ?? source.join) == nil,
+            "--regions cannot be used with --region, --zone or --join."
+        )
         try require(!purge || action == .uninstall, "--purge requires --uninstall.")
         try require(
             server.serverName == nil || !source.isGiven,
@@ -90,7 +109,7 @@ struct SetupCommand: ParsableCommand {
     func run() throws {
         umask(0o077)
         let installation = try Installation(directory: configDir)
-        let cluster = TrialCluster(first: installation)
+        let cluster = TrialCluster(first: installation, regions: regions)
         switch action {
         case .status: try cluster.showStatus()
         case .logs: try installation.showLog()
@@ -105,6 +124,10 @@ struct SetupCommand: ParsableCommand {
     private func start(_ cluster: TrialCluster) throws {
         let installation = cluster.first
         var server = server
+        if let location = regions?.location(of: 1) {
+            server.region = location.region
+            server.zone = location.zone
+        }
         if !installation.isConfigured, isatty(STDIN_FILENO) == 1 {
             try server.askForMissingValues(includingName: !source.isGiven)
         }
@@ -123,7 +146,7 @@ struct SetupCommand: ParsableCommand {
         {
             try Certbot.forget(installation)
         }
-        try cluster.start(size: nodes, like: configuration)
+        try cluster.start(size: nodes ?? regions?.nodesMin ?? 1, like: configuration)
         SetupSummary(cluster: cluster, configuration: configuration).show(owner: owner)
     }
 

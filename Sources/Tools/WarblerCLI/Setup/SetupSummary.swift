@@ -61,7 +61,10 @@ struct SetupSummary {
     }
 
     private var nodes: String? {
-        let urls = cluster.nodes.compactMap { try? $0.configuration().listen[0].localURL }
+        let urls: [String] = cluster.nodes.compactMap { node in
+            guard let own = try? node.configuration() else { return nil }
+            return own.listen[0].localURL + (own.cluster.region.map { " (region \($0))" } ?? "")
+        }
         guard urls.count > 1 else { return nil }
         return
             "A cluster of \(urls.count) nodes is running on this machine. Clients can connect to "

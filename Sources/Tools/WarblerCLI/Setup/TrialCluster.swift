@@ -9,7 +9,12 @@ import Primitives
 
 /// The nodes on this machine: the installed node, and those that `--nodes` has added to it.
 struct TrialCluster {
+    static let sizeMax = 7
+    private static let waitMilliseconds: UInt64 = 120_000
+
     let first: Installation
+    /// The regions to assign to the nodes, or nil to leave their locations unchanged.
+    let regions: TrialRegions?
 
     private var directory: String { first.directory + "/nodes" }
 
@@ -43,12 +48,16 @@ struct TrialCluster {
                 )
             }
         }
-        for number in 2...7 where nodes.count < size && !numbers.contains(number) {
+        for number in 2...Self.sizeMax where nodes.count < size && !numbers.contains(number) {
             let request = NodeAddRequest(name: "node-\(number)", address: "127.0.0.1")
             let token = try configuration.call(\.clusterAdd, request).token
             try node(number).waitUntilReady(start(number, like: configuration, token: token))
         }
-        if size >= 3 { waitForVoters(configuration) }
+        if let regions {
+            try place(in: regions, configuration)
+        } else if size >= 3 {
+            waitForVoters(configuration)
+        }
     }
 
     private func start(
@@ -69,7 +78,12 @@ struct TrialCluster {
         ]
         var source = try DataSource.parse([])
         source.join = token
-        let installer = try Installer(node, ServerOptions.parse([]), source, settings: settings)
+        var options = try ServerOptions.parse([])
+        if let location = regions?.location(of: number) {
+            options.region = location.region
+            options.zone = location.zone
+        }
+        let installer = try Installer(node, options, source, settings: settings)
         try installer.checkRequirements()
         try node.createDirectory(node.directory, for: .reading)
         let own = try installer.install()
@@ -80,15 +94,37 @@ struct TrialCluster {
     /// Waits until the new nodes, which join as learners, have become voters.
     private func waitForVoters(_ configuration: Configuration) {
         Terminal.show("Waiting until the cluster can tolerate a node failure.")
-        let deadline = MonotonicTime.now.adding(milliseconds: 120_000)
-        while (try? configuration.call(\.clusterCanStop, CanStopRequest())) == nil {
-            guard MonotonicTime.now < deadline else {
-                return Terminal.show(
-                    "Warning: the new nodes are still copying data. Do not stop a node yet."
-                )
-            }
+        if !poll({ (try? configuration.call(\.clusterCanStop, CanStopRequest())) != nil }) {
+            Terminal.show("Warning: the new nodes are still copying data. Do not stop a node yet.")
+        }
+    }
+
+    /// Sets the placement policy, and waits until the voters match it.
+    private func place(in regions: TrialRegions, _ configuration: Configuration) throws {
+        Terminal.show("Waiting until the cluster meets its survival goal.")
+        // Nodes report their locations in the background. If one does not, the policy is refused.
+        let zones = Set(([1] + numbers).map { regions.location(of: $0).zone })
+        _ = poll {
+            let status = try? configuration.call(\.clusterStatus, NoArguments())
+            return zones.isSubset(of: status?.nodes.compactMap(\.zone) ?? [])
+        }
+        _ = try configuration.call(\.clusterPlacementSet, regions.policy)
+        let isMet = poll {
+            (try? configuration.call(\.clusterPlacement, NoArguments()))?.goalMet == true
+        }
+        if !isMet {
+            Terminal.show("Warning: the goal is not met yet. Check `warbler cluster status`.")
+        }
+    }
+
+    /// Checks a condition until it holds, and returns false if the time limit expires first.
+    private func poll(_ condition: () -> Bool) -> Bool {
+        let deadline = MonotonicTime.now.adding(milliseconds: Self.waitMilliseconds)
+        while !condition() {
+            guard MonotonicTime.now < deadline else { return false }
             usleep(250_000)
         }
+        return true
     }
 
     func stop() throws { for node in nodes.reversed() { try node.stop() } }

@@ -70,6 +70,10 @@ final class WatchedCluster {
     var cuts: Set<[Int]> = []
     /// The message loss rate, in per cent.
     var loss: UInt64 = 0
+    /// The one-way delay of every link, in addition to up to 10 ms of jitter.
+    var delayMilliseconds: UInt64 = 0
+    /// No message arrives before this time, as on TCP connections that wait for a retransmission.
+    var stalledUntilMilliseconds: UInt64 = 0
     /// Returns true for messages that are dropped regardless of their sender.
     var isLost: (PeerMessage) -> Bool = { _ in false }
     /// The numbers of messages sent, by kind.
@@ -173,9 +177,11 @@ final class WatchedCluster {
     private func pass() throws {
         milliseconds += Self.step / 1_000_000
         for machine in machines { machine.clock.pass(Self.step) }
-        let arriving = inFlight.filter { $0.due <= milliseconds }
-        inFlight.removeAll { $0.due <= milliseconds }
-        for (_, to, message) in arriving { machines[to].node?.receive(message) }
+        if milliseconds >= stalledUntilMilliseconds {
+            let arriving = inFlight.filter { $0.due <= milliseconds }
+            inFlight.removeAll { $0.due <= milliseconds }
+            for (_, to, message) in arriving { machines[to].node?.receive(message) }
+        }
         for nodeIndex in machines.indices where !machines[nodeIndex].isPaused {
             try step(nodeIndex)
         }
@@ -214,7 +220,8 @@ final class WatchedCluster {
         let target = Int(to.raw) - 1
         guard !cuts.contains([from, target]), random.next() % 100 >= loss, !isLost(message)
         else { return }
-        inFlight.append((milliseconds + 1 + random.next() % 10, target, message))
+        let due = milliseconds + delayMilliseconds + 1 + random.next() % 10
+        inFlight.append((due, target, message))
     }
 
     // MARK: Inspection

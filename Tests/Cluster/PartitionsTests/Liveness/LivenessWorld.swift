@@ -174,7 +174,7 @@ struct LivenessWorld {
                 let given = NodeSupport.Given(to: NodeID(UInt32(index + 1)), epoch: grant.epoch)
                 let isInGrace =
                     supporter.startedAt > 0
-                    && now - supporter.startedAt <= Self.settings.supportNanoseconds
+                    && now - supporter.startedAt <= Self.settings.supportNanosecondsMax
                 guard supporter.isUp, !isInGrace, !supporter.support.given.contains(given) else {
                     continue
                 }

@@ -89,6 +89,7 @@ struct SampleRequests {
                     #"[{"type":"m.room.topic","state_key":"","content":{"topic":"x"}}]"#
                 ), ("preset", #""private_chat""#), ("is_direct", "true"),
                 ("power_level_content_override", #"{"users":{},"ban":50}"#),
+                ("io.warbler.region", "null"),
             ],
             "POST /join/{roomIdOrAlias}": [
                 ("reason", #""r""#), ("third_party_signed", "{}"),

@@ -104,7 +104,7 @@ package enum AccessAction: String, CaseIterable, Sendable {
         case .eraseUsers:
             "Deactivate an account and permanently erase its messages and files."
         case .moderateRooms:
-            "List and close abuse reports, and list, quarantine and delete media."
+            "List and close abuse reports, show rooms, and list, quarantine and delete media."
         case .eraseRooms:
             "Permanently erase the contents of a room by destroying its key."
         case .readApprovals:

@@ -193,12 +193,23 @@ extension SetBackupPlan {
     }
 }
 
+extension SetPlacementPolicy {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
+        func text(_ policy: PlacementPolicy?) -> String {
+            policy.map { "\($0.goal) goal, home region \($0.homeRegion)" } ?? "none"
+        }
+        return AuditDetail.change(from: text(try decider.rows.placement().policy), to: text(policy))
+    }
+}
+
 extension ChangeNode {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
-        let before = try decider.rows.node(node).map { "\($0.state)" }
+        let state = try decider.rows.node(node)?.state
+        let before = state.map { "\($0)" }
         let after: NodeState =
             switch change {
             case .join: .member
+            case .label: state ?? .member
             case .drain: .draining
             case .remove: .removed
             case .keyRingsDestroyed: .erased

@@ -10,8 +10,11 @@ import Projections
 package struct ChangeNode: CommandPayload {
     /// A change to the membership of one node.
     package enum Change: Hashable, Sendable {
-        /// Adds the node or updates its description. This also cancels a drain.
+        /// Adds the node or updates its description. This also cancels a drain. A node that has a
+        /// region keeps its region and zone.
         case join(NodeDescription)
+        /// Sets the region and zone, which may be empty, and changes nothing else.
+        case label(region: String, zone: String)
         case drain
         case remove
         /// Records that a removed node can no longer decrypt anything, as reported by the node or
@@ -29,6 +32,8 @@ package struct ChangeNode: CommandPayload {
 
     package static var kind: UInt8 { 70 }
     package static var version: UInt8 { NodeDescription.version }
+    /// The encoding of `label`. The other changes are encoded as the node's new state.
+    private static var labelTag: UInt8 { 0 }
 
     package func encode(into writer: inout ByteWriter) {
         writer.u32(node.raw)
@@ -36,6 +41,10 @@ package struct ChangeNode: CommandPayload {
         case .join(let description):
             writer.u8(NodeState.member.rawValue)
             description.encode(into: &writer)
+        case .label(let region, let zone):
+            writer.u8(Self.labelTag)
+            writer.string(region)
+            writer.string(zone)
         case .drain: writer.u8(NodeState.draining.rawValue)
         case .remove: writer.u8(NodeState.removed.rawValue)
         case .keyRingsDestroyed: writer.u8(NodeState.erased.rawValue)
@@ -44,11 +53,15 @@ package struct ChangeNode: CommandPayload {
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         node = NodeID(try reader.u32())
-        switch try NodeState(from: &reader) {
+        let tag = try reader.u8()
+        switch NodeState(rawValue: tag) {
         case .member: change = .join(try NodeDescription(from: &reader))
         case .draining: change = .drain
         case .removed: change = .remove
         case .erased: change = .keyRingsDestroyed
+        case nil:
+            guard tag == Self.labelTag else { throw .unknownKind(UInt64(tag)) }
+            change = .label(region: try reader.string(), zone: try reader.string())
         }
     }
 
@@ -91,11 +104,35 @@ package struct ChangeNode: CommandPayload {
                 )
             }
             fact.description = description
+            // Callers that publish an address do not know the labels, or have read older ones.
+            if let known, !known.description.region.isEmpty {
+                fact.description.region = known.description.region
+                fact.description.zone = known.description.zone
+            }
+        case .label(let region, let zone):
+            fact.state = known?.state ?? .member
+            fact.description.region = region
+            fact.description.zone = zone
         case .drain: fact.state = .draining
         case .remove: fact.state = .removed
         case .keyRingsDestroyed: fact.state = .erased
         }
+        let region = fact.description.region
+        guard
+            [region, fact.description.zone].allSatisfy({ $0.isEmpty || LocationLabel.isValid($0) })
+        else {
+            return .rejected(
+                .invalidParam("The name of a region or zone must consist of \(LocationLabel.rule)")
+            )
+        }
         var facts: [Fact] = [.nodeChanged(fact)]
+        var placement = try decider.rows.placement()
+        if !region.isEmpty, !placement.regions.contains(region),
+            placement.regions.count < PlacementRow.regionsMax
+        {
+            placement.regions.append(region)
+            facts.append(.placementSet(PlacementSet(placement)))
+        }
         if change == .remove {
             // An attacker who controlled the removed node may know unused join tokens.
             facts += try decider.rows.joinTokens().map {

@@ -22,7 +22,7 @@ package struct NodeDescription: Hashable, Sendable {
     package var name: String
     /// The address at which other nodes reach this node.
     package var address: String
-    /// The region and zone, which are empty if unspecified. Nothing depends on them yet.
+    /// The region and zone, which are empty if unspecified. See `Topology`.
     package var region: String
     package var zone: String
     /// The public key by which other nodes identify this node, regardless of its address. Empty if

@@ -103,6 +103,16 @@ package struct MembershipChanged: PartitionMessage {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> MessageDisposition {
+        // The gateway may have read the account before its deactivation. The deactivation did not
+        // know this room, so the user must leave it now.
+        if ["join", "invite", "knock"].contains(membership),
+            let account = try decider.rows.account(userID), account.isDeactivated
+        {
+            let leave = LeaveRequested(userID: userID, roomID: roomID, userKeyID: account.keyID)
+            return .replaced([
+                .membershipChanged(self), leave.queued(for: PartitionID(roomPartition)),
+            ])
+        }
         func isIn(_ membership: String) -> Bool { ["join", "invite"].contains(membership) }
         // Other members queried the user's devices when the room admitted the user. Later device
         // changes were not sent to this room, because the account did not yet know of the

@@ -1,3 +1,4 @@
+import Configuration
 import Dispatch
 import Homeserver
 import MultiRaft
@@ -6,30 +7,47 @@ import PeerLinks
 import Primitives
 import Synchronization
 
-/// A task that stores this node's address in the control partition. It retries indefinitely,
-/// because there may be no quorum without this node.
-final class NodeAddressPublisher: Sendable {
+/// A task that stores this node's address, region and zone in the control partition. It retries
+/// indefinitely, because there may be no quorum without this node.
+final class NodeDescriptionPublisher: Sendable {
+    private let region: String
+    private let zone: String
     private let isPublishing = Mutex(false)
 
-    /// Publishes `address`. Does nothing while an earlier address is being published; `links`
-    /// checks the row again afterwards.
+    init(_ cluster: Configuration.Cluster) {
+        region = cluster.region ?? ""
+        zone = cluster.zone ?? ""
+    }
+
+    /// Publishes the values in which the node's row differs, without waiting for the result. Does
+    /// nothing while earlier values are being published; `links` checks the row again afterwards.
+    ///
+    /// - Parameter address: The node's address, or nil if the row's address is correct.
     func publish(
-        _ address: PeerAddress,
+        _ address: PeerAddress?,
         of own: NodeID,
         _ node: RocksNode,
         for links: ClusterLinks
     ) {
-        guard let row = try? node.view().reader(.control).node(own) else { return }
+        guard let row = try? node.view().reader(.control).node(own), !row.state.isRemoved else {
+            return
+        }
+        var changes: [ChangeNode.Change] = []
+        if let address {
+            var description = row.description
+            description.address = address.description
+            // The `join` change cancels a drain, so the drain must be repeated.
+            changes = [.join(description)] + (row.state == .draining ? [.drain] : [])
+        }
+        if row.description.region != region || row.description.zone != zone {
+            changes.append(.label(region: region, zone: zone))
+        }
+        guard !changes.isEmpty else { return }
         let isBusy = isPublishing.withLock { isPublishing in
             defer { isPublishing = true }
             return isPublishing
         }
         guard !isBusy else { return }
-        var description = row.description
-        description.address = address.description
-        // The `join` change cancels a drain, so the drain must be repeated.
-        let changes: [ChangeNode.Change] =
-            [.join(description)] + (row.state == .draining ? [.drain] : [])
         submit(changes[...], of: own, node, for: links)
     }
 

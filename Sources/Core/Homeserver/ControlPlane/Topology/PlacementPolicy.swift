@@ -1,0 +1,36 @@
+import Primitives
+
+/// The largest failure that the cluster must survive without losing acknowledged writes.
+package enum SurvivalGoal: UInt8, Sendable, CaseIterable {
+    /// The voters of a partition are in different zones of one region.
+    case zone = 1
+    /// The voters of a partition are in at least three regions.
+    case region = 2
+}
+
+/// The administrator's choice of where partitions have their voters and leaders.
+package struct PlacementPolicy: Hashable, Sendable {
+    /// The region of the control plane, of all accounts and of rooms without their own region.
+    package var homeRegion: String
+    package var goal: SurvivalGoal
+
+    package init(homeRegion: String, goal: SurvivalGoal) {
+        self.homeRegion = homeRegion
+        self.goal = goal
+    }
+}
+
+extension PlacementPolicy {
+    /// Encodes an optional policy. A goal of 0 stands for no policy.
+    static func encode(_ policy: PlacementPolicy?, into writer: inout ByteWriter) {
+        writer.u8(policy?.goal.rawValue ?? 0)
+        if let policy { writer.string(policy.homeRegion) }
+    }
+
+    static func decode(from reader: inout ByteReader) throws(DecodeError) -> PlacementPolicy? {
+        let raw = try reader.u8()
+        guard raw != 0 else { return nil }
+        guard let goal = SurvivalGoal(rawValue: raw) else { throw .unknownKind(UInt64(raw)) }
+        return PlacementPolicy(homeRegion: try reader.string(), goal: goal)
+    }
+}

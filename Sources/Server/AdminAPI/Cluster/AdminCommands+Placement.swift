@@ -1,0 +1,77 @@
+import AdminDefinitions
+import AdminProtocol
+import Homeserver
+import MultiRaft
+import NodeRuntime
+import Partitions
+import Primitives
+
+/// The command that sets the placement policy, and the policy's checks of other commands.
+extension AdminCommands {
+    func setPlacement(_ request: PlacementRequest) throws(AdminFailure) -> PlacementResponse {
+        let policy = try request.policy()
+        do {
+            _ = try submit(.setPlacementPolicy(SetPlacementPolicy(policy)), to: .control)
+        } catch {
+            guard error.code == "M_INVALID_PARAM" else { throw error }
+            throw AdminFailure(
+                code: "E-CLUSTER-PLACEMENT",
+                message: "Cannot set the placement policy. \(error.message)"
+            )
+        }
+        return try ClusterView(node: node, links: cluster).placement()
+    }
+
+    /// Refuses to remove a running node that the survival goal needs. A node that is down
+    /// contributes nothing to the goal, so it can be removed.
+    func checkGoal(
+        without leaving: ClusterView.KnownNode,
+        _ status: ClusterStatus
+    ) throws(AdminFailure) {
+        guard status.isUp(leaving.id), let problem = goalProblem(without: leaving.id) else {
+            return
+        }
+        throw AdminFailure(
+            code: "E-CLUSTER-PLACEMENT",
+            message:
+                "Cannot remove node \(leaving.name), because the placement policy could not be "
+                + "met afterwards. \(problem) To change the policy, run `warbler cluster placement`."
+        )
+    }
+
+    /// Returns how the removal of a node would affect placement, or nil if only votes would move.
+    func placementWarning(without leaving: NodeID) -> String? {
+        if let problem = goalProblem(without: leaving) {
+            return "The placement policy cannot be met without this node. \(problem)"
+        }
+        let topology = node.topology
+        guard let region = topology.region(of: leaving),
+            let home = topology.effectivePolicy?.homeRegion, region != home,
+            topology.roomPartitions(in: region)
+                != topology.without(leaving).roomPartitions(in: region)
+        else { return nil }
+        return "Without this node, region \(region) has too few nodes for its own rooms, so they "
+            + "move to the home region \(home)."
+    }
+
+    /// Returns why the policy, which the members can meet now, could not be met without a node.
+    private func goalProblem(without leaving: NodeID) -> String? {
+        let topology = node.topology
+        guard let policy = topology.policy, topology.problem(with: policy) == nil else {
+            return nil
+        }
+        return topology.without(leaving).problem(with: policy)
+    }
+}
+
+extension PlacementRequest {
+    /// Returns the requested policy, or nil if the request clears the policy.
+    fileprivate func policy() throws(AdminFailure) -> PlacementPolicy? {
+        guard homeRegion != nil || survive != nil else { return nil }
+        guard let homeRegion else { throw .missingArgument("home_region") }
+        guard let goal = SurvivalGoal.allCases.first(where: { "\($0)" == survive }) else {
+            throw .badArgument("The survival goal must be `zone` or `region`.")
+        }
+        return PlacementPolicy(homeRegion: homeRegion, goal: goal)
+    }
+}

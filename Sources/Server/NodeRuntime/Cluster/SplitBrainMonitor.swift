@@ -1,0 +1,125 @@
+import Encryption
+import Homeserver
+package import Logging
+import MultiRaft
+import Observability
+import PeerLinks
+import Platform
+import Primitives
+import Synchronization
+
+/// A background check for nodes that still run although a quorum loss recovery has excluded them.
+///
+/// A recovered node calls its former peers for as long as it keeps its previous data. The call is a
+/// join request that carries a proof of the server keys, which both clusters share. Both nodes
+/// then raise an alarm. They keep serving, because only an administrator can decide which data to
+/// discard. See `Specs/Reference/Formats/PeerLinks.md`.
+package final class SplitBrainMonitor: Sendable {
+    private static let callIntervalSeconds: UInt64 = 5
+    /// The time for which the alarm outlasts the last contact, in milliseconds.
+    private static let alarmMilliseconds: UInt64 = 20_000
+    /// The reply of a node that has verified the proof.
+    private static let acknowledgement = JoinReply.rejected("split brain")
+
+    private struct State {
+        /// The last contact with each node of the other cluster, by its description.
+        var contacts: [String: MonotonicTime] = [:]
+        /// The former peers that have not answered the last call yet.
+        var calling: Set<PeerKey> = []
+        var secondsRunning: UInt64 = 0
+        var isReported = false
+    }
+
+    private let state = Mutex(State())
+    private let timer = EverySecond("wbl-split-brain")
+
+    /// The description of the split brain and its remedy, or nil if there is none.
+    package var alarm: String? {
+        let now = MonotonicTime.now
+        let others = state.withLock { state in
+            state.contacts = state.contacts.filter {
+                now.milliseconds(since: $0.value) < Self.alarmMilliseconds
+            }
+            return state.contacts.keys.sorted()
+        }
+        guard !others.isEmpty else { return nil }
+        return "Split brain: a recovery has divided the cluster, and the other part is running: "
+            + others.joined(separator: ", ")
+            + ". The two parts cannot be merged. Stop one of them now. See "
+            + "Specs/HowTo/RecoverFromQuorumLoss.md."
+    }
+
+    /// Starts the check. It also runs without a quorum.
+    package func start(_ links: ClusterLinks, _ health: Health, _ logger: Logger) {
+        health.follow(splitBrain: { [self] in alarm })
+        timer.start { [self] in
+            let problem = alarm
+            let (seconds, wasReported) = state.withLock { state in
+                state.secondsRunning += 1
+                return (state.secondsRunning, exchange(&state.isReported, with: problem != nil))
+            }
+            if seconds % Self.callIntervalSeconds == 1 { callFormerPeers(links) }
+            if let problem, !wasReported {
+                logger.log(
+                    .error,
+                    "split brain detected",
+                    [.code: "E-CLUSTER-SPLIT", .reason: LogValue(problem)]
+                )
+            } else if problem == nil, wasReported {
+                logger.log(.notice, "split brain no longer detected")
+            }
+        }
+    }
+
+    func stop() { timer.stop() }
+
+    /// Returns the reply to a call from a recovered node, or nil if `request` is not such a call.
+    func answer(_ request: JoinRequest, from caller: PeerKey, _ links: ClusterLinks) -> JoinReply? {
+        guard let proof = Self.proof(client: caller, server: links.key.peerKey, links),
+            Cipher.constantTimeEquals(request.secret, proof)
+        else { return nil }
+        recordContact(with: "the recovered node at \(request.address.host)")
+        return Self.acknowledgement
+    }
+
+    private func callFormerPeers(_ links: ClusterLinks) {
+        // A machine that has joined the recovered cluster may have kept its key.
+        let members = links.members.map(\.key)
+        for former in RecoveredDirectory.formerPeers(in: links.directory) {
+            let server = former.peer.key
+            guard let address = former.peer.address, !members.contains(server),
+                let proof = Self.proof(client: links.key.peerKey, server: server, links),
+                state.withLock({ $0.calling.insert(server).inserted })
+            else { continue }
+            // The empty host stands for the source address of the connection.
+            let own = PeerAddress(host: "", port: ClusterLinks.defaultPort)
+            let request = JoinRequest(secret: proof, address: own)
+            Task { [self] in
+                let reply = try? await JoinClient.send(
+                    request,
+                    at: address,
+                    of: server,
+                    with: links.key
+                )
+                if reply == Self.acknowledgement {
+                    recordContact(with: "the former node \(former.name) at \(address)")
+                }
+                state.withLock { _ = $0.calling.remove(server) }
+            }
+        }
+    }
+
+    private func recordContact(with other: String) {
+        state.withLock { $0.contacts[other] = MonotonicTime.now }
+    }
+
+    /// Returns the MAC that proves knowledge of the server keys on one connection, or nil if this
+    /// node has not loaded them.
+    private static func proof(client: PeerKey, server: PeerKey, _ links: ClusterLinks) -> [UInt8]? {
+        guard let node = links.state.withLock({ $0.node }),
+            case .found(let secret) = node.key(ServerSecret.tokenMAC.rawValue)
+        else { return nil }
+        let key = Cipher.derive(from: secret, for: .recoveryProof)
+        return Cipher.hmacSHA256(key: key, client.bytes + server.bytes)
+    }
+}
