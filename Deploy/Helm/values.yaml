@@ -7,6 +7,11 @@ publicUrl: ""
 # The number of nodes: 1, 3 or 5. Three nodes tolerate one failure, and five tolerate two.
 replicas: 3
 
+# The region and zone of each pod, beginning with pod 0, for `warbler cluster placement`. For example:
+# [{region: eu, zone: eu-1}, {region: us}, {region: asia}]. The list describes where the pods run and
+# does not move them. It may be longer than `replicas`. A change restarts the nodes one at a time.
+locations: []
+
 image:
   # The repository to which you pushed the image that Deploy/package builds.
   repository: localhost/warbler

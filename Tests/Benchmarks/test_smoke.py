@@ -108,6 +108,8 @@ def test_logload_appends_to_three_nodes(server_programs, load_generators, contex
         "crowds",
         "cluster drain restart join",
         "backups ship sends",
+        "regions zone",
+        "regions region failover",
     ],
 )
 def test_small_benchmark_succeeds(server_programs, load_generators, command):

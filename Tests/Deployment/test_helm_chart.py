@@ -13,10 +13,14 @@ from harness.node import binary
 
 _MINIMAL = {"serverName": "example.org", "existingSecret": "keys"}
 _PROXY = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "proxy"}}}
+_LOCATIONS = [
+    {"region": "eu", "zone": "eu-1"}, {"region": "us"}, {"region": "asia"}, {"region": "eu", "zone": "2"}, {"region": "us"},
+]  # fmt: skip
 _EVERYTHING = {
     **_MINIMAL,
     "publicUrl": "https://chat.example.org:8443",
     "replicas": 5,
+    "locations": _LOCATIONS,
     "image": {"repository": "registry.example.org/warbler", "tag": "1", "pullSecrets": ["registry"]},
     "persistence": {"size": "1Ti", "storageClass": "fast"},
     "config": {"server": {"encrypt_new_rooms": "off"}, "media": {"max_total_bytes": 2**41}},
@@ -71,7 +75,7 @@ def test_chart_passes_the_linter_and_the_schemas_of_kubernetes(chart, values, tm
 
 
 def test_server_accepts_the_rendered_configuration(chart, tmp_path):
-    text = _render(chart, _EVERYTHING)["ConfigMap", "warbler"]["data"]["warbler.yaml"]
+    text = _render(chart, _EVERYTHING)["ConfigMap", "warbler"]["data"]["warbler-4.yaml"]
     (tmp_path / "warbler.yaml").write_text(text.replace("/run/secrets/warbler-keys", str(tmp_path)))
     (tmp_path / "join.secret").touch(0o600)
     (tmp_path / "join.secret").write_text("x" * 44)
@@ -112,11 +116,23 @@ def test_selectors_and_ports_match_the_pods_and_services(chart):
     assert spec["ServiceMonitor"]["endpoints"][0]["port"] in [port["name"] for port in peers["spec"]["ports"]]
 
 
+def test_each_pod_reads_the_common_settings_with_its_own_location(chart):
+    manifests = _render(chart, {**_MINIMAL, "locations": _LOCATIONS})
+    files = {name: yaml.safe_load(text) for name, text in manifests["ConfigMap", "warbler"]["data"].items()}
+    common = files["warbler.yaml"]
+    assert "region" not in common["cluster"]
+    (container,) = manifests["StatefulSet", "warbler"]["spec"]["template"]["spec"]["containers"]
+    for number, location in enumerate(_LOCATIONS):
+        path = Path(container["args"][1].replace("$(POD_NAME)", f"warbler-{number}"))
+        assert files[path.name] == {**common, "cluster": {**common["cluster"], **location}}
+
+
 def test_only_changes_other_than_scaling_restart_the_pods(chart):
     def pod(**values):
         return _render(chart, {**_MINIMAL, **values})["StatefulSet", "warbler"]["spec"]["template"]
 
     assert pod(replicas=5) == pod() != pod(config={"logging": {"level": "debug"}})
+    assert pod(locations=_LOCATIONS, replicas=5) == pod(locations=_LOCATIONS) != pod(locations=_LOCATIONS[::-1])
 
 
 @pytest.mark.parametrize(
@@ -149,6 +165,8 @@ def test_restore_runs_once_and_refuses_other_options_afterwards(chart, tmp_path)
         ({"existingSecret": ""}, "each run would replace the key"),
         ({"serverName": ""}, "serverName"),
         ({"replicas": 2}, "replicas"),
+        ({"locations": _LOCATIONS[:2]}, "an entry for each of the 3 replicas"),
+        ({"locations": [{"region": "EU"}] * 3}, "/locations/0/region"),
         ({"replica": 3}, "'replica' not allowed"),
         ({"config": {"cluster": {"seeds": ["elsewhere"]}}}, "/config/cluster/seeds"),
         ({"ingress": {"enabled": True}}, "requires trustedProxies"),

@@ -7,6 +7,9 @@ metadata:
     {{- include "warbler.labels" . | nindent 4 }}
   annotations:
     checksum/settings: {{ include "warbler.settings" . | sha256sum | quote }}
+    {{- with .Values.locations }}
+    checksum/locations: {{ toJson . | sha256sum | quote }}
+    {{- end }}
     {{- with .Values.podAnnotations }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
@@ -67,6 +70,9 @@ spec:
   {{- end }}
   containers:
     - name: warbler
+      {{- if .Values.locations }}
+      args: [--config, /etc/warbler/$(POD_NAME).yaml]
+      {{- end }}
       ports:
         - {name: client, containerPort: 8008}
         - {name: peer, containerPort: 8449}

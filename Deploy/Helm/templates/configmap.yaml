@@ -1,5 +1,8 @@
 {{- include "warbler.checkChange" . }}
 {{- $name := include "warbler.name" . }}
+{{- if and .Values.locations (lt (len .Values.locations) (int .Values.replicas)) }}
+{{- fail (printf "locations must have an entry for each of the %d replicas." (int .Values.replicas)) }}
+{{- end }}
 {{- $seeds := list }}
 {{- range until (int .Values.replicas) }}
 {{- $seeds = append $seeds (printf "%s-%d.%s" $name . (include "warbler.peerDomain" $)) }}
@@ -20,3 +23,7 @@ metadata:
 data:
   warbler.yaml: |
     {{- toYaml $settings | nindent 4 }}
+  {{- range $index, $location := .Values.locations }}
+  {{ $name }}-{{ $index }}.yaml: |
+    {{- mergeOverwrite (deepCopy $settings) (dict "cluster" $location) | toYaml | nindent 4 }}
+  {{- end }}

@@ -27,10 +27,10 @@ ROLES = "owner administrator operator moderator auditor support".split()
 PERMISSIONS = {
     "access.own":       ("✓ ✓ ✓ ✓ ✓ ✓", "access explain, audit witness"),
     "cluster.read":     ("✓ ✓ ✓ - ✓ -", "status, keys status, backup status, backup report, backup signer, cluster status, "
-                                        "cluster show, cluster can-stop, cluster token list"),
+                                        "cluster show, cluster can-stop, cluster token list, cluster placement"),
     "cluster.manage":   ("✓ ✓ ✓ - - -", "keys rotate, log verify, log inspect, log digest, rebuild, backup drill, "
                                         "cluster drain, cluster undrain, cluster transfer-leadership, cluster remove, "
-                                        "cluster address, cluster token revoke"),
+                                        "cluster address, cluster token revoke, cluster placement set"),
     "backups.stop":     ("✓ - - - - -", "backup stop"),
     "data.export":      ("- - - - - -", "backup start, snapshot export, cluster add, cluster recover, log accept-loss, "
                                         "backup note-drill, messages sample"),
@@ -39,7 +39,8 @@ PERMISSIONS = {
     "users.manage":     ("✓ ✓ - - - -", "user create, user invite, user lock, user link, user unlink, user deactivate, "
                                         "ldap confirm"),
     "users.erase":      ("2 2 - - - -", "user deactivate --erase"),
-    "rooms.moderate":   ("✓ ✓ - ✓ - -", "report list, report close, media list, media quarantine, media purge"),
+    "rooms.moderate":   ("✓ ✓ - ✓ - -", "report list, report close, media list, media quarantine, media purge, "
+                                        "room show"),
     "rooms.erase":      ("2 2 - 2 - -", "keys shred-room"),
     "approvals.read":   ("✓ ✓ - ✓ ✓ -", "approval list, approval show"),
     "approvals.decide": ("✓ ✓ - ✓ - -", "approval approve, approval cancel"),

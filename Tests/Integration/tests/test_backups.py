@@ -196,7 +196,7 @@ def test_unusable_backup_target_stalls_the_backup_but_not_messaging(context):
     _shipped(node)  # An object is only required once a manifest lists it.
     objects = sorted((target / "log").iterdir())
     original = objects[0].read_bytes()
-    for bad in (original[:-1], original[:500] + b"x" + original[501:], None):
+    for bad in (original[:-1], original[:500] + bytes([original[500] ^ 1]) + original[501:], None):
         objects[0].unlink()
         if bad:
             objects[0].write_bytes(bad)
