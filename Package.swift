@@ -120,6 +120,12 @@ let package = Package(
         ),
         pure("AuditLog", in: "Core", ["Primitives", "MatrixModel", "Encryption"]),
         pure("Sync", in: "Core", ["Primitives", "MatrixModel", "MatrixRules"]),
+        .target(
+            name: "CICU",
+            path: "Sources/Core/CICU",
+            linkerSettings: [.linkedLibrary("icuuc"), .linkedLibrary("icui18n")]
+        ),
+        pure("UnicodeText", in: "Core", ["CICU"]),
 
         // MARK: System
         .target(name: "CSemaphore", path: "Sources/System/CSemaphore"),
@@ -221,7 +227,7 @@ let package = Package(
         effectful(
             "Identity",
             in: "Server",
-            ["Primitives", "MatrixModel", "Encryption", "Platform", "CFido"]
+            ["Primitives", "MatrixModel", "Encryption", "Platform", "CFido", "UnicodeText"]
         ),
         effectful(
             "Providers",
@@ -239,6 +245,7 @@ let package = Package(
             [
                 "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "Projections", "MultiRaft", "Sync", "Platform", "ChangeFeeds",
+                "UnicodeText",
             ]
         ),
         .target(
@@ -258,7 +265,8 @@ let package = Package(
             "GatewayCore",
             in: "Server",
             [
-                "AuditLog", "Blobs", "ChangeFeeds", "Encryption", "HTTPService", "Homeserver",
+                "AuditLog", "Blobs", "ChangeFeeds", "Egress",
+                "Encryption", "HTTPService", "Homeserver",
                 "Identity", "KeyValue", "Keyspace", "MatrixModel", "MatrixRules", "Media",
                 "MultiRaft", "Partitions", "Platform", "Primitives", "Providers", "Queries",
             ]
@@ -269,7 +277,7 @@ let package = Package(
             [
                 "AuditLog", "Encryption", "GatewayCore", "HTTPService", "Homeserver", "Identity",
                 "Keyspace", "MatrixModel", "MatrixRules", "Platform", "Primitives", "Providers",
-                "Queries",
+                "Queries", "UnicodeText",
             ]
         ),
         effectful(
@@ -609,6 +617,7 @@ let package = Package(
                 "Partitions", "TestLiterals",
             ]
         ),
+        tests("UnicodeTextTests", at: "Core/UnicodeTextTests", ["UnicodeText"]),
         tests("PlatformTests", at: "System/PlatformTests", ["Primitives", "Platform"]),
         tests(
             "PeerLinksTests",

@@ -51,6 +51,8 @@ enum ModuleTable {
         ),
         Module("Core/AuditLog", .pure, ["Primitives", "MatrixModel", "Encryption"]),
         Module("Core/Sync", .pure, ["Primitives", "MatrixModel", "MatrixRules"]),
+        Module("Core/CICU", .foreign),
+        Module("Core/UnicodeText", .pure, ["CICU"]),
     ]
 
     private static let system = [
@@ -145,7 +147,7 @@ enum ModuleTable {
         Module(
             "Server/Identity",
             .effectful,
-            ["Primitives", "MatrixModel", "Encryption", "Platform", "CFido"]
+            ["Primitives", "MatrixModel", "Encryption", "Platform", "CFido", "UnicodeText"]
         ),
         Module(
             "Server/Providers",
@@ -160,6 +162,7 @@ enum ModuleTable {
             [
                 "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "Projections", "MultiRaft", "Sync", "Platform", "ChangeFeeds",
+                "UnicodeText",
             ]
         ),
         Module("Server/CSandbox", .foreign),
@@ -175,7 +178,8 @@ enum ModuleTable {
             "Server/GatewayCore",
             .effectful,
             [
-                "AuditLog", "Blobs", "ChangeFeeds", "Encryption", "HTTPService", "Homeserver",
+                "AuditLog", "Blobs", "ChangeFeeds", "Egress",
+                "Encryption", "HTTPService", "Homeserver",
                 "Identity", "KeyValue", "Keyspace", "MatrixModel", "MatrixRules", "Media",
                 "MultiRaft", "Partitions", "Platform", "Primitives", "Providers", "Queries",
             ]
@@ -186,7 +190,7 @@ enum ModuleTable {
             [
                 "AuditLog", "Encryption", "GatewayCore", "HTTPService", "Homeserver", "Identity",
                 "Keyspace", "MatrixModel", "MatrixRules", "Platform", "Primitives", "Providers",
-                "Queries",
+                "Queries", "UnicodeText",
             ]
         ),
         Module(

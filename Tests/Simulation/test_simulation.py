@@ -18,8 +18,12 @@ SEEDS_PER_TEST = 10
 REGION_OPTIONS = ("--regions", "--minutes", 0.4)
 REGION_SEEDS_IN_CI = 24
 REGION_SEEDS_PER_TEST = 100
-#: The planted bugs in code that runs only in a multi-region cluster.
-REGION_BUGS = {"own-write-ignored"}
+#: The options for the planted bugs in code that only some kinds of cluster run.
+BUG_OPTIONS = {
+    "own-write-ignored": REGION_OPTIONS,
+    "discard-not-stored": ("--nodes", 3, "--no-members"),
+    "promoted-without-files": ("--nodes", 1, "--members", "--minutes", 0.5),
+}
 #: The CPU time within which the simulator must find a planted bug.
 DETECTION_SECONDS = 30
 
@@ -69,7 +73,7 @@ def test_simulated_regions_keep_all_invariants(offset, seeds):
 def test_simulator_detects_planted_bug(bug, seed_offset):
     # From seed 5, the simulator finds each bug within a few runs.
     seed = int(os.environ.get("WARBLER_SEED", 5)) + seed_offset
-    options = REGION_OPTIONS if bug in REGION_BUGS else ()
+    options = BUG_OPTIONS.get(bug, ())
     run = _simulate("--plant", bug, "--seed", seed, "--seeds", 100_000, *options, limits=[f"--cpu={DETECTION_SECONDS}"])
     # Status 1 reports a violated invariant. These signals mean that a node's own precondition failed.
     assert run.returncode in (1, -signal.SIGILL, -signal.SIGTRAP, -signal.SIGABRT), _tail(run, 5)

@@ -203,7 +203,7 @@ extension Change {
         switch self {
         case .keysDestroyed, .tokensRevoked, .deactivated, .locked, .media, .user(_, .memberships):
             true
-        case .role, .initialOwner: true
+        case .role, .initialOwner, .profile: true
         case .ipRules, .pendingIPRuleChange: true
         default: false
         }
@@ -339,7 +339,7 @@ extension ChangeFeed {
                 notify(subscription: id, &woken)
             case .ipRules, .pendingIPRuleChange: break
             case .messagesDropped(let count): messagesDropped += count
-            case .outbox, .keyBlock, .keysDestroyed, .media, .role, .initialOwner: break
+            case .outbox, .keyBlock, .keysDestroyed, .media, .role, .initialOwner, .profile: break
             }
         }
 

@@ -229,7 +229,8 @@ package final class PeerLinks: Sendable {
             .childChannelOption(.tcpOption(NIOBSDSocket.Option(rawValue: TCP_KEEPCNT)), value: 3)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    let handshakeID = context.registry.addPendingHandshake {
+                    let host = channel.remoteAddress?.ipAddress
+                    let handshakeID = context.registry.addPendingHandshake(from: host) {
                         channel.close(promise: nil)
                     }
                     let handler = context.tls.acceptor()

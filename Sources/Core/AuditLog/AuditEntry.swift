@@ -4,17 +4,41 @@ package import Primitives
 /// A name and value in an audit entry. Both are truncated, and characters that could control a
 /// terminal or break a line are replaced.
 package struct AuditDetail: Hashable, Sendable {
+    private static let valueBytesMax = 512
+
     package let name: String
     package let value: String
 
     package init(_ name: String, _ value: String) {
         self.name = Self.sanitized(name, bytesMax: 64)
-        self.value = Self.sanitized(value, bytesMax: 512)
+        self.value = Self.sanitized(value, bytesMax: Self.valueBytesMax)
     }
 
     package static func change(from before: String, to after: String) -> [AuditDetail] {
-        [AuditDetail("before", before), AuditDetail("after", after)]
+        split("before", before) + split("after", after)
     }
+
+    /// Returns details named `name`, `name.2`, `name.3` and so on, whose values together contain
+    /// all of `text`. A list is divided between its items where possible.
+    package static func split(_ name: String, _ text: String) -> [AuditDetail] {
+        guard text.utf8.count > valueBytesMax else { return [AuditDetail(name, text)] }
+        var (values, bytes, isAfterItem) = ([""], 0, false)
+        for scalar in text.unicodeScalars {
+            // Any other character, or its replacement, has at most four bytes.
+            let width = (0x20..<0x7F).contains(scalar.value) ? 1 : 4
+            if bytes + width > (isAfterItem ? valueBytesMax - 64 : valueBytesMax) {
+                values.append("")
+                bytes = 0
+            }
+            values[values.count - 1].unicodeScalars.append(scalar)
+            bytes += width
+            isAfterItem = scalar == "," || scalar == " "
+        }
+        return values.enumerated().map { AuditDetail($0 == 0 ? name : "\(name).\($0 + 1)", $1) }
+    }
+
+    /// Whether this detail continues the value of an earlier one. See `split`.
+    package var isContinuation: Bool { name.utf8.contains(UInt8(ascii: ".")) }
 
     private static func sanitized(_ text: String, bytesMax: Int) -> String {
         if text.utf8.count <= bytesMax, text.utf8.allSatisfy({ (0x20..<0x7F).contains($0) }) {

@@ -77,6 +77,11 @@ package struct CheckpointKey: Hashable, Sendable, CustomStringConvertible {
             return key.isValid(Array(signed.dropFirst(id.count)), of: Array(checkpoint.body.utf8))
         }
     }
+
+    /// Returns whether `signature` confirms the per-entry keys of an entry bundle.
+    package func hasSigned(_ entryKeys: EntryKeyBundle, with signature: [UInt8]) -> Bool {
+        VerifyKey(bytes)?.isValid(signature, of: entryKeys.signedBytes) ?? false
+    }
 }
 
 /// A signer of checkpoints. Its key is the same on every node and after every restore.
@@ -102,5 +107,12 @@ package struct CheckpointSigner: Sendable {
             )
         else { preconditionFailure("Ed25519 signs anything, and a server's name is one line") }
         return signed
+    }
+
+    package func sign(_ entryKeys: EntryKeyBundle) -> [UInt8] {
+        guard let signature = try? secret.sign(entryKeys.signedBytes) else {
+            preconditionFailure("Ed25519 signs any message")
+        }
+        return signature
     }
 }

@@ -9,6 +9,8 @@ package struct ExportCheck {
         package var entryCount: UInt64 = 0
         /// The number of leading entries that match a saved checkpoint.
         package var verifiedCount: UInt64 = 0
+        /// Whether the export contains the keys that decrypt personal data.
+        package var hasEntryKeys = false
         package var problems: [String] = []
     }
 
@@ -38,6 +40,7 @@ package struct ExportCheck {
         let sizes = Set(savedCheckpoints.map(\.size))
         // Only the first incorrect file is reported, because later mismatches follow from it.
         var firstFileProblem: String?
+        var keyProblem: String?
         func check(_ files: [Tiles.File]) throws {
             for file in files where try firstFileProblem == nil && read(file.path) != file.bytes {
                 firstFileProblem = "\(file.path) does not match the hashes of the entries"
@@ -55,6 +58,14 @@ package struct ExportCheck {
                 firstFileProblem =
                     firstFileProblem
                     ?? "\(path) has \(entries.count) entries instead of \(range.count)"
+            }
+            let keysPath = Tiles.path(in: EntryKeyBundle.directory, upTo: range.upperBound)
+            let entryKeys = try read(keysPath)
+            if first == 0 { result.hasEntryKeys = entryKeys != nil }
+            if (entryKeys != nil) != result.hasEntryKeys {
+                keyProblem = keyProblem ?? "some files in \(EntryKeyBundle.directory) are missing"
+            } else if let entryKeys, !isSigned(entryKeys, for: entries) {
+                keyProblem = keyProblem ?? "\(keysPath) does not match its signature"
             }
             for entry in entries {
                 let hash = MerkleTree.hash(ofLeaf: entry)
@@ -76,7 +87,18 @@ package struct ExportCheck {
             result.problems.append("the entries do not match the export's own checkpoint")
         }
         if let firstFileProblem { result.problems.append(firstFileProblem) }
+        if let keyProblem { result.problems.append(keyProblem) }
         return result
+    }
+
+    /// Returns whether a file contains one item for each entry, followed by a valid signature.
+    private func isSigned(_ file: [UInt8], for entries: [ArraySlice<UInt8>]) -> Bool {
+        var items = Tiles.entries(of: file).map { Array($0) }
+        guard let signature = items.popLast(), items.count == entries.count,
+            // Trailing bytes in a corrupt file can form an entry that is too long for a bundle.
+            entries.allSatisfy({ $0.count <= UInt16.max })
+        else { return false }
+        return key.hasSigned(EntryKeyBundle(items, of: entries.map { Array($0) }), with: signature)
     }
 
     private func verify(_ old: Checkpoint, by root: Digest?, _ result: inout VerificationResult) {

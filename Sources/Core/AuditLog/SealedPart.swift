@@ -21,7 +21,8 @@ package struct SealedPart: Hashable, Sendable {
     package typealias Key = (id: UInt64, secret: SecretKey)
 
     package static let saltCount = 16
-    private static let detailsMax = 8
+    /// The maximum number of details in one part.
+    package static let detailsMax = 8
     private static let headerCount = 8 + saltCount + 8
     /// The plaintext is padded to a multiple of this size, so that its length reveals little about
     /// names.

@@ -30,6 +30,10 @@ package enum PlantedBug: String, CaseIterable, Sendable {
     case inboxEmptiedEarly = "inbox-emptied-early"
     /// A local read skips the read barrier although the replica may lack the user's own write.
     case ownWriteIgnored = "own-write-ignored"
+    /// A node does not store that it has discarded a replica, so the replica returns at a restart.
+    case discardNotStored = "discard-not-stored"
+    /// A learner becomes a voter before it has copied the uploaded files.
+    case promotedWithoutFiles = "promoted-without-files"
 
     /// The enabled bug. Only the simulator sets it, before anything else runs.
     package nonisolated(unsafe) static var active: PlantedBug?

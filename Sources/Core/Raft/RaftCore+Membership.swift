@@ -2,12 +2,14 @@ import Primitives
 
 /// Validates and applies membership changes, including joint configurations.
 extension RaftCore {
+    var isChangePending: Bool { pendingChangeIndex > log.applied }
+
     /// Returns the reason why a membership change cannot be appended now, or nil if it can.
     func refusal(of entry: Entry) -> ChangeRefusal? {
         if entry.kind == .members { return .namesAllMembers }
         let leaves = (try? ConfigurationChange(entry))?.leavesJoint ?? false
         // Only one change may be pending, so the previous one must be applied here first.
-        if pendingChangeIndex > log.applied { return .unappliedChange(upTo: pendingChangeIndex) }
+        if isChangePending { return .unappliedChange(upTo: pendingChangeIndex) }
         let isJoint = tracker.configuration.isJoint
         if isJoint, !leaves { return .mustLeaveJointFirst }
         if !isJoint, entry.kind == .changeV2, leaves { return .notJoint }

@@ -105,6 +105,8 @@ extension RaftNode {
     /// The target of the leadership transfer in progress, if any.
     package var transferee: ReplicaID { core.transferee }
     package var configuration: VoterConfiguration { core.tracker.configuration }
+    /// On a leader, whether its log may contain a membership change that it has not applied yet.
+    package var isChangePending: Bool { core.isChangePending }
     package var commitIndex: LogIndex { core.log.committed }
     package var appliedIndex: LogIndex { core.log.applied }
     /// Whether peers have confirmed that this replica's data was not rolled back, or the wait for

@@ -57,6 +57,35 @@ package struct EventFilter: Hashable, Sendable {
     package func permits(type: ByteString, sender: UserID) -> Bool {
         matchesAllEvents || permits(type: type) && permits(sender: sender)
     }
+
+    /// Returns whether the JSON content of an event satisfies `containsURL`.
+    package func permits(content: ArraySlice<UInt8>) -> Bool {
+        guard let containsURL else { return true }
+        let root = try? JSONDocument(parsing: content).root
+        return (root?["url"]?.string != nil) == containsURL
+    }
+
+    /// Returns whether an event matches, apart from any restriction on rooms.
+    package func permits(_ event: RenderedEvent) -> Bool {
+        permits(type: event.type, sender: event.sender) && permits(content: event.content)
+    }
+
+    /// Returns whether ephemeral events of a type are wanted for a room. They contain no `url`.
+    package func permits(ephemeral type: ByteString, in room: RoomID) -> Bool {
+        !matchesNothing && containsURL != true && permits(room: room) && permits(type: type)
+    }
+
+    /// Returns the matching items, up to the limit. Account data has no sender, so it matches no
+    /// list of senders.
+    package func select(_ items: [AccountDataItem]) -> [AccountDataItem] {
+        guard senders == nil else { return [] }
+        return limited(items.filter { permits(type: $0.type) && permits(content: $0.content[...]) })
+    }
+
+    /// Returns the last `limit` events, or all of them if the filter has no limit.
+    package func limited<Event>(_ events: [Event]) -> [Event] {
+        limit.map { Array(events.suffix($0)) } ?? events
+    }
 }
 
 extension EventFilter {

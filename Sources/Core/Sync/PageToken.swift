@@ -3,8 +3,8 @@ package import Primitives
 /// A pagination token: a position between two events of a room, used for `from`, `to`,
 /// `prev_batch`, `start` and `end`.
 ///
-/// The text form is `p`, the partition number, a dot and the position. A stream token is also
-/// accepted.
+/// The text form is `p`, the partition number, a dot and the position. A stream token and the
+/// `pos` of a sliding sync, which starts with a stream token, are also accepted.
 package enum PageToken: Hashable, Sendable {
     /// The point directly before `position` in the partition, whether or not an event is stored
     /// there.
@@ -12,7 +12,8 @@ package enum PageToken: Hashable, Sendable {
     case stream(StreamToken)
 
     package init?(_ text: String) {
-        if let token = StreamToken(text) {
+        let start = text.utf8.prefix { $0 != UInt8(ascii: ".") }
+        if let token = StreamToken(String(decoding: start, as: UTF8.self)) {
             self = .stream(token)
             return
         }

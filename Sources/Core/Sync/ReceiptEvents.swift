@@ -29,10 +29,15 @@ package struct ReceiptText: Hashable, Sendable {
 /// Encodes receipts as `m.receipt` events, grouped by event, type and user.
 ///
 /// A user can have several receipts on one event for different threads. The format cannot represent
-/// that, so each further receipt goes into an additional event.
+/// that, so each further receipt goes into an additional event. An unthreaded receipt comes first
+/// (MSC4102), followed by the receipt for the main timeline.
 package func receiptEvents(_ receipts: [ReceiptText]) -> [[UInt8]] {
+    func rank(_ receipt: ReceiptText) -> Int {
+        receipt.thread.isEmpty ? 0 : receipt.thread == "main" ? 1 : 2
+    }
     let sorted = receipts.sorted {
-        ($0.eventID, $0.type, $0.userID, $0.thread) < ($1.eventID, $1.type, $1.userID, $1.thread)
+        ($0.eventID, $0.type, $0.userID, rank($0), $0.thread)
+            < ($1.eventID, $1.type, $1.userID, rank($1), $1.thread)
     }
     // The n-th receipt with the same event, type and user goes into the n-th group.
     var groups: [[ReceiptText]] = []

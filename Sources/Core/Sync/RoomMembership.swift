@@ -19,6 +19,14 @@ package struct RoomMembership: Hashable, Sendable {
     /// The position of the corresponding member event in the room's partition.
     package let position: UInt64
     package let isForgotten: Bool
+    /// The sender of the member event, or nil if the user sent it.
+    package let sender: UserID?
+
+    /// Whether the user was kicked or banned after having joined, and has not forgotten the room.
+    package var wasRemoved: Bool {
+        guard !isForgotten, entered > .zero else { return false }
+        return membership == .ban || membership == .leave && previous == .join && sender != nil
+    }
 
     package init(
         roomID: RoomID,
@@ -28,7 +36,8 @@ package struct RoomMembership: Hashable, Sendable {
         index: LogIndex,
         entered: LogIndex,
         position: UInt64,
-        isForgotten: Bool
+        isForgotten: Bool,
+        sender: UserID? = nil
     ) {
         self.roomID = roomID
         self.partition = partition
@@ -38,6 +47,7 @@ package struct RoomMembership: Hashable, Sendable {
         self.entered = entered
         self.position = position
         self.isForgotten = isForgotten
+        self.sender = sender
     }
 }
 

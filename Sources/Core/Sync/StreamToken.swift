@@ -11,15 +11,15 @@ package import Primitives
 /// The text form is `s` and the URL-safe base64 of version u8 ‖ timelineNumber ‖ account ‖ count ‖
 /// count × (partition u16 ‖ index) ‖ count ‖ count × typists u64 ‖ count ‖ count × (partition u16 ‖
 /// account) ‖ to-device ‖ checksum u32. Numbers are varints unless a width is given. Version 6 adds
-/// the presence cursor before the checksum.
+/// the presence cursor before the checksum. Versions 7 and 8 are versions 5 and 6 with the issue
+/// time as the last field before the checksum.
 ///
 /// Every version starts with the version number and ends with the CRC-32C of the preceding bytes.
 /// This distinguishes a token of an unsupported version from a string that no server issued.
 package struct StreamToken: Hashable, Sendable {
-    /// The format version of a token without a presence cursor. A token with one has the next
-    /// version.
+    /// The format version of a token without optional fields. A presence cursor adds 1 to the
+    /// version, and an issue time adds 2.
     package static let version: UInt8 = 5
-    private static let versionWithPresence: UInt8 = 6
     /// The exclusive upper bound for indexes. No log reaches it, and position arithmetic cannot
     /// overflow below it.
     static let indexEnd: UInt64 = 1 << 52
@@ -57,6 +57,8 @@ package struct StreamToken: Hashable, Sendable {
     package var toDevice = StreamPosition.zero
     /// The presence cursor, or nil if the client has received no presence.
     package var presence: PresenceCursor?
+    /// The time of the response. It locates the token in rooms whose partition has no position.
+    package var issuedAt: WallTime?
 
     /// - Parameter positions: The positions, in any order. If a partition occurs twice, the higher
     ///   index is kept.
@@ -134,7 +136,7 @@ extension StreamToken {
 
     package var text: String {
         var writer = ByteWriter(reserving: 24 + positions.count * 8)
-        writer.u8(presence == nil ? Self.version : Self.versionWithPresence)
+        writer.u8(Self.version + (presence == nil ? 0 : 1) + (issuedAt == nil ? 0 : 2))
         writer.varint(timelineNumber)
         writer.varint(account.raw)
         writer.varint(positions.count)
@@ -155,6 +157,7 @@ extension StreamToken {
             writer.u32(presence.tableID)
             writer.varint(presence.timestamp)
         }
+        if let issuedAt { writer.varint(issuedAt) }
         writer.u32(CRC32C.of(writer.bytes))
         return "s" + Base64.encode(writer.bytes, urlSafe: true)
     }
@@ -168,7 +171,7 @@ extension StreamToken {
         let body = bytes.dropLast(checksumBytes)
         guard (try? end.u32()) == CRC32C.of(body) else { return .invalid }
         switch version {
-        case Self.version, versionWithPresence:
+        case Self.version...(Self.version + 3):
             let token = StreamToken(body.dropFirst(), version: version)
             return token.map { .token($0) } ?? .invalid
         default: return .otherVersion(version)
@@ -215,8 +218,9 @@ extension StreamToken {
             }
             let toDevice = StreamPosition(try reader.varint())
             let presence =
-                version == Self.versionWithPresence
+                (version - Self.version) & 1 != 0
                 ? PresenceCursor(tableID: try reader.u32(), timestamp: try reader.varint()) : nil
+            let issuedAt = (version - Self.version) & 2 != 0 ? try reader.wallTime() : nil
             try reader.expectEnd()
             guard account.raw < Self.indexEnd else { return nil }
             self.init(
@@ -227,6 +231,7 @@ extension StreamToken {
             )
             self.toDevice = toDevice
             self.presence = presence
+            self.issuedAt = issuedAt
         } catch {
             return nil
         }

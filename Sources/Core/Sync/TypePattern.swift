@@ -35,16 +35,6 @@ package struct TypePattern: Hashable, Sendable {
             separator: UInt8(ascii: "*"),
             omittingEmptySubsequences: false
         ).map(Array.init)
-        self.init(parts: parts)
-    }
-
-    /// Creates a pattern for a substring search. A `*` in `text` matches only itself.
-    package init(containing text: String) {
-        self.init(parts: [[], Array(text.utf8), []])
-    }
-
-    /// - Parameter parts: The literal parts between the wildcards.
-    private init(parts: [[UInt8]]) {
         exact = parts.count == 1 ? parts[0] : nil
         first = parts[0]
         last = parts[parts.count - 1]

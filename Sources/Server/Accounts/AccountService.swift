@@ -28,7 +28,11 @@ package final class AccountService: Sendable {
             timelineNumber: reading.settings.timelineNumber
         )
         oauth = OAuthService(key: node.tokenKey, timelineNumber: reading.settings.timelineNumber)
-        providers = OpenIDClients(settings.openIDProviders, time: node.now)
+        providers = OpenIDClients(
+            settings.openIDProviders,
+            policy: settings.outbound,
+            time: node.now
+        )
         ldap = settings.ldap.map { LDAPDirectory($0) }
         networks = NetworkHasher(key: node.tokenKey)
         notices = Mutex(NoticeQueue(interval: settings.noticeIntervalMilliseconds))

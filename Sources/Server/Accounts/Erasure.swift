@@ -1,16 +1,17 @@
 package import GatewayCore
+import HTTPService
 import Homeserver
 import Keyspace
 package import MatrixModel
 import Primitives
-package import Queries
+import Queries
 
-/// Erases a deactivated account by destroying its content keys.
+/// Erases deactivated accounts, and records erasures so that they are completed after a crash.
 extension Gateway {
     /// Destroys the key of a deactivated account and the keys of its server notice rooms.
     /// Everything encrypted with them becomes unreadable on every replica and in every log and
     /// backup.
-    package func erase(_ account: AccountView) async throws(MatrixError) {
+    func erase(_ account: AccountView) async throws(MatrixError) {
         let noticeKeyIDs: [UInt64]
         do {
             noticeKeyIDs = try await noticeKeys(of: account.userID)
@@ -22,9 +23,123 @@ extension Gateway {
         // removes them later.
         _ = try? await removeMedia(of: account.userID)
     }
+
+    /// Records the start of an erasure that needs no approval, and runs its steps. If they are
+    /// interrupted, `RoleAdministration.execute` completes the erasure later.
+    func erasing(_ subject: ByteString, _ steps: () async throws -> Void) async throws {
+        let id = newApprovalID()
+        try await advanceUnaudited(.request, id, subject)
+        try await completing(id, subject, steps)
+    }
+
+    /// Runs the steps of a recorded erasure, and then deletes the record.
+    func completing(
+        _ id: String,
+        _ subject: ByteString,
+        _ steps: () async throws -> Void
+    ) async throws {
+        try await withdrawingIfRejected(id, subject, steps)
+        try await advanceUnaudited(.finish, id, subject)
+    }
+
+    /// Runs `steps`, and deletes a request if they are rejected, as for the last owner. The request
+    /// remains if their outcome is unknown.
+    func withdrawingIfRejected(
+        _ id: String,
+        _ subject: ByteString,
+        _ steps: () async throws -> Void
+    ) async throws {
+        do {
+            try await steps()
+        } catch let error as MatrixError where error.status < 500 {
+            try? await advanceUnaudited(.remove, id, subject)
+            throw error
+        }
+    }
+
+    func newApprovalID() -> String { hexadecimal(node.random(6)) }
+
+    /// Performs a step that accompanies an action with its own audit entries.
+    func advanceUnaudited(
+        _ step: AdvanceApproval.Step,
+        _ id: String,
+        _ subject: ByteString
+    ) async throws {
+        let command = AdvanceApproval(step, id: id, subject: subject, by: nil, at: time)
+        _ = try await AuditScope.recording(nil) {
+            try await self.perform(.advanceApproval(command), in: .control)
+        }
+    }
+}
+
+/// Self-service deactivation and erasure.
+extension AccountCall {
+    /// Returns whether a user may ask for their own erasure now. See `Gateway.mayEraseItself`.
+    package func mayAskForErasure(_ user: UserID) async throws -> Bool {
+        if settings.selfErasureNeedsApproval { return true }
+        return try await gateway.mayEraseItself(user)
+    }
+
+    /// Deactivates the caller's account. With `erase`, also erases it or asks the administrators
+    /// to approve its erasure, depending on the settings.
+    package func deactivate(confirmedBy proof: some AccountProof, erase: Bool) async throws {
+        let (user, subject) = (proof.userID, ByteString(proof.userID))
+        func close(erasing: Bool) async throws {
+            try await gateway.keepingAnOwner(without: user) {
+                try await perform(
+                    .deactivateAccount(DeactivateAccount(userID: user, erase: erasing)),
+                    confirmedBy: proof
+                )
+            }
+        }
+        guard erase else { return try await close(erasing: false) }
+        guard settings.selfErasureNeedsApproval else {
+            return try await gateway.erasing(subject) {
+                try await close(erasing: true)
+                if let account = try await gateway.account(user) {
+                    try await gateway.erase(account)
+                }
+            }
+        }
+        // The request is stored first, because a deactivated user cannot try again.
+        let roles = RoleAdministration(accounts, by: user)
+        let event = AuditEvent(
+            "account.request-erasure",
+            actor: user,
+            address: request.remoteAddress.description
+        )
+        let id = try await AuditScope.recording(event) {
+            try await roles.advance(.request, roles.gateway.newApprovalID(), subject, .selfErasure)
+        }
+        try await gateway.withdrawingIfRejected(id, subject) { try await close(erasing: false) }
+        // The daily reminder makes up for a notice that is lost here.
+        try? await roles.notifyApprovers(of: roles.approval(id))
+    }
 }
 
 extension PageLanguage {
+    /// The explanation that a user reads before asking for an erasure that needs approval.
+    package var erasureAfterApproval: String {
+        switch self {
+        case .english:
+            "Your account is deactivated at once. Your messages and files are erased only if an administrator approves the erasure."
+        case .german:
+            "Ihr Konto wird sofort deaktiviert. Ihre Nachrichten und Dateien werden nur gelöscht, wenn ein Administrator die Löschung genehmigt."
+        case .chinese: "您的账户将立即停用。只有在管理员批准后，您的消息和文件才会被删除。"
+        }
+    }
+
+    /// The explanation that a user reads before an immediate erasure.
+    package var erasureAtOnce: String {
+        switch self {
+        case .english:
+            "An erasure takes effect at once, for all room members, and cannot be undone."
+        case .german:
+            "Eine Löschung gilt sofort für alle Raummitglieder und kann nicht rückgängig gemacht werden."
+        case .chinese: "删除将立即对所有房间成员生效，且无法撤销。"
+        }
+    }
+
     /// The error message for a user who may not erase their account yet.
     package var eraseLater: String {
         switch self {

@@ -2,6 +2,7 @@ import Encryption
 package import GatewayCore
 import Homeserver
 package import MatrixModel
+import MatrixRules
 
 /// Validates the user ID and profile of a new account, and compares secrets in constant time.
 extension Call {
@@ -30,7 +31,8 @@ extension Call {
 }
 
 extension GatewaySettings {
-    /// Throws `M_INVALID_PARAM` if a display name or an avatar URL exceeds its size limit.
+    /// Throws `M_INVALID_PARAM` if a display name or an avatar URL exceeds its size limit, or if
+    /// the URL is neither empty nor an `mxc://` URI.
     package func checkProfile(
         displayName: String? = nil,
         avatarURL: String? = nil
@@ -44,6 +46,9 @@ extension GatewaySettings {
             throw .invalidParam(
                 "An avatar URL must not be longer than \(limits.avatarURLBytes) bytes"
             )
+        }
+        if let avatarURL, !avatarURL.isEmpty, !EventContent.isMediaURI(avatarURL) {
+            throw .invalidParam("An avatar URL must be an mxc:// URI. Upload the image first.")
         }
     }
 }

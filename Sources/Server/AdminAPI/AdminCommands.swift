@@ -29,7 +29,7 @@ package struct AdminCommands: Sendable {
     let shipper: BackupShipper
     let drills: BackupDrills
     /// The LDAP sync, or nil if LDAP is not configured.
-    let ldapSync: LDAPSync?
+    let ldapSync: ProviderSync?
 
     package init(
         node: RocksNode,
@@ -45,7 +45,7 @@ package struct AdminCommands: Sendable {
         source: SnapshotSource,
         shipper: BackupShipper,
         drills: BackupDrills,
-        ldapSync: LDAPSync?
+        ldapSync: ProviderSync?
     ) {
         self.node = node
         self.accountService = accountService

@@ -73,11 +73,19 @@ package struct AdminDispatcher: Sendable {
             value = try AuditSpool(in: configuration.data.directory).recording(auditEvent, work)
         } else {
             guard let ready else { throw notReady }
-            if permit.needsApproval { auditEvent.action = "approval.request" }
+            var command: CommandApproval?
+            if !permit.needsApproval, request.remoteUser != nil,
+                ready.needsConfiguredApproval(request)
+            {
+                let wanted = CommandApproval(request, rule, auditEvent)
+                if try !ready.useApproval(wanted, of: request, in: &auditEvent) { command = wanted }
+            }
+            let isRequest = permit.needsApproval || command != nil
+            if isRequest { auditEvent.action = "approval.request" }
             value = try ready.audited(auditEvent, onlyReads: rule.audit == .read) {
                 () throws(AdminFailure) in
-                if permit.needsApproval {
-                    return AdminValue(encoding: try ready.requestApproval(request, rule))
+                if isRequest {
+                    return AdminValue(encoding: try ready.requestApproval(request, rule, command))
                 }
                 try ready.recordProvisioner(request, rule)
                 return try work()

@@ -25,18 +25,22 @@ package struct CommandHandlers: Sendable {
         add(\.clusterAddress) { try $0.view.move($1) }
         add(\.clusterRecover) { try $0.recovery.run($1, $0.progress) }
 
-        add(\.userCreate) { try $0.server.createUser($1) }
-        add(\.userInvite) { try $0.server.invite($1, by: $0.caller) }
-        add(\.userRecover) { try $0.server.recoverAccount($1, by: $0.caller) }
+        add(\.userCreate) { .completed(try $0.server.createUser($1)) }
+        add(\.userInvite) { .completed(try $0.server.invite($1, by: $0.caller)) }
+        add(\.userRecover) { .completed(try $0.server.recoverAccount($1, by: $0.caller)) }
         add(\.userLock) { try $0.server.lock($1, true) }
         add(\.userUnlock) { try $0.server.lock($1, false) }
-        add(\.userLink) { try $0.server.link($1, true) }
+        add(\.userLink) { .completed(try $0.server.link($1, true)) }
         add(\.userUnlink) { try $0.server.link($1, false) }
+        add(\.userSuspend) { try $0.server.suspend($1, true) }
+        add(\.userUnsuspend) { try $0.server.suspend($1, false) }
+        add(\.invitationList) { try $0.server.listInvitations() }
+        add(\.invitationRevoke) { try $0.server.revokeInvitation($1) }
         add(\.userList) { try $0.server.listUsers($1) }
         add(\.userShow) { try $0.server.showUser($1) }
-        add(\.userResetPassword) { try $0.server.resetPassword($1) }
+        add(\.userResetPassword) { .completed(try $0.server.resetPassword($1, by: $0.caller)) }
         add(\.userDeactivate) { .completed(try $0.server.deactivate($1, $0.progress)) }
-        add(\.roleAssign) { try $0.server.assignRole($1, by: $0.caller) }
+        add(\.roleAssign) { .completed(try $0.server.assignRole($1, by: $0.caller)) }
         add(\.roleList) { try $0.server.listRoles() }
         add(\.accessExplain) { try $0.server.explainAccess($1, by: $0.caller) }
         add(\.approvalList) { try $0.server.listApprovals(by: $0.caller) }
@@ -53,7 +57,7 @@ package struct CommandHandlers: Sendable {
         add(\.accessConfirm) { try $0.server.confirmIPRules(by: $0.caller) }
         add(\.mediaList) { try $0.server.listMedia($1) }
         add(\.mediaQuarantine) { try $0.server.quarantineMedia($1) }
-        add(\.mediaPurge) { try $0.server.purgeMedia($1) }
+        add(\.mediaPurge) { .completed(try $0.server.purgeMedia($1)) }
         add(\.auditList) { try $0.server.listAuditEntries($1) }
         add(\.auditShow) { try $0.server.showAuditEntry($1) }
         add(\.auditExport) { try $0.server.exportAuditEntries($1) }
@@ -69,7 +73,7 @@ package struct CommandHandlers: Sendable {
         add(\.backupSigner) { try $0.server.showSigner() }
         add(\.backupStart) { try $0.server.startBackup($1) }
         add(\.backupStatus) { try $0.server.backupStatus() }
-        add(\.backupStop) { try $0.server.stopBackup($1) }
+        add(\.backupStop) { .completed(try $0.server.stopBackup($1)) }
         add(\.backupDrill) { try $0.server.drill($1, $0.progress) }
         add(\.backupNoteDrill) { try $0.server.recordDrill($1) }
         add(\.backupReport) { try $0.server.drillReport($1) }
@@ -79,7 +83,7 @@ package struct CommandHandlers: Sendable {
         add(\.clusterDrain) { try $0.server.drainNode($1, $0.progress) }
         add(\.clusterUndrain) { try $0.server.undrainNode($1) }
         add(\.clusterTransferLeadership) { try $0.server.transferLeadership($1, $0.progress) }
-        add(\.clusterRemove) { try $0.server.removeNode($1) }
+        add(\.clusterRemove) { .completed(try $0.server.removeNode($1)) }
         add(\.clusterPlacementSet) { try $0.server.setPlacement($1) }
         add(\.clusterTokenList) { try $0.server.listJoinTokens() }
         add(\.clusterTokenRevoke) { try $0.server.revokeJoinToken($1) }

@@ -7,7 +7,6 @@ import KeyFiles
 /// An export of the audit log, in a directory format that third-party tools can also read. See
 /// `Specs/Reference/Formats/Audit.md`.
 package struct AuditExportDirectory: Sendable {
-    private static let entryKeysDirectory = "entry-keys"
     /// Large enough for a bundle of entries of the maximum size.
     private static let fileBytesMax = 17 << 20
 
@@ -57,8 +56,9 @@ package struct AuditExportDirectory: Sendable {
                 try tiles.append(MerkleTree.hash(ofLeaf: page.items[offset][...])).forEach(write)
                 let end = tiles.tree.size
                 guard auditEntries.count == Tiles.width || end == checkpoint.size else { continue }
+                if !page.signatures.isEmpty { entryKeys.append(page.signatures.removeFirst()) }
                 for (directory, some) in [
-                    (Tiles.bundleDirectory, auditEntries), (Self.entryKeysDirectory, entryKeys),
+                    (Tiles.bundleDirectory, auditEntries), (EntryKeyBundle.directory, entryKeys),
                 ]
                 where !some.isEmpty {
                     try write((Tiles.path(in: directory, upTo: end), Tiles.bundle(some)))
@@ -97,14 +97,14 @@ package struct AuditExportDirectory: Sendable {
         return try file.read(count)
     }
 
-    /// Returns the entries in `range`, which must be within one tile.
+    /// Returns the entries in `range`, which must be within one tile. It does not verify them.
     package func auditEntries(_ range: Range<UInt64>) throws -> [DecryptedAuditEntry] {
         let tile = Tiles.range(around: range.lowerBound, in: checkpoint.size)
         func entries(_ directory: String) throws -> [ArraySlice<UInt8>] {
             Tiles.entries(of: try read(Tiles.path(in: directory, upTo: tile.upperBound)) ?? [])
         }
         let (leaves, entryKeys) = (
-            try entries(Tiles.bundleDirectory), try entries(Self.entryKeysDirectory)
+            try entries(Tiles.bundleDirectory), try entries(EntryKeyBundle.directory)
         )
         guard leaves.count == tile.count else {
             throw AdminFailure.inconsistentAuditLog(
@@ -119,9 +119,22 @@ package struct AuditExportDirectory: Sendable {
         }
     }
 
+    /// Throws unless the entries and their keys match the export's signatures.
+    package func requireIntegrity(signedBy trustedKey: CheckpointKey?) throws {
+        let problems = try verify(against: [], witness: nil, signedBy: trustedKey).problems
+        guard let problem = problems.first else { return }
+        throw AdminFailure.inconsistentAuditLog(
+            "The export in \(path) failed verification: \(problem). Create a new export."
+        )
+    }
+
+    /// Compares the export with its own signatures and with evidence that was saved elsewhere.
+    ///
+    /// - Parameter trustedKey: The server's verification key, from a source other than the export.
     package func verify(
         against checkpoints: [Checkpoint],
         witness: Witness?,
+        signedBy trustedKey: CheckpointKey? = nil,
         progress: @escaping (_ lines: UInt64) -> Void = { _ in }
     ) throws -> ExportCheck.VerificationResult {
         var check = ExportCheck(checkpoint, by: key, read: read)
@@ -131,13 +144,32 @@ package struct AuditExportDirectory: Sendable {
             check.savedCheckpoints.append(seen)
             check.witnessed = try witness.hashes(upTo: seen.size).next
         }
-        return try check.run()
+        var result = try check.run()
+        if let trustedKey, trustedKey != key {
+            result.problems.insert("the export is not signed by the given verification key", at: 0)
+        }
+        return result
     }
 }
 
 extension Checkpoint {
     /// Reads a checkpoint. Returns nil if the file does not exist or does not contain one.
     package init?(file: String) throws { self.init(note: try text(of: file)) }
+}
+
+extension CheckpointKey {
+    /// Parses a verification key, or reads it from the file with that name.
+    package init(textOrFile argument: String) throws {
+        guard let key = try CheckpointKey(argument) ?? CheckpointKey(text(of: argument)) else {
+            throw AdminFailure.badArgument(
+                """
+                \(argument) is neither a verification key nor a file that contains one. \
+                `warbler audit status` prints the key.
+                """
+            )
+        }
+        self = key
+    }
 }
 
 private func text(of file: String) throws -> String {

@@ -16,6 +16,8 @@ package struct AuditPage: Sendable {
     package var items: [[UInt8]] = []
     /// The per-entry keys, if they were requested.
     package var entryKeys: [[UInt8]] = []
+    /// The signature of each `EntryKeyBundle` in the page.
+    package var signatures: [[UInt8]] = []
 
     package init(_ checkpoint: Checkpoint, by key: CheckpointKey) {
         self.checkpoint = checkpoint
@@ -27,7 +29,8 @@ package struct AuditPage: Sendable {
             key: key.description,
             checkpoint: checkpoint.note,
             items: Base64.encode(Tiles.bundle(items)),
-            entryKeys: Base64.encode(Tiles.bundle(entryKeys))
+            entryKeys: Base64.encode(Tiles.bundle(entryKeys)),
+            signatures: Base64.encode(Tiles.bundle(signatures))
         )
     }
 
@@ -48,6 +51,20 @@ package struct AuditPage: Sendable {
         self.init(checkpoint, by: key)
         items = list(response.items)
         entryKeys = list(response.entryKeys)
+        signatures = list(response.signatures)
+    }
+
+    /// Adds and signs the per-entry keys of `items`, which must start at the beginning of a tile.
+    package mutating func addEntryKeys(
+        signedBy signer: CheckpointSigner,
+        _ keys: (AuditEntry) -> [UInt8]
+    ) {
+        for first in stride(from: 0, to: items.count, by: Int(Tiles.width)) {
+            let entries = Array(items.dropFirst(first).prefix(Int(Tiles.width)))
+            let bundle = entries.map { AuditEntry($0).map(keys) ?? [] }
+            entryKeys += bundle
+            signatures.append(signer.sign(EntryKeyBundle(bundle, of: entries)))
+        }
     }
 }
 

@@ -254,7 +254,7 @@ package struct BackupManifest: Hashable, Sendable {
     // MARK: Encoding
 
     private static let magic = Array("WBLBACK1".utf8)
-    private static let version: UInt16 = 6
+    private static let version: UInt16 = 7
 
     /// Throws if `bytes` is a manifest of an older version. The signature is not checked, so that an
     /// older backup of another cluster is also recognised.

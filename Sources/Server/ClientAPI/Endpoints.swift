@@ -5,7 +5,7 @@ extension Endpoint {
     /// Every endpoint, grouped by the permission that it requires.
     /// `Specs/Reference/MatrixCoverage.md` is generated from the endpoints' declarations.
     static let byAction: [(action: AccessAction, endpoints: [Endpoint])] = [
-        (.discover, discovery), (.login, authentication),
+        (.discover, discovery), (.login, authentication), (.login, administration),
         (.chat, services), (.chat, sessions), (.chat, accounts), (.chat, profiles), (.chat, rooms),
         (.chat, timelines), (.chat, directory), (.chat, reading), (.chat, userData),
         (.chat, pushRules), (.chat, deviceKeys), (.chat, keyBackups), (.chat, media),
@@ -18,6 +18,11 @@ extension Endpoint {
     private static let authentication: [Endpoint] = [
         loginFlows, login, refresh, getOpenIDUser, register, registerAvailable,
         registrationTokenValidity,
+    ]
+
+    /// These endpoints authenticate and authorize their callers themselves.
+    private static let administration: [Endpoint] = [
+        getLock, setLock, getSuspension, setSuspension, whois,
     ]
 
     private static let services: [Endpoint] = [

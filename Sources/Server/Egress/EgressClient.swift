@@ -7,73 +7,17 @@ package import Primitives
 import Synchronization
 import Platform
 
-/// An error of an outbound request.
-package enum EgressFailure: Error, Hashable, Sendable {
-    /// The host resolves to no permitted address.
-    case notAllowed
-    case unknownHost
-    case unreachable(String)
-    /// The response was not complete within the timeout.
-    case timedOut
-    /// The response exceeds the size limit.
-    case tooLarge
-    case stopped
-}
-
-extension EgressFailure: CustomStringConvertible {
-    package var description: String {
-        switch self {
-        case .notAllowed: "the host has no permitted address"
-        case .unknownHost: "the host name cannot be resolved"
-        case .unreachable(let reason): reason
-        case .timedOut: "the request timed out"
-        case .tooLarge: "the response is too large"
-        case .stopped: "the node is shutting down"
-        }
-    }
-}
-
-/// The status and body of a response to an outbound request.
-package struct EgressResponse: Hashable, Sendable {
-    package let status: Int
-    package let body: [UInt8]
-}
-
-/// An outbound HTTP request.
-package struct EgressRequest: Sendable {
-    /// The request method and, for POST, its body.
-    package enum Method: Sendable {
-        case get
-        /// A POST request with a body and its content type.
-        case post([UInt8], type: String)
-    }
-
-    package let url: EgressURL
-    package let method: Method
-    package var headers: [(name: String, value: String)] = []
-    /// Whether private addresses and plain HTTP are allowed. Set this only for a host that the
-    /// administrator configured.
-    package var allowsPrivateAddress = false
-    /// Receives the body of a 200 response in chunks, instead of buffering it. The request then
-    /// continues as long as data arrives within each timeout interval.
-    package var onBodyChunk: (@Sendable ([UInt8]) -> Void)?
-    /// Called once the request has been sent. A failure before that has had no effect on the remote
-    /// server.
-    package var whenSent: (@Sendable () -> Void)?
-
-    package init(_ method: Method, _ url: EgressURL) {
-        self.method = method
-        self.url = url
-    }
-}
-
 /// An HTTP client with SSRF protection. It resolves the host once, rejects private addresses,
 /// connects to the checked address and never follows redirects.
+///
+/// A proxy also receives the checked address, because it could resolve the name differently. It
+/// receives the name only if the administrator has configured or allowlisted exactly that host.
 package final class EgressClient: Sendable {
     /// The address policy, limits and trust roots of the client.
     package struct Settings: Sendable {
         /// Returns whether a private address is allowed, including over plain HTTP.
         package var isAllowedPrivateAddress: @Sendable (IPAddress) -> Bool = { _ in false }
+        package var policy = EgressPolicy()
         /// The timeout for the entire request.
         package var timeoutMilliseconds = 8_000
         package var responseBytesMax = 64 << 10
@@ -104,20 +48,23 @@ package final class EgressClient: Sendable {
     private static let dnsCacheEntriesMax = 4_096
     /// The maximum number of addresses to try for one host.
     private static let connectAttemptsMax = 4
-    /// The TLS context. It is created on first use because it loads all system trust roots.
-    private let tls = Mutex<NIOSSLContext?>(nil)
+    /// The TLS contexts, by whether they verify the host. They are created on first use because
+    /// they load all system trust roots.
+    private let tls = Mutex<[Bool: NIOSSLContext]>([:])
+    private let idle = IdleConnections()
 
     package init(_ settings: Settings) { self.settings = settings }
 
-    private func context() throws -> NIOSSLContext {
+    private func context(verifiesHost: Bool) throws -> NIOSSLContext {
         try tls.withLock { tls in
-            if let tls { return tls }
+            if let known = tls[verifiesHost] { return known }
             var configuration = TLSConfiguration.makeClientConfiguration()
+            if !verifiesHost { configuration.certificateVerification = .noHostnameVerification }
             if let own = settings.authorities {
                 configuration.trustRoots = .certificates(try NIOSSLCertificate.fromPEMBytes(own))
             }
             let made = try NIOSSLContext(configuration: configuration)
-            tls = made
+            tls[verifiesHost] = made
             return made
         }
     }
@@ -129,23 +76,35 @@ package final class EgressClient: Sendable {
         group.shutdownGracefully { _ in }
     }
 
-    /// Posts a JSON body. `done` is called once and must not block.
+    /// Posts a JSON body that is safe to send twice. `done` is called once and must not block.
     package func post(_ body: [UInt8], to url: EgressURL, _ done: @escaping Done) {
-        call(EgressRequest(.post(body, type: "application/json"), url), done)
+        var request = EgressRequest(.post(body, type: "application/json"), url)
+        request.reusesConnection = true
+        call(request, done)
     }
 
+    /// Sends a request. Cancelling the task cancels the request.
     package func call(_ request: EgressRequest) async throws(EgressFailure) -> EgressResponse {
-        try await withCheckedContinuation { continuation in
-            call(request) { continuation.resume(returning: $0) }
-        }.get()
+        let (results, continuation) = AsyncStream.makeStream(
+            of: Result<EgressResponse, EgressFailure>.self
+        )
+        let running = call(request) { _ = continuation.yield($0) }
+        for await result in results { return try result.get() }
+        running.cancel()
+        throw .cancelled
     }
 
     /// Sends a request. `done` is called once and must not block.
-    package func call(_ request: EgressRequest, _ done: @escaping Done) {
+    @discardableResult
+    package func call(_ request: EgressRequest, _ done: @escaping Done) -> EgressCall {
         let url = request.url
         let call = EgressCall(done)
+        guard settings.policy.allows(url.host) else {
+            call.end(.failure(.notListed(host: url.host)))
+            return call
+        }
         let loop = group.next()
-        let timeout = TimeAmount.milliseconds(Int64(settings.timeoutMilliseconds))
+        let timeout = TimeAmount.milliseconds(timeoutMilliseconds(of: request))
         let deadline = loop.scheduleRepeatedTask(initialDelay: timeout, delay: timeout) { _ in
             if !call.hasReceivedData.exchange(false, ordering: .relaxed) {
                 call.end(.failure(.timedOut))
@@ -155,21 +114,65 @@ package final class EgressClient: Sendable {
         let isSlow = dnsCache.withLock { $0[ByteString(url.host)]?.wasSlow == true }
         let isTaken = (isSlow ? slowResolverPool : resolverPool).submit { [self] in
             guard !call.isFinished else { return }
-            let addresses = addresses(of: url.host)
-            guard !addresses.isEmpty else { return call.end(.failure(.unknownHost)) }
-            let permitted = addresses.filter { permits($0, request) }
-            guard !permitted.isEmpty else { return call.end(.failure(.notAllowed)) }
-            let tls: NIOSSLContext?
-            do { tls = url.isSecure ? try context() : nil } catch {
-                return call.end(.failure(.unreachable(String(describing: error))))
-            }
-            // This must be the last step on this thread, because the request may finish and its
-            // loop may stop immediately.
-            loop.execute { [self] in
-                connect(to: permitted.prefix(Self.connectAttemptsMax), request, call, tls, on: loop)
-            }
+            do {
+                let routes = try routes(for: request)
+                let tls = try url.isSecure ? context(verifiesHost: !tunnelsToAddress(url)) : nil
+                // This must be the last step on this thread, because the request may finish and
+                // its loop may stop immediately.
+                loop.execute { [self] in send(request, call, by: routes, tls, on: loop) }
+            } catch { call.fail(error) }
         }
         if !isTaken { call.end(.failure(.stopped)) }
+        return call
+    }
+
+    private func timeoutMilliseconds(of request: EgressRequest) -> Int64 {
+        Int64(request.timeoutMilliseconds ?? settings.timeoutMilliseconds)
+    }
+
+    private func tunnelsToAddress(_ url: EgressURL) -> Bool {
+        IPAddress(url.host) != nil && settings.policy.proxy(for: url.host) != nil
+    }
+
+    /// Resolves and checks the host, and returns the routes to try. This function blocks.
+    private func routes(for request: EgressRequest) throws -> [EgressRoute] {
+        let url = request.url
+        func route(_ address: IPAddress, _ port: Int, target: String? = nil) -> EgressRoute {
+            EgressRoute(
+                isSecure: url.isSecure,
+                authority: url.authority,
+                address: address,
+                port: port,
+                proxyTarget: target.map { "\(EgressURL.bracketed($0)):\(url.port)" }
+            )
+        }
+        let found = addresses(of: url.host)
+        let permitted = found.filter { permits($0, request) }
+        let failure: EgressFailure = found.isEmpty ? .unknownHost : .notAllowed
+        guard let proxy = settings.policy.proxy(for: url.host) else {
+            guard !permitted.isEmpty else { throw failure }
+            return permitted.prefix(Self.connectAttemptsMax).map { route($0, url.port) }
+        }
+        // Networks that require a proxy often have no DNS for public names.
+        let passesChecks =
+            found.isEmpty
+            ? request.allowsPrivateAddress || Self.permitsPublicAddress(url)
+            : permitted.count == found.count
+        let target: String
+        if passesChecks, request.isHostConfigured || settings.policy.names(url.host) {
+            target = url.host
+        } else {
+            // It is unknown whether the proxy has IPv6.
+            guard let address = permitted.first(where: \.isIPv4) ?? permitted.first else {
+                throw failure
+            }
+            target = address.description
+        }
+        let proxies = addresses(of: proxy.host).prefix(Self.connectAttemptsMax)
+        guard !proxies.isEmpty else {
+            throw EgressFailure.unreachable("the host name of the proxy cannot be resolved")
+        }
+        return proxies.map { route($0, proxy.port, target: target) }
     }
 
     /// Resolves a host, caching the result for a minute because many devices share one push
@@ -193,52 +196,100 @@ package final class EgressClient: Sendable {
         return addresses
     }
 
-    /// Returns whether the request may use an address. A public address requires TLS and either
-    /// port 443 or an unprivileged port.
     private func permits(_ address: IPAddress, _ request: EgressRequest) -> Bool {
-        if request.allowsPrivateAddress || settings.isAllowedPrivateAddress(address) { return true }
-        let url = request.url
-        return address.isPublic && url.isSecure && (url.port == 443 || url.port >= 1_024)
+        request.allowsPrivateAddress || settings.isAllowedPrivateAddress(address)
+            || address.isPublic && Self.permitsPublicAddress(request.url)
     }
 
-    /// Tries the addresses in order and sends the request to the first that accepts a connection.
-    private func connect(
-        to addresses: ArraySlice<IPAddress>,
+    /// A public address requires TLS and either port 443 or an unprivileged port.
+    private static func permitsPublicAddress(_ url: EgressURL) -> Bool {
+        url.isSecure && (url.port == 443 || url.port >= 1_024)
+    }
+
+    /// Sends the request on an idle connection, or otherwise on a new one.
+    private func send(
         _ request: EgressRequest,
         _ call: EgressCall,
+        by routes: [EgressRoute],
         _ tls: NIOSSLContext?,
         on loop: any EventLoop
     ) {
-        guard let address = addresses.first else { return }
-        let url = request.url
-        let bytesMax = settings.responseBytesMax
+        let bytesMax = request.responseBytesMax ?? settings.responseBytesMax
+        let open: @Sendable () -> Void = { [self] in
+            let attempt = EgressAttempt(request, call, responseBytesMax: bytesMax)
+            connect(by: routes[...], attempt, tls, on: loop)
+        }
+        for route in routes where request.reusesConnection {
+            guard let channel = idle.take(route) else { continue }
+            let attempt = EgressAttempt(request, call, responseBytesMax: bytesMax, retry: open)
+            return EgressConnection.send(attempt, on: channel)
+        }
+        open()
+    }
+
+    /// Tries the routes in order and sends the request on the first that accepts a connection.
+    private func connect(
+        by routes: ArraySlice<EgressRoute>,
+        _ attempt: EgressAttempt,
+        _ tls: NIOSSLContext?,
+        on loop: any EventLoop
+    ) {
+        guard let route = routes.first, !attempt.call.isFinished else { return }
         let target: SocketAddress
         do {
-            target = try SocketAddress(ipAddress: address.description, port: url.port)
-        } catch { return call.end(.failure(.unreachable(String(describing: error)))) }
+            target = try SocketAddress(ipAddress: route.address.description, port: route.port)
+        } catch { return attempt.call.fail(error) }
+        let timeout = timeoutMilliseconds(of: attempt.request) / Int64(routes.count)
         let connection = ClientBootstrap(group: loop)
-            .connectTimeout(.milliseconds(Int64(settings.timeoutMilliseconds / addresses.count)))
-            .channelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture {
-                    let pipeline = channel.pipeline.syncOperations
-                    if let tls {
-                        try pipeline.addHandler(NIOSSLClientHandler.verifying(url.host, with: tls))
-                    }
-                    try pipeline.addHTTPClientHandlers()
-                    try pipeline.addHandler(
-                        EgressRequestHandler(request, call, responseBytesMax: bytesMax)
-                    )
-                }
+            .connectTimeout(.milliseconds(timeout))
+            .channelInitializer { [self] channel in
+                channel.eventLoop.makeCompletedFuture { try prepare(channel, route, attempt, tls) }
             }
             .connect(to: target)
         connection.whenFailure { [self] error in
-            if addresses.count == 1 || call.isFinished {
-                call.end(.failure(.unreachable(String(describing: error))))
-            } else {
-                connect(to: addresses.dropFirst(), request, call, tls, on: loop)
+            if routes.count > 1 { return connect(by: routes.dropFirst(), attempt, tls, on: loop) }
+            let prefix = route.proxyTarget == nil ? "" : "cannot connect to the proxy: "
+            attempt.call.end(.failure(.unreachable("\(prefix)\(error)")))
+        }
+        connection.whenSuccess { channel in
+            guard route.isSecure, route.proxyTarget != nil else {
+                return EgressConnection.send(attempt, on: channel)
+            }
+            // The request may time out before the tunnel is open.
+            attempt.call.whenFinished {
+                if !attempt.isReleased.load(ordering: .acquiring) { channel.close(promise: nil) }
             }
         }
-        connection.whenSuccess { channel in call.whenFinished { channel.close(promise: nil) } }
+    }
+
+    /// Adds the handlers of a new connection. A tunnel sends the request once it is open.
+    private func prepare(
+        _ channel: any Channel,
+        _ route: EgressRoute,
+        _ attempt: EgressAttempt,
+        _ tls: NIOSSLContext?
+    ) throws {
+        let url = attempt.request.url
+        let authorization = settings.policy.proxy?.authorization
+        let address = tunnelsToAddress(url) ? IPAddress(url.host) : nil
+        let addHandlers: () throws -> Void = { [idle] in
+            let pipeline = channel.pipeline.syncOperations
+            if let tls, let address {
+                try pipeline.addHandler(NIOSSLClientHandler.verifying(address: address, with: tls))
+            } else if let tls {
+                try pipeline.addHandler(NIOSSLClientHandler.verifying(url.host, with: tls))
+            }
+            try pipeline.addHTTPClientHandlers()
+            try pipeline.addHandler(
+                EgressConnection(route, proxyAuthorization: authorization, idle: idle)
+            )
+        }
+        guard route.isSecure, let target = route.proxyTarget else { return try addHandlers() }
+        let tunnel = ProxyTunnel(to: target, authorization: authorization, attempt.call) {
+            do { try addHandlers() } catch { return attempt.call.fail(error) }
+            EgressConnection.send(attempt, on: channel)
+        }
+        try channel.pipeline.syncOperations.addHandler(tunnel)
     }
 
     /// Resolves a host name with `getaddrinfo`.
@@ -268,108 +319,5 @@ package final class EgressClient: Sendable {
             next = entry.ai_next
         }
         return found
-    }
-}
-
-/// The completion state of one request. Only the first result is delivered.
-private final class EgressCall: Sendable {
-    private struct State {
-        var done: EgressClient.Done?
-        /// The actions to run when the request finishes.
-        var cleanups: [@Sendable () -> Void] = []
-    }
-
-    private let state: Mutex<State>
-    /// Whether a chunk has been delivered since the last timeout check.
-    let hasReceivedData = Atomic(false)
-
-    init(_ done: @escaping EgressClient.Done) { state = Mutex(State(done: done)) }
-
-    var isFinished: Bool { state.withLock { $0.done == nil } }
-
-    func end(_ result: Result<EgressResponse, EgressFailure>) {
-        let ended = state.withLock { state -> State in
-            defer { state = State() }
-            return state
-        }
-        ended.done?(result)
-        for body in ended.cleanups { body() }
-    }
-
-    /// Runs `body` when the request finishes, or immediately if it already has.
-    func whenFinished(_ body: @escaping @Sendable () -> Void) {
-        let isFinished = state.withLock { state in
-            if state.done != nil { state.cleanups.append(body) }
-            return state.done == nil
-        }
-        if isFinished { body() }
-    }
-}
-
-/// A channel handler that sends one request when the connection becomes active, and collects the
-/// response.
-private final class EgressRequestHandler: ChannelInboundHandler {
-    typealias InboundIn = HTTPClientResponsePart
-    typealias OutboundOut = HTTPClientRequestPart
-
-    private let request: EgressRequest
-    private let call: EgressCall
-    private let responseBytesMax: Int
-    private var status = 0
-    private var received = 0
-    private var body: [UInt8] = []
-
-    init(_ request: EgressRequest, _ call: EgressCall, responseBytesMax: Int) {
-        self.request = request
-        self.call = call
-        self.responseBytesMax = responseBytesMax
-    }
-
-    func channelActive(context: ChannelHandlerContext) {
-        var head = HTTPRequestHead(version: .http1_1, method: .GET, uri: request.url.path)
-        head.headers = [
-            "Host": request.url.authority, "User-Agent": "Warbler", "Connection": "close",
-        ]
-        for (name, value) in request.headers { head.headers.add(name: name, value: value) }
-        if case .post(let content, let type) = request.method {
-            head.method = .POST
-            head.headers.add(name: "Content-Type", value: type)
-            head.headers.add(name: "Content-Length", value: String(content.count))
-            context.write(wrapOutboundOut(.head(head)), promise: nil)
-            let bytes = context.channel.allocator.buffer(bytes: content)
-            context.write(wrapOutboundOut(.body(.byteBuffer(bytes))), promise: nil)
-        } else {
-            context.write(wrapOutboundOut(.head(head)), promise: nil)
-        }
-        context.writeAndFlush(wrapOutboundOut(.end(nil))).whenSuccess { [request] in
-            request.whenSent?()
-        }
-        context.fireChannelActive()
-    }
-
-    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        switch unwrapInboundIn(data) {
-        case .head(let head): status = Int(head.status.code)
-        case .body(let part):
-            received += part.readableBytes
-            guard received <= responseBytesMax else { return call.end(.failure(.tooLarge)) }
-            if status == 200, let onBodyChunk = request.onBodyChunk {
-                call.hasReceivedData.store(true, ordering: .relaxed)
-                onBodyChunk(Array(part.readableBytesView))
-            } else {
-                body += part.readableBytesView
-            }
-        case .end: call.end(.success(EgressResponse(status: status, body: body)))
-        }
-    }
-
-    func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        call.end(.failure(.unreachable(String(describing: error))))
-        context.close(promise: nil)
-    }
-
-    func channelInactive(context: ChannelHandlerContext) {
-        call.end(.failure(.unreachable("the connection was closed")))
-        context.fireChannelInactive()
     }
 }

@@ -53,9 +53,12 @@ package struct EgressURL: Hashable, Sendable {
         self.port = port
     }
 
+    /// Returns a host as a URL contains it, with brackets around an IPv6 address.
+    static func bracketed(_ host: String) -> String { host.contains(":") ? "[\(host)]" : host }
+
     /// The value of the `Host` header.
     var authority: String {
-        let name = host.contains(":") ? "[\(host)]" : host
+        let name = Self.bracketed(host)
         return port == (isSecure ? 443 : 80) ? name : "\(name):\(port)"
     }
 }

@@ -32,4 +32,26 @@ extension NIOSSLClientHandler {
             return channel.eventLoop.makeSucceededVoidFuture()
         }
     }
+
+    /// Returns a handler that requires a certificate for an IP address behind a proxy.
+    ///
+    /// - Parameter context: A context without host verification, because NIOSSL would compare the
+    ///   certificate with the address of the proxy.
+    static func verifying(
+        address: IPAddress,
+        with context: NIOSSLContext
+    ) throws -> NIOSSLClientHandler {
+        try _makeSSLClientHandler(context: context, serverHostname: nil) { certificate, channel in
+            let isNamed = certificate._subjectAlternativeNames().contains { name in
+                guard name.nameType == .ipAddress else { return false }
+                let packed = ByteBuffer(bytes: Array(name.contents))
+                let text = (try? SocketAddress(packedIPAddress: packed, port: 0))?.ipAddress
+                return text.flatMap { IPAddress($0) } == address
+            }
+            guard isNamed else {
+                return channel.eventLoop.makeFailedFuture(NIOSSLExtraError.failedToValidateHostname)
+            }
+            return channel.eventLoop.makeSucceededVoidFuture()
+        }
+    }
 }

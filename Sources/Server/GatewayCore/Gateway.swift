@@ -26,7 +26,7 @@ package final class Gateway: Sendable {
     let ipRuleCache = IPRuleCache()
     package let limiter: RateLimiter
     package let timers: TimerQueue
-    let failedLogins = Mutex(FailedLogins())
+    let auditCounters = Mutex(AuditCounters())
     /// The keys that encrypted the most recent audit entry.
     let cachedMonthKeys = Mutex<MonthKeys?>(nil)
     let executor: RequestExecutor
@@ -176,7 +176,7 @@ package final class Gateway: Sendable {
 
     private func requiresToken(_ endpoint: BoundEndpoint) -> Bool {
         switch endpoint.descriptor.caller {
-        case .anyone: false
+        case .anyone, .anyoneOrUser: false
         case .user: true
         case .directoryReader: !settings.isDirectoryOpen
         case .profileReader: !settings.areProfilesPublic
@@ -188,7 +188,8 @@ package final class Gateway: Sendable {
             let call = Call(gateway: self, request: request, authenticated: nil)
             return rejectAfterDelay(.addressNotAllowed, endpoint, call, responder)
         }
-        guard requiresToken(endpoint) else {
+        let isOffered = endpoint.descriptor.caller == .anyoneOrUser && token(of: request) != nil
+        guard isOffered || requiresToken(endpoint) else {
             begin(
                 endpoint,
                 Call(gateway: self, request: request, authenticated: nil),
@@ -200,7 +201,8 @@ package final class Gateway: Sendable {
             guard let token = token(of: request) else { throw missingToken(in: request) }
             let mac = try mac(of: token)
             let known = sessions.session(of: mac.digest)
-            if let session = known, tokenFreshness.isFresh(mac.partition) {
+            if let session = known, session.recheckAt > time, tokenFreshness.isFresh(mac.partition)
+            {
                 let caller = Call.Authenticated(session: session, mac: mac)
                 begin(
                     endpoint,
@@ -258,6 +260,9 @@ package final class Gateway: Sendable {
             guard !session.isLocked || endpoint.descriptor.isOpenToLocked else {
                 return rejectAfterDelay(.locked, endpoint, call, responder)
             }
+            guard !session.isSuspended || endpoint.descriptor.isOpenToSuspended else {
+                return responder.respond(formatError(.suspended))
+            }
             lastSeen.record(
                 session,
                 time: time,
@@ -275,9 +280,7 @@ package final class Gateway: Sendable {
         switch endpoint.work {
         case .start(let start): start(call, responder)
         case .json(let answer):
-            let userExecutor = call.authenticated.map {
-                PerUserExecutor(for: $0.session.userID, fairQueue)
-            }
+            let userExecutor = call.authenticated.map { self.userExecutor(for: $0.session.userID) }
             run(call.request.template, responder, for: caller, on: userExecutor) {
                 let reply = try await AuditScope.withClientAddress(from: call.request.remoteAddress)
                 {
@@ -294,6 +297,12 @@ package final class Gateway: Sendable {
                 }
             }
         }
+    }
+
+    /// Returns an executor that queues work behind the user's other requests and charges it to the
+    /// user.
+    package func userExecutor(for user: UserID) -> PerUserExecutor {
+        PerUserExecutor(for: user, fairQueue)
     }
 
     /// Sends an error response. A caller that keeps sending requests after repeated 429 responses

@@ -1,7 +1,9 @@
+package import Egress
 package import Encryption
 package import Identity
 package import MatrixModel
 import MatrixRules
+package import Primitives
 package import Providers
 package import Queries
 
@@ -21,6 +23,8 @@ package struct GatewaySettings: Sendable {
     package var isDirectoryOpen = false
     /// Whether push gateways on a private network may be contacted, including without TLS.
     package var allowsPrivatePushGateways = false
+    /// The proxy and the allowlist for outbound requests.
+    package var outbound = EgressPolicy()
     /// Whether profiles can be read without logging in, which reveals which accounts exist.
     package var areProfilesPublic = false
 
@@ -28,6 +32,7 @@ package struct GatewaySettings: Sendable {
     package var openIDProviders: [OpenIDProvider] = []
     /// The LDAP server whose users can log in with their LDAP password.
     package var ldap: LDAPSettings?
+    package var login = LoginPolicy()
 
     /// The users who must use a second factor to log in.
     package var secondFactorFor = SecondFactorFor.administrators
@@ -39,6 +44,11 @@ package struct GatewaySettings: Sendable {
         case allUsers = "everybody"
     }
 
+    /// Whether an administrator must approve the erasure that a user asks for.
+    package var selfErasureNeedsApproval = true
+    /// The localparts of the accounts that the role `support` cannot change.
+    package var protectedUsers: Set<ByteString> = []
+
     /// Whether users receive server notices about security events on their accounts.
     package var sendsServerNotices = true
     /// The minimum interval between two notices of the same kind to one user.
@@ -46,6 +56,13 @@ package struct GatewaySettings: Sendable {
 
     /// The lifetime of the access tokens of devices that use refresh tokens.
     package var accessTokenLifetimeMilliseconds: UInt64 = 3_600_000
+    /// The time for which the previous refresh token stays valid, and for which two clients may
+    /// refresh one login in parallel.
+    package var refreshGraceMilliseconds: UInt64 = 86_400_000
+    /// The time after a login at which the session expires, or 0 for no limit.
+    package var sessionAgeMillisecondsMax: UInt64 = 0
+    /// The time without a request after which a session expires, or 0 for no limit.
+    package var sessionIdleMillisecondsMax: UInt64 = 0
 
     package var passwordCharactersMin = 8
     package static let passwordBytesMax = 512

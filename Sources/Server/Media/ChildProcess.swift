@@ -6,8 +6,16 @@ import Platform
 /// with a deadline.
 package enum ChildProcess {
     struct Failure: Error, CustomStringConvertible {
-        /// Whether the program exited with a nonzero status, as opposed to being killed.
-        var hasErrorStatus = false
+        enum Cause {
+            /// The program exited with a nonzero status.
+            case errorStatus
+            /// The program was killed, or exceeded its time or output limit.
+            case limit
+            /// A system call of this process failed.
+            case system
+        }
+
+        var cause = Cause.limit
         let description: String
     }
 
@@ -57,7 +65,7 @@ package enum ChildProcess {
         let status = child.wait()
         switch status {
         case .exited(0): return bytes
-        case .exited: throw Failure(hasErrorStatus: true, description: "the program \(status)")
+        case .exited: throw Failure(cause: .errorStatus, description: "the program \(status)")
         case .signaled: throw Failure(description: "the program \(status)")
         }
     }
@@ -119,6 +127,6 @@ package enum ChildProcess {
     }
 
     private static func failure(_ call: String) -> Failure {
-        Failure(description: "\(call): \(String(cString: strerror(errno)))")
+        Failure(cause: .system, description: "\(call): \(String(cString: strerror(errno)))")
     }
 }

@@ -9,6 +9,7 @@ package struct ImageDecoder: Sendable {
 
     private static let timeoutMilliseconds: UInt64 = 15_000
     private static let outputByteLimit = 16 << 20
+    private static let headerByteLimit = 1 << 20
     private static let chunkBytes = 256 << 10
     private static let environment = [
         "VIPS_BLOCK_UNTRUSTED=1", "VIPS_CONCURRENCY=1",
@@ -42,29 +43,57 @@ package struct ImageDecoder: Sendable {
         of file: BlobReader,
         _ kind: ImageKind,
         _ size: ThumbnailSize,
-        animated: Bool
+        animated wantsAnimation: Bool
     ) throws -> [UInt8] {
         let (allFrames, firstFrame) = ("stdin[n=-1]", "stdin")
-        let animated = try animated && isWithinPixelLimit(file, as: allFrames)
-        guard try animated || isWithinPixelLimit(file, as: firstFrame) else {
-            throw Thumbnailer.Failure.tooLarge
+        var header = try readHeader(of: file, as: wantsAnimation ? allFrames : firstFrame)
+        let animated = wantsAnimation && header.isWithinPixelLimit
+        if wantsAnimation, !animated {
+            header = try readHeader(of: file, as: firstFrame)
         }
-        let bounds = "\(size.width)x\(size.height)"
-        // The suffix ">" prevents upscaling.
-        let geometry = size.isCropped ? ["-s", bounds, "-m", "centre"] : ["-s", bounds + ">"]
+        guard header.isWithinPixelLimit else { throw Thumbnailer.Failure.tooLarge }
+        let size = size.limited(toWidth: header.width, height: header.height)
         let format = animated ? ".webp[strip]" : kind == .jpeg ? ".jpg[strip,Q=85]" : ".png[strip]"
-        let source = animated ? allFrames : firstFrame
-        return try run([thumbnailProgram, source] + geometry + ["-o", format], on: file)
+        var arguments = [thumbnailProgram, animated ? allFrames : firstFrame, "-o", format]
+        // The suffix ">" prevents upscaling.
+        arguments += ["-s", "\(size.width)x\(size.height)>"]
+        if size.isCropped { arguments += ["-m", "centre"] }
+        guard header.hasColourProfile else { return try run(arguments, on: file) }
+        do {
+            // The thumbnail has no profile, so clients interpret its colours as sRGB.
+            return try run(arguments + ["-e", "srgb"], on: file)
+        } catch let failure as ChildProcess.Failure where failure.cause == .errorStatus {
+            // Image viewers ignore an invalid profile too.
+            return try run(arguments, on: file)
+        }
     }
 
-    /// Reads the dimensions with the decoder's own parser, so that the two cannot disagree.
-    private func isWithinPixelLimit(_ file: BlobReader, as source: String) throws -> Bool {
-        // The output begins with "WIDTHxHEIGHT ". The height includes all selected frames.
-        let sides = try run([headerProgram, source], on: file).prefix(32)
+    /// The properties of an image as it is displayed, that is, after its EXIF rotation.
+    private struct Header {
+        let width: Int
+        /// The height of all selected frames together.
+        let height: Int
+        let hasColourProfile: Bool
+
+        var isWithinPixelLimit: Bool { width * height <= ImageDecoder.pixelLimit }
+    }
+
+    /// Reads the header with the decoder's own parser, so that the two cannot disagree.
+    private func readHeader(of file: BlobReader, as source: String) throws -> Header {
+        // The output begins with "WIDTHxHEIGHT ", and continues with one line for each field.
+        let output = try run([headerProgram, "-a", source], on: file)
+        let sides = output.prefix(32)
             .prefix { $0 != UInt8(ascii: " ") }.split(separator: UInt8(ascii: "x"))
-            .compactMap { UInt32(String(decoding: $0, as: UTF8.self)) }
+            .compactMap { Int32(String(decoding: $0, as: UTF8.self)) }.filter { $0 > 0 }
         guard sides.count == 2 else { throw Thumbnailer.Failure.invalidImage }
-        return UInt64(sides[0]) * UInt64(sides[1]) <= Self.pixelLimit
+        let lines = output.prefix(Self.headerByteLimit).split(separator: UInt8(ascii: "\n"))
+        func has(_ start: String) -> Bool { lines.contains { $0.starts(with: start.utf8) } }
+        let isRotated = (5...8).contains { has("orientation: \($0)") }
+        return Header(
+            width: Int(sides[isRotated ? 1 : 0]),
+            height: Int(sides[isRotated ? 0 : 1]),
+            hasColourProfile: has("icc-profile-data: ")
+        )
     }
 
     private func run(_ arguments: [String], on file: BlobReader) throws -> [UInt8] {

@@ -1,21 +1,44 @@
-/// One of the fixed thumbnail sizes. There are few, so that similar requests share a thumbnail.
+/// The size of a thumbnail. Neither method enlarges an image.
 package struct ThumbnailSize: Hashable, Sendable {
     package let width: Int
     package let height: Int
     /// Whether the image is cropped to fill the size, instead of scaled to fit within it.
     package let isCropped: Bool
 
-    private static let cropped = [32, 96, 192, 400].map {
-        ThumbnailSize(width: $0, height: $0, isCropped: true)
-    }
+    /// The largest side that is passed to the decoder, which rejects much larger numbers.
+    private static let sideMax = 1_000_000
+    /// The standard sizes for scaling. There are few, so that similar requests share a thumbnail.
     private static let scaled = [(320, 240), (640, 480), (800, 600), (1_600, 1_200)].map {
         ThumbnailSize(width: $0, height: $1, isCropped: false)
     }
 
-    /// Returns the smallest size that covers the requested one, or else the largest size.
+    /// Returns a size that is at least as large as the requested one. A cropped size is exact,
+    /// because it must have the requested aspect ratio.
     package static func fitting(width: Int, height: Int, isCropped: Bool) -> ThumbnailSize {
-        let all = isCropped ? cropped : scaled
-        return all.first { $0.width >= width && $0.height >= height } ?? all[all.count - 1]
+        let exact = ThumbnailSize(
+            width: min(width, sideMax),
+            height: min(height, sideMax),
+            isCropped: isCropped
+        )
+        return isCropped
+            ? exact : scaled.first { $0.width >= width && $0.height >= height } ?? exact
+    }
+
+    /// Returns the size to produce from an image with the given dimensions.
+    ///
+    /// An image that fits into the size is kept whole. If only one of its sides is too short, the
+    /// crop is the largest one that has the requested aspect ratio.
+    package func limited(toWidth imageWidth: Int, height imageHeight: Int) -> ThumbnailSize {
+        guard isCropped else { return self }
+        guard imageWidth > width || imageHeight > height else {
+            return ThumbnailSize(width: width, height: height, isCropped: false)
+        }
+        let scale = min(1, Double(imageWidth) / Double(width), Double(imageHeight) / Double(height))
+        return ThumbnailSize(
+            width: max(1, Int((Double(width) * scale).rounded())),
+            height: max(1, Int((Double(height) * scale).rounded())),
+            isCropped: true
+        )
     }
 }
 

@@ -14,7 +14,10 @@ package final class Thumbnailer: Sendable {
         case invalidImage
         /// The image has too many pixels, or decoding it exceeded the time or memory limit.
         case tooLarge
+        /// The queue is full, or the system lacks processes, descriptors or memory.
         case overloaded
+        /// The image could not be read from disk, or its thumbnail could not be written.
+        case storage(BlobError)
         /// `vipsthumbnail` is not installed.
         case noProgram
         /// The decoder's sandbox could not be set up, so no image is decoded.
@@ -37,6 +40,11 @@ package final class Thumbnailer: Sendable {
     /// The minimum size charged to the cache, because even a tiny file uses a block and an inode.
     private static let countedBytesMin = 16 << 10
 
+    /// The time for which a rejected image is not decoded again. It is limited because a busy
+    /// machine can also exceed the decoder's time limit.
+    private static let failureMilliseconds: UInt64 = 600_000
+    private static let failuresMax = 10_000
+
     private struct CacheKey: Hashable {
         let blob: Digest
         let size: ThumbnailSize
@@ -52,6 +60,7 @@ package final class Thumbnailer: Sendable {
 
     private struct State {
         var cached: [CacheKey: CacheEntry] = [:]
+        var failures: [CacheKey: (failure: Failure, until: MonotonicTime)] = [:]
         var bytes = 0
         var salt: UInt64 = 0
     }
@@ -120,11 +129,11 @@ package final class Thumbnailer: Sendable {
         )
         let cached: CacheEntry
         if let lookUp = lookUp(cacheKey) {
-            cached = lookUp
+            cached = try lookUp.get()
         } else {
             let result = await jobs.outcome(of: cacheKey, for: user) { [self] in
                 // Another request may have created the thumbnail in the meantime.
-                lookUp(cacheKey).map { .success($0) } ?? make(cacheKey, kind, file, with: decoder)
+                lookUp(cacheKey) ?? make(cacheKey, kind, file, with: decoder)
             }
             cached = try (result ?? .failure(.overloaded)).get()
         }
@@ -150,11 +159,24 @@ package final class Thumbnailer: Sendable {
         Cipher.derive(from: key, for: .thumbnail, number: salt)
     }
 
-    private func lookUp(_ cacheKey: CacheKey) -> CacheEntry? {
+    private func lookUp(_ cacheKey: CacheKey) -> Result<CacheEntry, Failure>? {
         state.withLock { state in
+            if let known = state.failures[cacheKey], MonotonicTime.now < known.until {
+                return .failure(known.failure)
+            }
             state.cached[cacheKey]?.usedAt = .now
-            return state.cached[cacheKey]
+            return state.cached[cacheKey].map { .success($0) }
         }
+    }
+
+    /// Caches and returns a failure that the image itself caused.
+    private func remember(_ failure: Failure, for cacheKey: CacheKey) -> Failure {
+        let until = MonotonicTime.now.adding(milliseconds: Self.failureMilliseconds)
+        state.withLock { state in
+            if state.failures.count >= Self.failuresMax { state.failures.removeAll() }
+            state.failures[cacheKey] = (failure, until)
+        }
+        return failure
     }
 
     private func insert(_ cached: CacheEntry, for cacheKey: CacheKey) {
@@ -192,7 +214,7 @@ package final class Thumbnailer: Sendable {
                 animated: cacheKey.isAnimated
             )
             guard ImageKind(Array(image.prefix(ImageKind.signatureLength))) != nil else {
-                return .failure(.invalidImage)
+                throw Failure.invalidImage
             }
             let salt = state.withLock { state in
                 state.salt += 1
@@ -209,14 +231,15 @@ package final class Thumbnailer: Sendable {
             insert(cached, for: cacheKey)
             return .success(cached)
         } catch let failure as Failure {
-            return .failure(failure)
-        } catch is Sandbox.Failure {
-            // The sandbox worked at startup, so the system is probably out of processes or memory.
+            return .failure(remember(failure, for: cacheKey))
+        } catch let failure as ChildProcess.Failure where failure.cause != .system {
+            let reason: Failure = failure.cause == .limit ? .tooLarge : .invalidImage
+            return .failure(remember(reason, for: cacheKey))
+        } catch let failure as BlobError {
+            return .failure(.storage(failure))
+        } catch {
+            // The sandbox worked at startup, so the system is probably out of resources.
             return .failure(.overloaded)
-        } catch is Subprocess.Failure {
-            return .failure(.tooLarge)
-        } catch let failure as ChildProcess.Failure where !failure.hasErrorStatus {
-            return .failure(.tooLarge)
-        } catch { return .failure(.invalidImage) }
+        }
     }
 }

@@ -12,6 +12,8 @@ package struct ExternalUser: Sendable, Hashable {
     package let hasSecondFactor: Bool
     /// The local role that results from the user's groups at an OIDC provider.
     package var role: String?
+    /// The refresh token that an OIDC provider issued with this login.
+    package var refreshToken: String?
 
     /// The maximum length of `sub` in OpenID Connect. The subject is used in row keys.
     package static let subjectBytesMax = 255

@@ -31,6 +31,21 @@ package final class PushService: @unchecked Sendable {
     /// Submits a command to a partition. Returns false if the outcome is unknown.
     package typealias Perform = @Sendable (Command.Action, PartitionID) async -> Bool
 
+    /// An event for which a user's push rules have not been evaluated yet.
+    private struct BacklogEntry {
+        let room: RoomID
+        let position: StreamPosition
+        /// Whether the user was joined at the time of the event, and not only invited.
+        let isJoined: Bool
+        var failures = 0
+    }
+
+    /// The maximum length of a user's backlog. The oldest events are dropped.
+    private static let backlogMax = 1_000
+    /// The number of retries after which unreadable events are skipped.
+    private static let readRetriesMax = 3
+    private static let readRetryMilliseconds = 1_000
+
     private struct Session {
         let partition: PartitionID
         var reader: PushUser
@@ -38,12 +53,16 @@ package final class PushService: @unchecked Sendable {
         /// The unread count of each room that has been counted.
         var counts: [RoomID: Int] = [:]
         var pushers: [PusherID: Pusher] = [:]
+        var backlog: [BacklogEntry] = []
+        /// The CPU time for which the user has not been throttled yet.
+        var spentNanoseconds: UInt64 = 0
     }
 
     private let settings: Settings
     private let readService: ReadService
     private let client: EgressClient
     private let perform: Perform
+    private let report: @Sendable (any Error) -> Void
     private let leads: @Sendable () -> Set<PartitionID>
     private let isSingleNode: @Sendable () -> Bool
     private let queue = DispatchQueue(label: "wbl-push")
@@ -62,11 +81,16 @@ package final class PushService: @unchecked Sendable {
     private var invited: [RoomID: Set<UserID>] = [:]
     /// The users who are temporarily throttled, each with whether they must be reloaded afterwards.
     private var throttled: [UserID: Bool] = [:]
+    /// The users whose badge the current batch of changes may have lowered.
+    private var staleBadges: Set<UserID> = []
+    /// The number of consecutive failures to load each user's pushers.
+    private var loadFailures: [UserID: Int] = [:]
     private var isStopped = false
     private var serials: UInt64 = 0
 
     /// - Parameter leads: Returns the partitions that this node leads.
     /// - Parameter isSingleNode: Returns whether no other node can ever push.
+    /// - Parameter report: Logs a failure to read the state store.
     package init(
         _ settings: Settings,
         readService: ReadService,
@@ -74,6 +98,7 @@ package final class PushService: @unchecked Sendable {
         client: EgressClient,
         leads: @escaping @Sendable () -> Set<PartitionID>,
         isSingleNode: @escaping @Sendable () -> Bool,
+        report: @escaping @Sendable (any Error) -> Void,
         perform: @escaping Perform
     ) {
         self.settings = settings
@@ -81,6 +106,7 @@ package final class PushService: @unchecked Sendable {
         self.client = client
         self.leads = leads
         self.isSingleNode = isSingleNode
+        self.report = report
         self.perform = perform
         feed.observeAll { [weak self] changes in self?.receive(changes) }
         queue.async { [self] in checkLeadership() }
@@ -114,12 +140,14 @@ package final class PushService: @unchecked Sendable {
             )
         }
         for (partition, time) in led where time <= now && !active.contains(partition) {
-            // If the partition cannot be read, the next check retries.
-            guard let users = try? readService.localView().usersWithPushers(in: partition) else {
-                continue
+            do {
+                let users = try readService.localView().usersWithPushers(in: partition)
+                active.insert(partition)
+                for user in users { load(user) }
+            } catch {
+                report(error)
+                led[partition] = now.adding(milliseconds: UInt64(5 * Self.readRetryMilliseconds))
             }
-            active.insert(partition)
-            for user in users { load(user) }
         }
         queue.asyncAfter(deadline: .now() + 1) { [self] in checkLeadership() }
     }
@@ -132,25 +160,39 @@ package final class PushService: @unchecked Sendable {
         }
     }
 
-    /// Throttles a user for ten times as long as the work just done for them took. All users share
-    /// one queue, and a user can make that work arbitrarily expensive with many rooms, many unread
-    /// events or frequent rule changes.
+    /// Throttles a user for ten times as long as the work done for them took. All users share one
+    /// queue, and a user can make that work arbitrarily expensive with many rooms, many unread
+    /// events, expensive push rules or frequent rule changes.
     ///
     /// - Parameter begun: The value of `threadNanoseconds` before the work.
     private func charge(_ user: UserID, since begun: UInt64) {
-        let milliseconds = Int((threadNanoseconds() - begun) / 1_000_000)
-        guard milliseconds >= 2, throttled[user] == nil else { return }
+        let spent = (sessions[user]?.spentNanoseconds ?? 0) + threadNanoseconds() - begun
+        let milliseconds = Int(spent / 1_000_000)
+        let isDue = milliseconds >= 2 && throttled[user] == nil
+        sessions[user]?.spentNanoseconds = isDue ? 0 : spent
+        if isDue { throttle(user, milliseconds: 10 * milliseconds) }
+    }
+
+    /// Postpones all work for a user who is not throttled yet.
+    private func throttle(_ user: UserID, milliseconds: Int) {
         throttled[user] = false
-        queue.asyncAfter(deadline: .now() + .milliseconds(10 * milliseconds)) { [self] in
+        queue.asyncAfter(deadline: .now() + .milliseconds(milliseconds)) { [self] in
             let needsLoad = throttled.removeValue(forKey: user) ?? false
             guard !isStopped else { return }
-            if needsLoad { return load(user) }
-            // The order is random, because the first pusher may trigger throttling again.
-            for id in pushers(of: user).shuffled() { pump(user, id) }
+            if needsLoad { load(user) } else { resume(user) }
         }
     }
 
+    private func resume(_ user: UserID) {
+        // The order is random, because the first pusher may trigger throttling again.
+        for id in pushers(of: user).shuffled() { pump(user, id) }
+        evaluateBacklog(of: user)
+    }
+
     /// Loads a user's pushers and queues the notifications that they have not received.
+    ///
+    /// After a read error, the user has no session until a retry succeeds, because a pusher may
+    /// have been removed. The retry finds the notifications of that period.
     private func load(_ user: UserID) {
         guard throttled[user] == nil else {
             throttled[user] = true
@@ -160,16 +202,43 @@ package final class PushService: @unchecked Sendable {
         // Changes are enabled before the rows are read, so that no event is missed in between.
         isNeeded.store(true, ordering: .sequentiallyConsistent)
         defer { isNeeded.store(!sessions.isEmpty, ordering: .releasing) }
-        let view = readService.localView()
-        let partition = readService.map.partition(of: user)
-        guard active.contains(partition) else { return }
+        let failures = loadFailures.removeValue(forKey: user) ?? 0
+        guard active.contains(readService.map.partition(of: user)) else { return }
         let before = sessions[user]
         end(user)
-        guard let reader = try? view.pushUser(user), let found = try? view.pushers(of: user),
-            !found.isEmpty, let rooms = try? view.pushRooms(of: user)
-        else { return }
-        var session = Session(partition: partition, reader: reader, rooms: Set(rooms))
-        session.counts = before?.counts ?? [:]
+        do {
+            guard let session = try readSession(of: user, replacing: before, failures: failures)
+            else { return }
+            sessions[user] = session
+            for room in session.rooms { members[room, default: []].insert(user) }
+        } catch {
+            // A single failure is normal if a new key has not reached this node yet.
+            if failures > 0 { report(error) }
+            loadFailures[user] = failures + 1
+            throttle(user, milliseconds: Self.readRetryMilliseconds << min(failures, 6))
+            throttled[user] = true
+            return
+        }
+        charge(user, since: begun)
+        resume(user)
+    }
+
+    /// Returns nil if the user has no pushers.
+    private func readSession(
+        of user: UserID,
+        replacing before: Session?,
+        failures: Int
+    ) throws -> Session? {
+        let view = readService.localView()
+        guard let reader = try view.pushUser(user) else { return nil }
+        let found = try view.pushers(of: user)
+        guard !found.isEmpty else { return nil }
+        var session =
+            before ?? Session(partition: readService.map.partition(of: user), reader: reader)
+        session.reader = reader
+        // The account's partition may not know of a recent join yet.
+        session.rooms.formUnion(try view.pushRooms(of: user))
+        session.pushers = [:]
         let oldest = WallTime.now.subtracting(milliseconds: settings.ageMaxMilliseconds)
         for pusher in found {
             guard let content = try? JSONValue(parsing: pusher.content, limits: .stored),
@@ -179,7 +248,7 @@ package final class PushService: @unchecked Sendable {
                 session.pushers[pusher.id] = known
                 continue
             }
-            let pushed = (try? view.pushed(to: pusher.id, of: user)) ?? [:]
+            let pushed = try view.pushed(to: pusher.id, of: user)
             serials += 1
             var made = Pusher(
                 pusher.id,
@@ -188,15 +257,18 @@ package final class PushService: @unchecked Sendable {
                 setAt: pusher.setAt,
                 pushed: pushed
             )
-            let since = max(pusher.setAt, oldest)
-            let missed = try? view.missedNotifications(to: reader, after: pushed, since: since)
-            for notification in missed ?? [] { made.queue(notification) }
+            do {
+                let since = max(pusher.setAt, oldest)
+                let missed = try view.missedNotifications(to: reader, after: pushed, since: since)
+                for notification in missed { made.queue(notification) }
+            } catch {
+                // One unreadable event must not prevent all future notifications.
+                guard failures >= Self.readRetriesMax else { throw error }
+                report(error)
+            }
             session.pushers[pusher.id] = made
         }
-        sessions[user] = session
-        for room in rooms { members[room, default: []].insert(user) }
-        charge(user, since: begun)
-        for id in session.pushers.keys { pump(user, id) }
+        return session
     }
 
     // MARK: Changes
@@ -208,8 +280,7 @@ package final class PushService: @unchecked Sendable {
             switch change {
             case .user(_, .pushers): true
             case .user(_, .pushSettings), .room, .receipts, .membership, .tokensRevoked,
-                .deactivated,
-                .locked:
+                .deactivated, .locked, .redaction, .keysDestroyed:
                 isNeeded
             default: false
             }
@@ -217,6 +288,13 @@ package final class PushService: @unchecked Sendable {
         guard !relevant.isEmpty else { return }
         queue.async { [self] in
             for change in relevant where !isStopped { handle(change) }
+            // A count is sent only after all changes of the batch, which may be a redaction and
+            // its event or a membership and its event.
+            let users = staleBadges
+            staleBadges = []
+            for user in users {
+                for id in pushers(of: user) { pump(user, id) }
+            }
         }
     }
 
@@ -228,57 +306,126 @@ package final class PushService: @unchecked Sendable {
         // This change also reports an unlock, after which the queued notifications are sent.
         case .locked(let user): for id in pushers(of: user) { pump(user, id) }
         case .user(let user, .pushSettings):
-            // The preferences are updated even while the user is throttled, because they apply to
-            // all later events.
-            guard sessions[user] != nil, let reader = try? readService.localView().pushUser(user)
-            else {
-                return
-            }
-            sessions[user]?.reader = reader
+            guard sessions[user] != nil else { return }
             sessions[user]?.counts = [:]
+            for id in pushers(of: user) where sessions[user]?.pushers[id]?.queued.isEmpty == false {
+                sessions[user]?.pushers[id]?.badgeMayBeStale = true
+                sessions[user]?.pushers[id]?.badgeMayRise = true
+            }
+            load(user)
         case .membership(let user, let room, let membership):
             guard sessions[user] != nil else { return }
             if membership == "invite" { invited[room, default: []].insert(user) }
+            sessions[user]?.counts[room] = nil
+            lowerBadge(of: user)
             // The room's and the account's partitions report the change independently, so the
             // room's state is checked.
-            let isIn = (try? readService.localView().isMember(user, of: room)) ?? false
-            sessions[user]?.counts[room] = nil
-            if isIn {
-                sessions[user]?.rooms.insert(room)
-                members[room, default: []].insert(user)
-            } else {
-                sessions[user]?.rooms.remove(room)
-                members[room]?.remove(user)
+            do {
+                if try readService.localView().isMember(user, of: room) {
+                    sessions[user]?.rooms.insert(room)
+                    members[room, default: []].insert(user)
+                } else {
+                    sessions[user]?.rooms.remove(room)
+                    members[room]?.remove(user)
+                }
+            } catch {
+                report(error)
+                load(user)
+            }
+        case .redaction(let room, _):
+            for user in members[room] ?? [] {
+                sessions[user]?.counts[room] = nil
+                lowerBadge(of: user)
+            }
+        case .keysDestroyed:
+            // Erased events no longer count. Users without a known count are skipped, because each
+            // of their devices would receive a request.
+            let users = sessions.filter { $0.value.pushers.values.contains { ($0.badge ?? 0) > 0 } }
+            for user in users.keys {
+                sessions[user]?.counts = [:]
+                lowerBadge(of: user)
             }
         case .room(let room, let position): handleEvent(in: room, at: position)
         case .receipts(let room, let index):
-            guard let members = members[room], !members.isEmpty,
-                let readers = try? readService.localView().readers(of: room, since: index)
-            else { return }
-            for user in readers where members.contains(user) { read(room, by: user) }
+            guard let members = members[room], !members.isEmpty else { return }
+            do {
+                let readers = try readService.localView().readers(of: room, since: index)
+                for user in readers where members.contains(user) { read(room, by: user) }
+            } catch { report(error) }
         default: break
         }
     }
 
+    /// Evaluates the default push rules for an event immediately. Custom rules can be expensive, so
+    /// they are evaluated from the user's backlog and count towards the user's throttling.
     private func handleEvent(in room: RoomID, at position: StreamPosition) {
-        let invitees = invited.removeValue(forKey: room) ?? []
         let present = members[room] ?? []
-        let readers = present.union(invitees).compactMap { sessions[$0]?.reader }
-        guard !readers.isEmpty else { return }
-        // An unreadable event causes no notifications.
-        guard let event = try? readService.localView().notices(of: position, in: room, to: readers)
-        else {
-            return
-        }
+        var waiting = present.union(invited.removeValue(forKey: room) ?? [])
+        guard !waiting.isEmpty else { return }
         for user in present { sessions[user]?.counts[room] = nil }
-        if present.contains(event.sender) { read(room, by: event.sender) }
-        for notification in event.notices
-        where notification.isInvitation || present.contains(notification.userID) {
-            let user = notification.userID
-            for id in pushers(of: user) {
-                sessions[user]?.pushers[id]?.queue(notification)
-                pump(user, id)
+        let readers = waiting.compactMap { user -> PushUser? in
+            guard let session = sessions[user], session.reader.hasDefaultRules,
+                session.backlog.isEmpty, throttled[user] != true
+            else { return nil }
+            return session.reader
+        }
+        // After a read error, all users use their backlogs, which retry and report the error.
+        if let event = try? readService.localView().notices(of: position, in: room, to: readers) {
+            waiting.subtract(readers.map(\.userID) + [event.sender])
+            if present.contains(event.sender) { read(room, by: event.sender) }
+            for notification in event.notices {
+                enqueue(notification, isJoined: present.contains(notification.userID))
             }
+        }
+        for user in waiting {
+            guard let count = sessions[user]?.backlog.count else { continue }
+            if count >= Self.backlogMax { sessions[user]?.backlog.removeFirst() }
+            sessions[user]?.backlog.append(
+                BacklogEntry(room: room, position: position, isJoined: present.contains(user))
+            )
+            if count == 0 { queue.async { [self] in evaluateBacklog(of: user) } }
+        }
+    }
+
+    /// Evaluates a user's push rules for the waiting events, until the user is throttled.
+    private func evaluateBacklog(of user: UserID) {
+        while !isStopped, throttled[user] == nil, let reader = sessions[user]?.reader,
+            let entry = sessions[user]?.backlog.first
+        {
+            let begun = threadNanoseconds()
+            var found: [PushNotification] = []
+            do {
+                let view = readService.localView()
+                found =
+                    try view.notices(of: entry.position, in: entry.room, to: [reader])?.notices
+                    ?? []
+            } catch {
+                guard entry.failures >= Self.readRetriesMax else {
+                    sessions[user]?.backlog[0].failures += 1
+                    return throttle(user, milliseconds: Self.readRetryMilliseconds)
+                }
+                report(error)
+            }
+            sessions[user]?.backlog.removeFirst()
+            charge(user, since: begun)
+            for notification in found { enqueue(notification, isJoined: entry.isJoined) }
+        }
+    }
+
+    private func enqueue(_ notification: PushNotification, isJoined: Bool) {
+        guard isJoined || notification.isInvitation else { return }
+        let user = notification.userID
+        for id in pushers(of: user) {
+            sessions[user]?.pushers[id]?.queue(notification)
+            pump(user, id)
+        }
+    }
+
+    /// Notes that a user may have fewer unread rooms or invitations than their devices show.
+    private func lowerBadge(of user: UserID) {
+        for id in pushers(of: user) where sessions[user]?.pushers[id]?.mayShowBadge == true {
+            sessions[user]?.pushers[id]?.badgeMayBeStale = true
+            staleBadges.insert(user)
         }
     }
 
@@ -304,7 +451,8 @@ package final class PushService: @unchecked Sendable {
         guard let session = sessions[user] else { return 0 }
         var counts = session.counts
         for room in session.rooms where counts[room] == nil {
-            counts[room] = (try? view.unreadCount(of: session.reader, in: room)) ?? 0
+            // A room that cannot be read has no count, so the next badge tries again.
+            counts[room] = try? view.unreadCount(of: session.reader, in: room)
         }
         sessions[user]?.counts = counts
         let unread = session.rooms.count { counts[$0] ?? 0 > 0 }
@@ -330,8 +478,10 @@ package final class PushService: @unchecked Sendable {
         defer { sessions[user]?.pushers[id] = pusher }
         guard notification != nil || pusher.badgeMayBeStale else { return }
         let badge = badge(of: user, with: notification, view)
+        let isNeeded = notification != nil || pusher.needsUpdate(to: badge)
         pusher.badgeMayBeStale = false
-        guard notification != nil || pusher.badge != badge else { return }
+        pusher.badgeMayRise = false
+        guard isNeeded else { return }
         pusher.isBusy = true
         let body = pusher.configuration.notification(
             notification,
@@ -358,19 +508,28 @@ package final class PushService: @unchecked Sendable {
         _ serial: UInt64
     ) {
         let partition = readService.map.partition(of: user)
-        guard case .success(let response) = result, response.status == 200 else {
+        let isCurrent = sessions[user]?.pushers[id]?.serial == serial
+        guard case .success(let response) = result, response.status / 100 == 2 else {
             failed.add(1, ordering: .relaxed)
-            guard sessions[user]?.pushers[id]?.serial == serial else { return }
-            let delay = sessions[user]?.pushers[id]?.failed() ?? 0
-            if notification == nil { sessions[user]?.pushers[id]?.badgeMayBeStale = true }
-            queue.asyncAfter(deadline: .now() + .milliseconds(delay)) { [self] in
-                release(user, id, serial)
+            guard isCurrent else { return }
+            let response = try? result.get()
+            // A gateway that sends an oversized response has probably processed the request.
+            if response?.isPermanentRefusal == true || result == .failure(.tooLarge) {
+                sessions[user]?.pushers[id]?.finish(notification, badge: nil)
+                return release(user, id, serial)
             }
-            return
+            if notification == nil {
+                sessions[user]?.pushers[id]?.badgeMayBeStale = true
+                sessions[user]?.pushers[id]?.badgeMayRise = true
+            }
+            let seconds = response?.header("Retry-After").flatMap { Int($0) }
+            return retry(user, id, serial, after: seconds ?? 0)
         }
         let body = try? JSONValue(parsing: response.body, limits: JSONLimits())
         let rejected = body?["rejected"]?.elements ?? []
         if rejected.contains(.string(configuration.pushKey)) {
+            // The app may have registered the key again in the meantime.
+            guard isCurrent else { return }
             let removal = SetPusher(
                 userID: user,
                 deviceID: DeviceID(trusted: ""),
@@ -379,13 +538,11 @@ package final class PushService: @unchecked Sendable {
             )
             Task { [self] in
                 let isGone = await perform(.setPusher(removal), partition)
-                if !isGone { queue.async { [self] in release(user, id, serial) } }
+                if !isGone { queue.async { [self] in retry(user, id, serial, after: 0) } }
             }
             return
         }
-        if sessions[user]?.pushers[id]?.serial == serial {
-            sessions[user]?.pushers[id]?.delivered(notification, badge: badge)
-        }
+        if isCurrent { sessions[user]?.pushers[id]?.finish(notification, badge: badge) }
         guard let notification else { return release(user, id, serial) }
         // The delivery is recorded even if another node is now the leader, because that node waits
         // for it.
@@ -398,6 +555,16 @@ package final class PushService: @unchecked Sendable {
         Task { [self] in
             _ = await perform(.recordPushProgress(RecordPushProgress(pushed)), partition)
             queue.async { [self] in release(user, id, serial) }
+        }
+    }
+
+    /// Releases a pusher after a delay that grows with each consecutive failure.
+    private func retry(_ user: UserID, _ id: PusherID, _ serial: UInt64, after seconds: Int) {
+        guard sessions[user]?.pushers[id]?.serial == serial,
+            let delay = sessions[user]?.pushers[id]?.failed(retryAfter: seconds)
+        else { return }
+        queue.asyncAfter(deadline: .now() + .milliseconds(delay)) { [self] in
+            release(user, id, serial)
         }
     }
 

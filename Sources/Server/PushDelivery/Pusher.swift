@@ -50,6 +50,9 @@ struct Pusher {
     var badge: Int?
     /// Whether the app may show an incorrect badge count.
     var badgeMayBeStale = false
+    /// Whether a higher count is sent without a notification. Usually the notification that raises
+    /// the count is about to follow.
+    var badgeMayRise = false
     var isBusy = false
     private(set) var failures = 0
 
@@ -88,16 +91,29 @@ struct Pusher {
         return nil
     }
 
-    mutating func delivered(_ push: PushNotification?, badge: Int) {
-        self.badge = badge
+    /// Whether the app may show a count that this server sent.
+    var mayShowBadge: Bool { isBusy || (badge.map { $0 > 0 } ?? !queued.isEmpty) }
+
+    /// Returns whether a count is worth a request without a notification.
+    func needsUpdate(to count: Int) -> Bool {
+        badge.map { badgeMayRise ? count != $0 : count < $0 } ?? true
+    }
+
+    /// Removes a notification that the gateway has accepted or permanently refused.
+    ///
+    /// - Parameter badge: The count that the gateway accepted, or nil after a refusal.
+    mutating func finish(_ push: PushNotification?, badge: Int?) {
+        self.badge = badge ?? self.badge
         failures = 0
         if let push { pending.removeAll { $0.eventID == push.eventID } }
     }
 
     /// Records a failure and returns the delay before the next attempt, in milliseconds.
-    mutating func failed() -> Int {
+    ///
+    /// - Parameter seconds: The delay that the gateway requested with `Retry-After`.
+    mutating func failed(retryAfter seconds: Int) -> Int {
         failures += 1
-        return min(600_000, 1_000 << min(failures - 1, 10))
+        return 1_000 * min(600, max(seconds, 1 << min(failures - 1, 10)))
     }
 }
 

@@ -38,6 +38,7 @@ package final class ReadService: Sendable {
     let now: @Sendable () -> WallTime
     let caches: DecryptedCaches
     let roomAccessCache: RoomAccessCache
+    let syncMemory: SyncMemory
     private let makeStoreView: @Sendable () -> StoreView
     let barrier: Barrier
     let broadcastTyping: BroadcastTyping
@@ -100,10 +101,15 @@ package final class ReadService: Sendable {
             histories: RoomHistoryCache(bytes: settings.historyBytes)
         )
         self.caches = caches
+        syncMemory = SyncMemory(settings)
         roomAccessCache = RoomAccessCache(max: settings.roomAccessEntriesMax)
         // The reference is weak to avoid a retain cycle between the node and its readers.
         feed.observe { [weak caches] change in
-            if case .keysDestroyed = change { caches?.removeAll() }
+            switch change {
+            case .keysDestroyed: caches?.removeAll()
+            case .profile(let userID), .deactivated(let userID): caches?.users.invalidate(userID)
+            default: break
+            }
         }
         if let presence {
             feed.observe { [weak presence] change in
@@ -158,7 +164,7 @@ package final class ReadService: Sendable {
         try await latest(in: Set(makeStoreView().served.filter(map.isShared)), .linearizable)
     }
 
-    private func latest(
+    func latest(
         in partitions: Set<PartitionID>,
         _ consistency: ReadConsistency
     ) async throws -> ReadView {

@@ -17,11 +17,15 @@ package struct ReadSettings: Sendable {
     package var pageBytesMax = 2 << 20
     /// The size of a sync response after which each further room contains only one event.
     package var syncBytesMax = 16 << 20
-    /// The size at which a sync fails. This limit is needed because room state cannot be truncated.
-    package var syncBytesHardMax = 256 << 20
+    /// The memory budget that all syncs of a node share, and the size at which a single sync fails.
+    /// This limit is needed because room state cannot be truncated.
+    package var syncBytesHardMax = 128 << 20
     /// The number of rows that are scanned to count one room's unread events. Older events are not
     /// counted.
     package var unreadRowsMax = 5_000
+    /// The work of one `/hierarchy` request, including the earlier pages that it skips. Each child
+    /// event counts as one row plus one per KiB, and each room as ten rows.
+    package var hierarchyRowsMax = 60_000
     package var publicRoomsMax = 500
     /// The size of the room directory cache.
     package var directoryBytes = 16 << 20

@@ -13,6 +13,8 @@ package struct ReadView: Sendable {
     let store: StoreView
     /// Limits the unread counts of a request that covers all of one user's rooms.
     var unreadPool: UnreadBudget.Pool?
+    /// Limits the memory of a sync response.
+    var syncMemory: SyncMemory.Reservation?
 
     var settings: ReadSettings { service.settings }
     var decryptor: EventDecryptor { service.renderer.decryptor }

@@ -38,7 +38,7 @@ func switchToOwnerOfData(_ configuration: Configuration, isServing: Bool) throws
 
 /// The Linux capabilities that this process can pass on, as a bit mask.
 private var boundingCapabilities: UInt64 {
-    let line = TextFile.read("/proc/self/status")?.split(separator: "\n")
+    let line = (try? TextFile.read("/proc/self/status"))?.split(separator: "\n")
         .first { $0.hasPrefix("CapBnd:") }
     return line.flatMap { UInt64($0.suffix(16), radix: 16) } ?? 0
 }

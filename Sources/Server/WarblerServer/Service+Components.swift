@@ -67,7 +67,7 @@ extension Service {
             node,
             mediaDirectory,
             exchange,
-            others: { Set(cluster.reachable.map(\.node)) },
+            others: { cluster.reachable },
             thumbnails,
             disk,
             configuration.media,
@@ -137,6 +137,7 @@ extension Service {
             client: EgressClient(EgressClient.Settings(configuration)),
             leads: { Set(maintenance.partitions.filter(\.isLeader).map(\.partition)) },
             isSingleNode: { node.isSingleNode },
+            report: { gateway.reportError($0, "push delivery") },
             perform: { (try? await gateway.perform($0, in: $1)) != nil }
         )
         metrics.counter(.pushRequests) { Double(pushing.requests) }

@@ -208,7 +208,8 @@ final class Service: Sendable {
         ClusterMetrics(cluster: cluster, maintenance: maintenance).register(with: metrics)
         let source = SnapshotSource(node: node, directory: files.directory, replicator: replicator)
         let drills = BackupDrills(source, files, disk, logger)
-        let directory = LDAPSync(accounts, configuration.ldap, maintenance, logger)
+        let directory = ProviderSync(.ldap, accounts, configuration, maintenance, logger)
+        let revalidation = ProviderSync(.oidc, accounts, configuration, maintenance, logger)
         let shipper = BackupShipper(
             source,
             partitions: { maintenance.partitions },
@@ -261,7 +262,10 @@ final class Service: Sendable {
         cluster.auditMonitor.start(node, cluster, logger)
         replicator.start(gateway)
         shipper.start()
+        let approvals = ApprovalMonitor(accounts, maintenance, logger)
+        approvals.start()
         directory?.start()
+        revalidation?.start()
         frontend.open(gateway) { [mode] router in
             client.addRoutes(to: &router)
             WebRoutes.add(to: &router, accounts: accounts)
@@ -293,8 +297,10 @@ final class Service: Sendable {
         admin.stop()
         seeds?.stop()
         conflicts?.stop()
+        approvals.stop()
         audit.stop()
         directory?.stop()
+        revalidation?.stop()
         shipper.stop()
         drills.stop()
         replicator.stop()

@@ -7,6 +7,7 @@ import Homeserver
 import Identity
 import MatrixModel
 import MultiRaft
+import NodeRuntime
 import Partitions
 import Primitives
 import Providers
@@ -29,6 +30,7 @@ extension GatewaySettings {
             RoomVersion(rawValue: configuration.server.defaultRoomVersion.rawValue) ?? .v11
         openIDProviders = configuration.openIDProviders.map { OpenIDProvider($0) }
         ldap = LDAPSettings(configuration.ldap)
+        login = LoginPolicy(configuration.login)
         switch configuration.server.registration {
         case .closed: registration = .closed
         case .open: registration = .open
@@ -39,6 +41,8 @@ extension GatewaySettings {
         isTokenInQueryAccepted = configuration.network.tokenInQuery
         isDirectoryOpen = configuration.server.directoryWithoutLogin
         areProfilesPublic = configuration.server.publicProfiles
+        selfErasureNeedsApproval = configuration.approvals.selfServiceErasure
+        protectedUsers = Set(configuration.approvals.protectedUsers.map { ByteString($0) })
         sendsServerNotices = configuration.server.notices
         if let secret = configuration.calls.turnSecret, !configuration.calls.turnURIs.isEmpty {
             turnServer = TURNServer(
@@ -48,6 +52,7 @@ extension GatewaySettings {
             )
         }
         callsURL = configuration.calls.livekitServiceURL
+        outbound = EgressPolicy(configuration.outbound)
         allowsPrivatePushGateways = !configuration.push.allowedPrivateNetworks.isEmpty
         secondFactorFor =
             switch configuration.effectiveSecondFactorPolicy {
@@ -56,6 +61,9 @@ extension GatewaySettings {
             case .allUsers, .auto: .allUsers
             }
         accessTokenLifetimeMilliseconds = UInt64(configuration.server.accessTokenSeconds) * 1_000
+        refreshGraceMilliseconds = UInt64(configuration.server.refreshGraceSeconds) * 1_000
+        sessionAgeMillisecondsMax = UInt64(configuration.server.sessionAgeSecondsMax) * 1_000
+        sessionIdleMillisecondsMax = UInt64(configuration.server.sessionIdleSecondsMax) * 1_000
         passwordCharactersMin = configuration.passwords.charactersMin
         passwordCost = PasswordCost(
             passes: UInt32(configuration.passwords.passes),
@@ -108,6 +116,7 @@ extension OpenIDProvider {
         roles = provider.roles.compactMap { GroupRoleMapping($0) }
         createsAccounts = provider.autoCreatesUsers
         logoutEndsSessions = provider.logoutRevokesDevices
+        revalidates = provider.revalidates
     }
 }
 
@@ -149,9 +158,20 @@ extension PushService.Settings {
     }
 }
 
+extension EgressPolicy {
+    init(_ outbound: Configuration.Outbound) {
+        self.init()
+        let credentials = outbound.proxyCredentials?.revealed
+        proxy = outbound.proxyAddress.map { Proxy(host: $0, port: $1, credentials: credentials) }
+        directHosts = outbound.noProxy
+        allowedHosts = outbound.allowedHosts
+    }
+}
+
 extension EgressClient.Settings {
     init(_ configuration: Configuration) {
         self.init()
+        policy = EgressPolicy(configuration.outbound)
         let inside = configuration.push.allowedPrivateNetworks
         isAllowedPrivateAddress = { address in inside.contains { $0.contains(address) } }
     }
@@ -219,6 +239,9 @@ extension HTTPSettings {
         connectionsPerTrustedAddressMax = limits.connectionsPerTrustedAddress
         streamsMax = limits.http2Streams
         streamResetsMax = limits.http2ResetsPer10Seconds
+        if configuration.server.publicBaseURL?.hasPrefix("https://") == true {
+            commonHeaders.append(HTTPHeader("Strict-Transport-Security", "max-age=31536000"))
+        }
         trustedProxies = configuration.network.trustedProxies
     }
 }

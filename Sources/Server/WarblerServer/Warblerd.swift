@@ -3,6 +3,7 @@ import AdminProtocol
 import ArgumentParser
 import BackupService
 import Configuration
+import Egress
 import Glibc
 import KeyFiles
 import NodeRuntime
@@ -279,6 +280,7 @@ struct Warblerd: ParsableCommand {
             }
             loaded.liftLimitsForBench()
         }
+        EgressPolicy(loaded.outbound).applyToChildProcesses()
         return loaded
     }
 

@@ -150,8 +150,7 @@ final class BlobHandle: Sendable {
 }
 
 extension BlobError {
-    static func system(_ call: String, _ path: String) -> BlobError {
-        let code = errno
+    static func system(_ call: String, _ path: String, code: Int32 = errno) -> BlobError {
         let cause: Cause =
             switch code {
             case ENOENT: .missing

@@ -54,9 +54,8 @@ struct BlobDraft: ~Copyable {
         guard name == nil || name == found else {
             throw BlobError(.corrupt, "the copy of media file \(name!) does not match its digest")
         }
-        guard fsync(handle.descriptor) == 0, !early.hasFailed else {
-            throw .system("fsync", handle.path)
-        }
+        guard fsync(handle.descriptor) == 0 else { throw .system("fsync", handle.path) }
+        if let code = early.errorCode { throw .system("fdatasync", handle.path, code: code) }
         try directory.publish(handle.path, as: found)
         isPublished = true
         return found
@@ -66,22 +65,23 @@ struct BlobDraft: ~Copyable {
 /// A background `fdatasync` that runs while more of the file is written.
 private final class EarlySync: Sendable {
     private let isBusy = Atomic(false)
-    /// Whether a sync failed. The kernel reports a lost write only once, so the failure must be
-    /// remembered.
-    private let failed = Atomic(false)
+    /// The `errno` of a failed sync, or 0. The kernel reports a lost write only once, so the
+    /// failure must be remembered.
+    private let failure = Atomic<Int32>(0)
 
     private let running = DispatchGroup()
 
-    /// Whether any sync has failed. It waits for the sync in flight.
-    var hasFailed: Bool {
+    /// The `errno` of a failed sync, or nil if none has failed. It waits for the sync in flight.
+    var errorCode: Int32? {
         running.wait()
-        return failed.load(ordering: .acquiring)
+        let code = failure.load(ordering: .acquiring)
+        return code == 0 ? nil : code
     }
 
     func begin(_ handle: BlobHandle) {
         guard !isBusy.exchange(true, ordering: .acquiring) else { return }
         DispatchQueue.global(qos: .utility).async(group: running) { [self] in
-            if fdatasync(handle.descriptor) != 0 { failed.store(true, ordering: .releasing) }
+            if fdatasync(handle.descriptor) != 0 { failure.store(errno, ordering: .releasing) }
             isBusy.store(false, ordering: .releasing)
         }
     }

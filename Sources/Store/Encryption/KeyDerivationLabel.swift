@@ -46,6 +46,8 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     case auditUserKey = "warbler/audit/1"
     /// The seed of the key that signs audit checkpoints.
     case auditCheckpoint = "warbler/audit/checkpoint/1"
+    /// The MAC key with which the audit log detects a changed secret in the configuration.
+    case auditFingerprint = "warbler/audit/fingerprint/1"
 
     // MARK: =
 

@@ -65,7 +65,8 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case restoration = 0x54
     case placement = 0x55
     case role = 0xA0
-    case erasure = 0xA1
+    case approval = 0xA1
+    case invitation = 0xB8
     case ipRuleSet = 0xA8
     case pendingRuleChange = 0xA9
     case cliLoginCode = 0xAA

@@ -83,27 +83,30 @@ package struct AccessConfirmResponse: Codable, Sendable {
     package init(confirmed: Bool) { self.confirmed = confirmed }
 }
 
-/// An erasure request that needs two-person approval. Times are milliseconds since the Unix epoch.
+/// A request that needs two-person approval. Times are milliseconds since the Unix epoch.
 /// `approval.list` omits `approvers` and `nextStep`.
 package struct ApprovalResponse: Codable, Sendable {
     package let id: String
+    package let action: String
     package let target: String
     package let state: String
     package let requestedBy: String
     package let requestedAt: Int64
-    package let expiresAt: Int64
+    @Nullable package var expiresAt: Int64?
     package var approvers: [String]?
     package var nextStep: String?
     package init(
         id: String,
+        action: String,
         target: String,
         state: String,
         requestedBy: String,
         requestedAt: Int64,
-        expiresAt: Int64
+        expiresAt: Int64?
     ) {
         (self.id, self.target, self.state, self.requestedBy) = (id, target, state, requestedBy)
-        (self.requestedAt, self.expiresAt) = (requestedAt, expiresAt)
+        (self.action, self.requestedAt) = (action, requestedAt)
+        self.expiresAt = expiresAt
     }
 }
 
@@ -114,20 +117,19 @@ package struct ApprovalListResponse: Codable, Sendable {
 }
 
 /// The result of `approval.approve`. `erasure` is `unrecoverable`, or `destroyed` while the nodes
-/// in `pendingNodes` may still be able to decrypt the destroyed key.
+/// in `pendingNodes` may still be able to decrypt the destroyed key. The approval of any other
+/// command has only a `nextStep`.
 package struct ApproveResponse: Codable, Sendable {
     package let id: String
-    package let erased: String
-    package let erasure: String
-    package let pendingNodes: [Int64]?
-    package init(id: String, erased: String, erasure: String, pendingNodes: [Int64]?) {
-        (self.id, self.erased, self.erasure) = (id, erased, erasure)
-        self.pendingNodes = pendingNodes
-    }
+    package var erased: String?
+    package var erasure: String?
+    package var pendingNodes: [Int64]?
+    package var nextStep: String?
+    package init(id: String) { self.id = id }
 }
 
-/// The result of an erasure command. For a remote caller, the server may create an approval request
-/// instead of running the command.
+/// The result of a sensitive command. For a remote caller, the server may create an approval
+/// request instead of running the command.
 package enum Approvable<Response: Codable & Sendable>: Codable, Sendable {
     case completed(Response)
     case pending(ApprovalResponse)

@@ -40,15 +40,22 @@ package struct AuditListResponse: Codable, Sendable {
     }
 }
 
-/// The wire form of an `AuditPage`. `items` and `entryKeys` are entry bundles in Base64.
+/// The wire form of an `AuditPage`. The last three fields are entry bundles in Base64.
 package struct AuditPageResponse: Codable, Sendable {
     package let key: String
     package let checkpoint: String
     package let items: String
     package let entryKeys: String
-    package init(key: String, checkpoint: String, items: String, entryKeys: String) {
+    package let signatures: String
+    package init(
+        key: String,
+        checkpoint: String,
+        items: String,
+        entryKeys: String,
+        signatures: String
+    ) {
         (self.key, self.checkpoint, self.items) = (key, checkpoint, items)
-        self.entryKeys = entryKeys
+        (self.entryKeys, self.signatures) = (entryKeys, signatures)
     }
 }
 

@@ -16,25 +16,34 @@ package struct CommandCatalogue: Sendable {
     package let userShow = AdminCommand<NameRequest, UserResponse>("user.show", .readUsers, .read)
     package let userUnlock = AdminCommand<NameRequest, UserLockResponse>(
         "user.unlock", .supportUsers, .write)
-    package let userResetPassword = AdminCommand<PasswordResetRequest, AccountResponse>(
+    package let userResetPassword = AdminCommand<PasswordResetRequest, Approvable<AccountResponse>>(
         "user.reset-password", .supportUsers, .write, opens: .existing)
-    package let userRecover = AdminCommand<NameRequest, AccountRecoveryResponse>(
+    package let userRecover = AdminCommand<NameRequest, Approvable<AccountRecoveryResponse>>(
         "user.recover", .supportUsers, .write, opens: .existing)
-    package let userCreate = AdminCommand<UserCreateRequest, AccountResponse>(
+    package let userCreate = AdminCommand<UserCreateRequest, Approvable<AccountResponse>>(
         "user.create", .manageUsers, .write, audited: ["admin"], opens: .new)
-    package let userInvite = AdminCommand<UserInviteRequest, InvitationResponse>(
+    package let userInvite = AdminCommand<UserInviteRequest, Approvable<InvitationResponse>>(
         "user.invite", .manageUsers, .write, audited: ["admin"], opens: .new)
-    package let userLink = AdminCommand<UserLinkRequest, UserLinkResponse>(
+    package let userLink = AdminCommand<UserLinkRequest, Approvable<UserLinkResponse>>(
         "user.link", .manageUsers, .write, audited: ["provider", "subject"], opens: .existing)
     package let userUnlink = AdminCommand<UserLinkRequest, UserLinkResponse>(
         "user.unlink", .manageUsers, .write, audited: ["provider", "subject"])
     package let userLock = AdminCommand<NameRequest, UserLockResponse>(
         "user.lock", .manageUsers, .write)
+    package let userSuspend = AdminCommand<NameRequest, UserSuspensionResponse>(
+        "user.suspend", .manageUsers, .write)
+    package let userUnsuspend = AdminCommand<NameRequest, UserSuspensionResponse>(
+        "user.unsuspend", .manageUsers, .write)
     package let userDeactivate = AdminCommand<
         UserDeactivateRequest, Approvable<DeactivationResponse>
     >(
         "user.deactivate", .manageUsers, .write, audited: ["erase"],
         variant: .init(flag: "erase", action: .eraseUsers, audit: .write))
+
+    package let invitationList = AdminCommand<NoArguments, InvitationListResponse>(
+        "invitation.list", .readUsers, .read)
+    package let invitationRevoke = AdminCommand<NameRequest, IDResponse>(
+        "invitation.revoke", .manageUsers, .write)
 
     package let ldapCheck = AdminCommand<NoArguments, LDAPResponse>("ldap.check", .readUsers, .read)
     package let ldapConfirm = AdminCommand<NoArguments, LDAPResponse>(
@@ -42,7 +51,7 @@ package struct CommandCatalogue: Sendable {
 
     package let roleList = AdminCommand<NoArguments, RoleListResponse>(
         "role.list", .readAccess, .read)
-    package let roleAssign = AdminCommand<RoleAssignRequest, RoleResponse>(
+    package let roleAssign = AdminCommand<RoleAssignRequest, Approvable<RoleResponse>>(
         "role.assign", .assignRoles, .write, audited: ["role"])
 
     package let accessExplain = AdminCommand<AccessExplainRequest, AccessExplainResponse>(
@@ -86,7 +95,7 @@ package struct CommandCatalogue: Sendable {
         "media.list", .moderateRooms, .read)
     package let mediaQuarantine = AdminCommand<MediaQuarantineRequest, MediaQuarantineResponse>(
         "media.quarantine", .moderateRooms, .write, audited: ["release"])
-    package let mediaPurge = AdminCommand<MediaPurgeRequest, MediaPurgeResponse>(
+    package let mediaPurge = AdminCommand<MediaPurgeRequest, Approvable<MediaPurgeResponse>>(
         "media.purge", .moderateRooms, .write)
 
     package let keysStatus = AdminCommand<NoArguments, KeysStatusResponse>(
@@ -116,7 +125,7 @@ package struct CommandCatalogue: Sendable {
         "backup.signer", .readCluster, .unaudited)
     package let backupDrill = AdminCommand<DrillRequest, DrillResponse>(
         "backup.drill", .manageCluster, .write)
-    package let backupStop = AdminCommand<BackupStopRequest, BackupStopResponse>(
+    package let backupStop = AdminCommand<BackupStopRequest, Approvable<BackupStopResponse>>(
         "backup.stop", .stopBackups, .write)
     package let backupStart = AdminCommand<BackupStartRequest, BackupStartResponse>(
         "backup.start", .exportData, .write)
@@ -151,7 +160,7 @@ package struct CommandCatalogue: Sendable {
         "cluster.undrain", .manageCluster, .write)
     package let clusterTransferLeadership = AdminCommand<NameRequest, NodeChangeResponse>(
         "cluster.transfer-leadership", .manageCluster, .write)
-    package let clusterRemove = AdminCommand<NodeRemoveRequest, NodeChangeResponse>(
+    package let clusterRemove = AdminCommand<NodeRemoveRequest, Approvable<NodeChangeResponse>>(
         "cluster.remove", .manageCluster, .write, audited: ["force"])
     package let clusterAdd = AdminCommand<NodeAddRequest, JoinTokenResponse>(
         "cluster.add", .exportData, .write, audited: ["address"])

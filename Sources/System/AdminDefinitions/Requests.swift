@@ -130,8 +130,7 @@ package struct AccessChangeRequest: Codable, Sendable {
     }
 }
 
-/// The arguments of `approval.approve`. `target` must match the user or room of the erasure
-/// request.
+/// The arguments of `approval.approve`. `target` must match the target of the request.
 package struct ApproveRequest: Codable, Sendable {
     package let id: String
     package let target: String
@@ -172,8 +171,15 @@ package struct AuditPageRequest: Codable, Sendable {
     package let from: Int64?
     package let sign: Bool
     package let identities: Bool
-    package init(from: Int64? = nil, sign: Bool = false, identities: Bool = false) {
-        (self.from, self.sign, self.identities) = (from, sign, identities)
+    /// The size of the checkpoint that is being exported, if the log may have grown since.
+    package let size: Int64?
+    package init(
+        from: Int64? = nil,
+        sign: Bool = false,
+        identities: Bool = false,
+        size: Int64? = nil
+    ) {
+        (self.from, self.sign, self.identities, self.size) = (from, sign, identities, size)
     }
 }
 

@@ -9,6 +9,7 @@ package struct UserSummary: Codable, Sendable {
     package let role: String
     package let deactivated: Bool
     package let locked: Bool
+    package let suspended: Bool
     package let mfaEnabled: Bool
     package let note: String?
     package init(
@@ -17,12 +18,13 @@ package struct UserSummary: Codable, Sendable {
         role: String,
         deactivated: Bool,
         locked: Bool,
+        suspended: Bool,
         mfaEnabled: Bool,
         note: String?
     ) {
         (self.userID, self.createdAt, self.role) = (userID, createdAt, role)
         (self.deactivated, self.locked, self.mfaEnabled) = (deactivated, locked, mfaEnabled)
-        self.note = note
+        (self.suspended, self.note) = (suspended, note)
     }
 }
 
@@ -69,10 +71,38 @@ package struct AccountRecoveryResponse: Codable, Sendable {
 package struct UserLockResponse: Codable, Sendable {
     package let userID: String
     package let locked: Bool
-    package let lockedByLDAP: Bool
-    package init(userID: String, locked: Bool, lockedByLDAP: Bool) {
-        (self.userID, self.locked, self.lockedByLDAP) = (userID, locked, lockedByLDAP)
+    /// Whether LDAP or an OIDC provider keeps the account locked.
+    package let lockedByProvider: Bool
+    package init(userID: String, locked: Bool, lockedByProvider: Bool) {
+        (self.userID, self.locked, self.lockedByProvider) = (userID, locked, lockedByProvider)
     }
+}
+
+/// The result of `user.suspend` and `user.unsuspend`.
+package struct UserSuspensionResponse: Codable, Sendable {
+    package let userID: String
+    package let suspended: Bool
+    package init(userID: String, suspended: Bool) {
+        (self.userID, self.suspended) = (userID, suspended)
+    }
+}
+
+/// An unused invitation link. `createdBy` is nil for the local admin socket.
+package struct InvitationSummary: Codable, Sendable {
+    package let userID: String
+    package let role: String
+    @Nullable package var createdBy: String?
+    package let expiresAt: Int64
+    package init(userID: String, role: String, createdBy: String?, expiresAt: Int64) {
+        (self.userID, self.role, self.expiresAt) = (userID, role, expiresAt)
+        self.createdBy = createdBy
+    }
+}
+
+/// The result of `invitation.list`.
+package struct InvitationListResponse: Codable, Sendable {
+    package let invitations: [InvitationSummary]
+    package init(invitations: [InvitationSummary]) { self.invitations = invitations }
 }
 
 /// The result of `user.link` and `user.unlink`. Each identity has the form `PROVIDER SUBJECT`.
@@ -163,7 +193,7 @@ package struct ReportListResponse: Codable, Sendable {
     package init(reports: [AbuseReportSummary]) { self.reports = reports }
 }
 
-/// The result of `report.close` and `approval.cancel`. Only the latter has a `state`.
+/// The result of `report.close`, which has no `state`, `approval.cancel` and `invitation.revoke`.
 package struct IDResponse: Codable, Sendable {
     package let id: String
     package let state: String?

@@ -24,6 +24,21 @@ extension Configuration {
         }
         return all
     }
+
+    /// The values that `auditedSettings` masks or omits, by setting. A secret that was read from a
+    /// file is included.
+    package var secretSettings: [String: Secret] {
+        let masked = auditedSettings
+        var secrets = Secret.$isRevealed.withValue(true) { auditedSettings }
+            .filter { masked[$0.key] != $0.value }.mapValues { Secret($0) }
+        if keys.command != Configuration().keys.command {
+            secrets["keys.command"] = ConfigurationSchema.settings["keys.command"].map {
+                Secret($0.show(self))
+            }
+        }
+        secrets["cluster.join_secret"] = cluster.joinSecret
+        return secrets
+    }
 }
 
 extension ConfigurationSchema {

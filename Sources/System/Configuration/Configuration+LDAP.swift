@@ -115,7 +115,10 @@ extension ConfigurationSchema {
             .text(
                 "ldap.display_name_attribute",
                 \.ldap.displayNameAttribute,
-                "The attribute that provides the initial display name of a new account.",
+                """
+                The attribute that provides the display name of an account. A changed value is
+                copied at the user's next login.
+                """,
                 check: checkAttribute
             ),
             .text(

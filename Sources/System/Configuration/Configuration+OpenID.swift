@@ -15,6 +15,7 @@ extension Configuration {
         package var allowsPrivateAddress = false
         package var autoCreatesUsers = true
         package var logoutRevokesDevices = false
+        package var revalidates = true
 
         package init() {}
     }
@@ -131,9 +132,19 @@ extension ConfigurationSchema {
                 \.autoCreatesUsers,
                 """
                 Creates an account at a user's first login, named after the `preferred_username`
-                claim. If an account with that name exists, the login is rejected; use `warbler
-                user link` to link that account. With false, only users whose existing account is
+                claim. If a local account has that name, the login is rejected; use `warbler user
+                link` to link that account. With false, only users whose existing account is
                 linked to the provider can log in through it.
+                """
+            ),
+            .flag(
+                "revalidate",
+                \.revalidates,
+                """
+                Requests a refresh token at each login, and uses it to check periodically that the
+                provider still accepts the user. Disable this only if the provider's refresh tokens
+                expire too early. Users must then sign in again within
+                `login.oidc_max_unconfirmed_days`, and a disabled user keeps access for that long.
                 """
             ),
             .flag(

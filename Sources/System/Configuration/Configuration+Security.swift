@@ -19,7 +19,7 @@ extension Configuration {
         let optional =
             [
                 server.registrationTokenFile, calls.turnSecretFile, ldap.bindPasswordFile,
-                audit.syslogIdentityFile, cluster.joinSecretFile,
+                audit.syslogIdentityFile, cluster.joinSecretFile, outbound.proxyCredentialsFile,
             ] + listen.map(\.tlsKeyFile) + openIDProviders.map(\.clientSecretFile)
         return [data.directory, keys.path] + optional.compactMap { $0 }
     }
@@ -65,6 +65,12 @@ extension ConfigurationLoader {
         }
         if keys.provider != .env {
             reject(["keys.variable"], "unless `keys.provider` is env. Change `keys.provider`")
+        }
+        if settings.outbound.proxy == nil {
+            reject(
+                ["outbound.proxy_credentials_file", "outbound.no_proxy"],
+                "without `outbound.proxy`. Set `outbound.proxy`"
+            )
         }
         if audit.syslogHost == nil {
             reject(

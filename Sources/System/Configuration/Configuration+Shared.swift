@@ -9,12 +9,15 @@ extension Configuration {
             "server.refreshable_access_token_lifetime_seconds", "server.presence", "server.notices",
             "server.encrypt_new_rooms", "audit.identity_retention_days", "audit.syslog_host",
             "audit.syslog_port", "server.public_profiles", "network.token_in_query",
-            "cluster.max_auth_staleness_seconds",
+            "server.refresh_token_grace_seconds", "server.max_session_age_seconds",
+            "server.session_idle_timeout_seconds",
+            "cluster.max_auth_staleness_seconds", "outbound.allowed_hosts",
             "ldap.base", "ldap.filter", "ldap.username_attribute", "ldap.id_attribute",
             "ldap.roles",
         ]
         let sections = [
-            "passwords.", "limits.", "rate_limits.", "calls.", "media.", "push.",
+            "login.", "approvals.", "passwords.", "limits.", "rate_limits.", "calls.", "media.",
+            "push.",
         ]
         var shared = ConfigurationSchema.settings.filter { path, _ in
             names.contains(path) || sections.contains { path.hasPrefix($0) }

@@ -9,16 +9,19 @@ package struct Configuration: Sendable, Equatable {
     /// The client listeners. The list is never empty after `load`.
     package var listen: [Listener] = [Listener()]
     package var network = Network()
+    package var outbound = Outbound()
     package var push = Push()
     package var data = DataSection()
     package var keys = Keys()
     package var partitions = Partitions()
     package var cluster = Cluster()
     package var storage = Storage()
+    package var login = Login()
     package var passwords = Passwords()
     package var openIDProviders: [OpenIDProvider] = []
     package var ldap = LDAP()
     package var audit = Audit()
+    package var approvals = Approvals()
     package var limits = Limits()
     package var rateLimits = RateLimits()
     package var calls = Calls()
@@ -43,6 +46,9 @@ package struct Configuration: Sendable, Equatable {
         package var registrationToken: Secret?
         package var registrationTokenFile: String?
         package var accessTokenSeconds = 3_600
+        package var refreshGraceSeconds = 86_400
+        package var sessionAgeSecondsMax = 0
+        package var sessionIdleSecondsMax = 0
         package var secondFactorFor = MFAPolicy.auto
         package var encryptNewRooms = NewRoomEncryption.off
         package var directoryWithoutLogin = false

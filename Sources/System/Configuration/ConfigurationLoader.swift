@@ -267,10 +267,12 @@ struct ConfigurationLoader {
         resolvePaths(directory: directory)
         checkRegistration()
         checkCalls()
+        checkOutbound()
         checkRegion()
         checkSeeds()
         checkProviders()
         checkLDAP()
+        checkLogin()
         checkListeners()
         checkKeys()
         checkSecuritySettings()
@@ -308,6 +310,8 @@ struct ConfigurationLoader {
         configuration.audit.syslogIdentityFile = configuration.audit.syslogIdentityFile.map(
             resolved
         )
+        configuration.outbound.proxyCredentialsFile =
+            configuration.outbound.proxyCredentialsFile.map(resolved)
         configuration.ldap.authorityFile = configuration.ldap.authorityFile.map(resolved)
         configuration.ldap.bindPasswordFile = configuration.ldap.bindPasswordFile.map(resolved)
         for index in configuration.listen.indices {

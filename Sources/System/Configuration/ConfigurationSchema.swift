@@ -13,7 +13,8 @@ package enum ConfigurationSchema {
     }
 
     package static let sections: [Section] = [
-        server, network, push, data, keys, partitions, cluster, storage, passwords, ldap, audit,
+        server, network, outbound, push, data, keys, partitions, cluster, storage, login, passwords,
+        ldap, audit, approvals,
         limits, rateLimits, calls, media, logging, metrics, admin,
     ]
 
@@ -158,7 +159,36 @@ package enum ConfigurationSchema {
                 The lifetime of an access token that is issued together with a refresh token. A
                 shorter lifetime limits how long a stolen access token is useful. Some clients
                 refresh a minute before expiry, so avoid values near or below 60. Access tokens of
-                clients that do not use refresh tokens remain valid until logout.
+                clients that do not use refresh tokens remain valid until the session ends.
+                """
+            ),
+            .integer(
+                "server.refresh_token_grace_seconds",
+                \.server.refreshGraceSeconds,
+                0...604_800,
+                """
+                The time for which the previous refresh token stays valid after the client has
+                used its new tokens, and for which two copies of one session can both refresh.
+                Later reuse logs the device out. 0 follows the Matrix specification strictly, but
+                can log out Element X, whose app and notification process refresh independently.
+                """
+            ),
+            .integer(
+                "server.max_session_age_seconds",
+                \.server.sessionAgeSecondsMax,
+                0...315_360_000,
+                """
+                The time after a login at which a device must log in again, or 0 for no limit.
+                The server keeps the device, but some clients delete their encryption keys.
+                """
+            ),
+            .integer(
+                "server.session_idle_timeout_seconds",
+                \.server.sessionIdleSecondsMax,
+                0...315_360_000,
+                """
+                The time without any request after which a device must log in again, or 0 for no
+                limit. The server keeps the device, but some clients delete their encryption keys.
                 """
             ),
             .choice(
@@ -184,10 +214,10 @@ package enum ConfigurationSchema {
                 \.server.encryptNewRooms,
                 """
                 Selects the new rooms in which the server enables end-to-end encryption even if
-                the client does not request it. Existing rooms are not affected. Stored data is
-                always encrypted at rest, regardless of this setting. The server does not change a
-                room that has a room type, such as a space, or for which the client supplies its
-                own m.room.encryption event.
+                the client does not request it. Existing rooms are not encrypted. Stored data is
+                always encrypted at rest, regardless of this setting. Spaces and server notice
+                rooms are not encrypted. With any value except off, the server rejects unencrypted
+                messages in every encrypted room.
                   off: The client decides. Most clients encrypt rooms that are not public.
                   dm: Direct messages.
                   private: Direct messages and all other rooms that are not public.
@@ -199,7 +229,8 @@ package enum ConfigurationSchema {
                 \.server.directoryWithoutLogin,
                 """
                 Allows clients to read the room directory (the list of published rooms) without
-                logging in. With false, only logged-in users can read it.
+                logging in. With false, only logged-in users can read it or resolve the alias of a
+                private room.
                 """
             ),
             .flag(

@@ -71,6 +71,15 @@ extension Configuration {
                 """
             ),
             Kind(
+                "key_claim",
+                0.001,
+                burst: 10,
+                """
+                Requests that claim one-time keys, per combination of claiming user and key owner.
+                Above the limit, the server returns fallback keys instead.
+                """
+            ),
+            Kind(
                 "report",
                 0.01,
                 burst: 30,

@@ -250,7 +250,7 @@ private func scalar(_ raw: RawValue, wanted: String) throws(SettingProblem) -> S
 
 /// Returns the items of a list. An environment variable or a command-line option supplies a list as
 /// one string, either in YAML brackets or separated by commas.
-private func scalars(_ raw: RawValue) throws(SettingProblem) -> [String] {
+func scalars(_ raw: RawValue) throws(SettingProblem) -> [String] {
     switch raw {
     case .null: return []
     case .scalar(let text) where text.hasPrefix("["):

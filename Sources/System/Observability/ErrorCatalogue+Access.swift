@@ -22,7 +22,7 @@ extension ErrorCatalogue {
             """
             The connection, the TLS handshake, the bind or the search failed; the message gives \
             the reason. Users cannot log in with their LDAP passwords. Existing sessions and \
-            local passwords still work, and no accounts are locked.
+            local accounts still work, and no accounts are locked.
             """,
             """
             Run `warbler config check FILE`, which tests the connection with the `ldap` settings \
@@ -43,6 +43,34 @@ extension ErrorCatalogue {
             Run `warbler ldap check` to list the missing users. Check `ldap.base`, `ldap.filter` \
             and the permissions of `ldap.bind_dn`. If the users were removed intentionally, run \
             `warbler ldap confirm` to lock their accounts. See Specs/HowTo/ConfigureLDAP.md.
+            """
+        ),
+        Entry(
+            "E-OIDC-UNREACHABLE",
+            "An OIDC provider cannot revalidate its users",
+            """
+            The provider is unreachable or returned an unexpected response; the message gives the \
+            reason. Existing sessions still work, also for users who were disabled at the \
+            provider. An account is locked after `login.oidc_max_unconfirmed_days` without a \
+            confirmation.
+            """,
+            """
+            Check the provider, the network and the provider's entry in `oidc_providers`. \
+            Revalidation resumes automatically. See Specs/HowTo/ConfigureOIDC.md.
+            """
+        ),
+        Entry(
+            "E-SSO-ACCOUNT-SKIPPED",
+            "An account cannot be checked against LDAP or its OIDC provider",
+            """
+            The node cannot read the linked identities of the account, because they are corrupt \
+            or their key is missing. All other accounts are still checked. This account is not \
+            locked automatically if its user leaves the organisation.
+            """,
+            """
+            Run `warbler keys status` to check for missing keys. If the error persists, lock the \
+            account with `warbler user lock NAME`. The `account` field of the log message names \
+            the user.
             """
         ),
         Entry(

@@ -84,7 +84,7 @@ package enum ErrorCatalogue {
             """,
             """
             Check that `tls_certificate_file` and `tls_key_file` name matching PEM files that the \
-            server can read. Check the validity period \
+            server can read, and that other users cannot read the key. Check the validity period \
             with `openssl x509 -noout -dates -in FILE`. A running node loads corrected files \
             automatically. Start the node if it has exited. See \
             Specs/HowTo/TLSAndReverseProxy.md.

@@ -12,7 +12,7 @@ package enum LogKey: String, Sendable, CaseIterable {
     case duration = "duration_ms"
     case notBefore = "not_before"
     case notAfter = "not_after"
-    /// A user ID in clear text. Only the watchdog logs it, so that the operator can lock the account.
+    /// A user ID in clear text. It is logged only if the operator may have to lock the account.
     case account
     /// These values are logged as pseudonyms, which are stable within one run of the process.
     case user, room, device

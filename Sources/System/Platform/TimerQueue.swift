@@ -16,33 +16,43 @@ package final class TimerQueue: Sendable {
 
     /// Calls `body` once after the delay. It runs on the timer thread and must return quickly.
     ///
+    /// - Parameter ifStopped: Called instead of `body` if the queue stops first or has stopped. A
+    ///   caller that resumes a continuation in `body` needs it.
     /// - Returns: A closure that cancels the timer.
     @discardableResult
     package func schedule(
         afterMilliseconds: UInt64,
-        _ body: @escaping @Sendable () -> Void
+        _ body: @escaping @Sendable () -> Void,
+        ifStopped: (@Sendable () -> Void)? = nil
     ) -> @Sendable () -> Void {
         let deadline = MonotonicTime.now.adding(milliseconds: min(afterMilliseconds, 1 << 40))
-        let (number, isFirst) = state.withLock { state in
+        let added = state.withLock { state -> (number: UInt64, isFirst: Bool)? in
+            guard !state.isStopped else { return nil }
             let number = state.nextNumber
             state.nextNumber += 1
-            state.bodies[number] = body
+            state.bodies[number] = TimerHeap.Callbacks(body: body, ifStopped: ifStopped)
             let isFirst = state.heap.first.map { deadline < $0.deadline } ?? true
             state.push(TimerHeap.Entry(deadline: deadline, number: number))
             return (number, isFirst)
+        }
+        guard let (number, isFirst) = added else {
+            ifStopped?()
+            return {}
         }
         if isFirst { wakeSignal.fire() }
         return { [self] in cancel(number) }
     }
 
-    /// Stops the thread and discards all pending timers.
+    /// Stops the thread and discards all pending timers, after calling their `ifStopped` callbacks.
     package func stop() {
-        state.withLock { state in
+        let pending = state.withLock { state in
+            defer { state.bodies = [:] }
             state.isStopped = true
-            state.bodies = [:]
             state.heap = []
+            return state.bodies
         }
         wakeSignal.fire()
+        for callbacks in pending.values { callbacks.ifStopped?() }
     }
 
     private func cancel(_ number: UInt64) {
@@ -74,12 +84,17 @@ struct TimerHeap: Sendable {
         var number: UInt64
     }
 
+    struct Callbacks: Sendable {
+        let body: @Sendable () -> Void
+        let ifStopped: (@Sendable () -> Void)?
+    }
+
     enum Step {
         case stop, fire([@Sendable () -> Void]), wait(until: MonotonicTime?)
     }
 
     var heap: [Entry] = []
-    var bodies: [UInt64: @Sendable () -> Void] = [:]
+    var bodies: [UInt64: Callbacks] = [:]
     var nextNumber: UInt64 = 0
     var isStopped = false
 
@@ -88,7 +103,7 @@ struct TimerHeap: Sendable {
         var due: [@Sendable () -> Void] = []
         while let first = heap.first, first.deadline <= now {
             pop()
-            if let body = bodies.removeValue(forKey: first.number) { due.append(body) }
+            if let timer = bodies.removeValue(forKey: first.number) { due.append(timer.body) }
         }
         return due.isEmpty ? .wait(until: heap.first?.deadline) : .fire(due)
     }

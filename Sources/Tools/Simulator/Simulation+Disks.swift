@@ -33,7 +33,9 @@ extension Simulation {
             node.disk.lose()
             lastNodeWithLoss = number
         case .rolledBackDisks:
-            guard let copy = rollbackImage(at: number, fault.choice) else { return }
+            guard let copy = rollbackImage(at: number, fault.choice) else {
+                return beginDiscard(fault, at: number)
+            }
             note("\(fault) on node \(node.id)")
             try crash(number)
             node.disk.rollBack(to: copy)
@@ -117,6 +119,9 @@ extension Simulation {
     private func isRecovered(_ number: Int) -> Bool {
         let disk = nodes[number].disk
         guard disk.isHealthy else { return false }
+        if let (slot, replica) = nodes[number].discarded, disk.durable[slot].replica == replica {
+            return false
+        }
         return histories.allSatisfy { $0.isVoter(disk.durable[slots[$0.partition]]) }
     }
 

@@ -22,6 +22,7 @@ enum FaultEffect {
     case draining(node: Int)
     case corrupt(node: Int)
     case fullDisk(node: Int)
+    case discarded(node: Int)
 }
 
 extension Simulation {
@@ -119,6 +120,10 @@ extension Simulation {
             for other in others(than: node) { network.slow(from: node, to: other, by: 0) }
         case .corrupt(let node): try endCorruption(at: node)
         case .fullDisk(let node): try endFullDisk(at: node)
+        case .discarded(let node):
+            guard nodes[node].isUp else { return }
+            try crash(node)
+            try start(node)
         }
     }
 

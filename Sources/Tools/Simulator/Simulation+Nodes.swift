@@ -49,6 +49,7 @@ extension Simulation {
     /// Ends a process and preserves only the first `kept` of its unsynced writes.
     func halt(_ number: Int, keeping kept: Int) throws {
         let node = nodes[number]
+        settleDiscard(at: node)
         try node.crash(keeping: kept)
         try checkHardStates(of: node)
         // Sometimes the machine is still reachable and refuses connections, so peers learn of the
@@ -148,6 +149,7 @@ extension Simulation {
         case .success?:
             note("node \(node.id) is ready")
             node.process?.startReadPath(options.contact)
+            startCopyingFiles(number)
         case nil: break
         }
         // Check the announced commit indexes before recording what the leader itself has applied.
@@ -172,6 +174,7 @@ extension Simulation {
             node.applied[slot] = index
             if histories[slot].membersSince != before {
                 note("members of \(partition): \(histories[slot].members)")
+                try checkFilesOfVoters(in: slot)
                 lastMove = now
                 try checkRegionGoal()
             }

@@ -25,6 +25,7 @@ package final class Simulation {
         case watermarkWritten([WatermarkEntry], node: Int, epoch: UInt64)
         case flush(node: Int)
         case start(node: Int)
+        case filesCopied(node: Int, epoch: UInt64)
         /// An encoded message from another node arrives.
         case arrival([UInt8], node: Int)
         case faultBegins(Int)
@@ -241,6 +242,7 @@ package final class Simulation {
             try watermarkWritten(entries, node, epoch)
         case .flush(let node): try flush(node)
         case .start(let node): try start(node)
+        case .filesCopied(let node, let epoch): finishCopyingFiles(node, epoch)
         case .arrival(let bytes, let node): try arrive(bytes, node)
         case .faultBegins(let number): try begin(faults[number - 1])
         case .faultEnds(let number): try end(number)

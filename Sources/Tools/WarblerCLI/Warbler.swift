@@ -31,6 +31,7 @@ struct Warbler: ParsableCommand {
               0   The command succeeded.
               1   The command failed or was refused.
               2   A check found a problem, such as corrupt data or an unhealthy backup.
+              3   `warbler audit verify` found no problem, but had no evidence to compare with.
               64  The command line is invalid.
               69  The node is unreachable.
               76  The connection was lost. The command may or may not have taken effect.
@@ -42,7 +43,7 @@ struct Warbler: ParsableCommand {
             UserCommands.self, RoomCommands.self, ReportCommands.self, MediaCommands.self,
             LDAPCommands.self, AuditCommands.self, StatusCommand.self, HealthCommand.self,
             ClusterCommands.self,
-            RoleCommands.self, AccessCommands.self, ApprovalCommands.self,
+            InvitationCommands.self, RoleCommands.self, AccessCommands.self, ApprovalCommands.self,
             BackupCommands.self, SnapshotCommands.self, KeysCommands.self,
             LogCommands.self, RebuildCommand.self, ExplainCommand.self, ConfigCommands.self,
         ]
@@ -53,6 +54,8 @@ struct Warbler: ParsableCommand {
 enum Outcome {
     static let refused = ExitCode(1)
     static let checkFailed = ExitCode(2)
+    /// No problem was found, but there was no evidence to compare with.
+    static let unverified = ExitCode(3)
     static let usage = ExitCode(64)
     static let unreachable = ExitCode(69)
     static let interrupted = ExitCode(76)

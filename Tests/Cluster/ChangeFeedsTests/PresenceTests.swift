@@ -75,14 +75,19 @@ private final class PresenceCluster: Sendable {
                 let woken = tracker.tick(rooms: rooms, usersSharingRooms: roomPeers)
                 wokenUsers.withLock { $0 += woken }
             }
-            let messages = inFlight.withLock { inFlight in
-                defer { inFlight = [] }
-                return inFlight
-            }
-            for (to, message) in messages where !mute.withLock({ $0.contains(message.from) }) {
-                usersSent.withLock { $0 += message.users.count }
-                trackers.withLock { $0[to] }?.receive(message)
-            }
+            deliver()
+        }
+    }
+
+    /// Delivers the messages in flight without advancing the clock.
+    func deliver() {
+        let messages = inFlight.withLock { inFlight in
+            defer { inFlight = [] }
+            return inFlight
+        }
+        for (to, message) in messages where !mute.withLock({ $0.contains(message.from) }) {
+            usersSent.withLock { $0 += message.users.count }
+            trackers.withLock { $0[to] }?.receive(message)
         }
     }
 }
@@ -199,6 +204,40 @@ struct PresenceTests {
         )
     }
 
+    @Test("A user without rooms receives their own presence, and coming online ends no long poll")
+    func own() {
+        let cluster = cluster()
+        var emil = SyncClient("emil")
+        emil.poll(cluster, at: 2)
+        cluster[1].sync("emil", "E", presence: nil, waiting: 600_000)
+        cluster.pass(seconds: 6)
+        emil.poll(cluster, at: 2)
+        #expect(emil.received == ["emil": .online] && emil.updateCount == 0)
+        cluster[1].set(.online, status: "at lunch", of: "emil", "E")
+        cluster.pass(seconds: 6)
+        #expect(cluster.wokenUsers.withLock { $0 } == ["emil"])
+        emil.poll(cluster, at: 2)
+        #expect(emil.status == ["emil": "at lunch"] && emil.updateCount == 1)
+    }
+
+    @Test("A broadcast presence replaces the device's earlier presence on all nodes without a tick")
+    func broadcast() {
+        let cluster = cluster()
+        for (node, presence) in [(1, .online), (2, .unavailable), (3, .offline)]
+            as [(UInt32, Presence)]
+        {
+            cluster[node].set(presence, status: "\(node)", of: "anna", "A")
+            cluster[node].broadcast("anna")
+            cluster.deliver()
+            cluster.deliver()
+            for reader in [1, 2, 3] as [UInt32] {
+                let seen = cluster[reader].currentPresence("anna")
+                #expect(seen.presence == presence && seen.status == "\(node)")
+            }
+            cluster.pass(seconds: 1)
+        }
+    }
+
     @Test("Rapid presence changes are rate-limited towards clients and other nodes")
     func flipping() {
         let cluster = cluster()
@@ -261,7 +300,7 @@ struct PresenceTests {
         cluster.pass(seconds: 5)
         bert.poll(cluster, at: 2)
         dora.poll(cluster, at: 1)
-        #expect(dora.received == ["anna": .online, "emil": .online])
+        #expect(dora.received == ["anna": .online, "dora": .online, "emil": .online])
         cluster.end(NodeID(1))
         // Emil goes offline while node 1 is down.
         cluster[2].set(.offline, status: "", of: "emil", "E")
@@ -271,7 +310,7 @@ struct PresenceTests {
         #expect(dora.received["emil"] == .online, "nothing is known yet, and nothing passed over")
         cluster.pass(seconds: 4) { bert.poll(cluster, at: 2) }
         dora.poll(cluster, at: 1)
-        #expect(dora.received == ["anna": .online, "emil": .offline])
+        #expect(dora.received == ["anna": .online, "dora": .online, "emil": .offline])
         #expect(bert.received == ["anna": .online, "dora": .online, "emil": .offline])
         // A user who does not sync again after the restart goes offline.
         cluster.pass(seconds: 70) {
@@ -342,14 +381,14 @@ struct PresenceTests {
         cluster.pass(seconds: 5)
         anna.poll(cluster, at: 1)
         carl.poll(cluster, at: 1)
-        #expect(carl.received.isEmpty && anna.received.isEmpty)
+        #expect(carl.received == ["carl": .online] && anna.received == ["anna": .online])
         cluster.enter("carl", "hall")
         let hasUpdates = carl.poll(cluster, at: 1, newRooms: ["hall"])
         #expect(hasUpdates)
-        #expect(carl.received == ["anna": .online])
+        #expect(carl.received == ["anna": .online, "carl": .online])
         cluster.pass(seconds: 10)
         anna.poll(cluster, at: 1)
-        #expect(anna.received == ["carl": .online])
+        #expect(anna.received == ["anna": .online, "carl": .online])
     }
 
     @Test("In a large room, presence updates are paginated and wake-ups are rate-limited")
@@ -375,7 +414,7 @@ struct PresenceTests {
         #expect(woken > 1_000)
         var polls = 0
         while reader.poll(cluster, at: 1) { polls += 1 }
-        #expect(reader.received.count == 1_199 && polls == 3)
+        #expect(reader.received.count == 1_200 && polls == 3)
     }
 
     @Test("The activity of a user who appears offline is not disclosed")

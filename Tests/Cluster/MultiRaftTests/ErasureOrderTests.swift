@@ -83,6 +83,7 @@ struct ErasureOrderTests {
         let epoch = try #require(rings[0].begun().last)
         #expect(next() == .awaitMajority(epoch))
         rings[1] = try rings[1].merging(rings[0].handover)
+        #expect(next(leads: false) == .awaitLeader, "a follower may not know the current voters")
         #expect(next() == .useEpoch(epoch))
         rings[0] = try rings[0].using(epoch)
         #expect(next(leads: false) == .awaitLeader, "one node states the keys again")

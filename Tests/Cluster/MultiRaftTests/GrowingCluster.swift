@@ -73,8 +73,9 @@ final class GrowingCluster {
     var loses: (_ from: NodeID, _ to: NodeID) -> Bool = { _, _ in false }
 
     /// Bootstraps a cluster of one node.
-    init() throws {
+    init(requiresFilesToVote: Bool = false) throws {
         host.downTicks = 100
+        host.requiresFilesToVote = requiresFilesToVote
         try start(1)
         try run { try $0.voters(.control, at: 1) == [1] }
     }

@@ -556,7 +556,7 @@ struct KeyErasureTests {
             ),
             ("47010207ac02", Fact.keysDestroyed(KeysDestroyed(keyIDs: [7, 300]))),
             (
-                "48010000000300000002900301000509010005090268690112",
+                "480100000003000000029003010005090100050902686901120000000000000000",
                 Fact.keyLogBegun(
                     KeyLogBegun(
                         epoch: 3,

@@ -170,6 +170,28 @@ struct KeyRingClusterTests {
         try check(cluster, destroyed: keys, kept: kept)
     }
 
+    @Test("Removing an unreachable node replaces the wrap key that the node holds, exactly once")
+    func rotationOnRemoval() throws {
+        let cluster = try KeyRingCluster()
+        let kept = try keep(cluster)
+        let (staying, leaving) = (cluster.members[..<2], cluster.members[2])
+        cluster.crash(leaving)
+        try cluster.change(leaving.id, .remove)
+        try cluster.run { _ in staying.allSatisfy { $0.ring.state.current.numbers == [2] } }
+        let stores = staying.compactMap { cluster.cluster.memories[$0.id] }
+            .flatMap { [$0.log, $0.state] }
+        #expect(try openCopies(of: kept.id, in: stores, with: [leaving.ring.state.current]).isEmpty)
+
+        for member in staying { cluster.crash(member) }
+        for member in staying { try cluster.start(member) }
+        try cluster.run(milliseconds: 15_000)
+        for member in staying {
+            #expect(member.ring.state.current.numbers == [2])
+            #expect(try #require(cluster.node(member)).secret(kept.id) == kept.secret)
+            #expect(try #require(member.loop).pendingNodes().isEmpty, "no data was erased")
+        }
+    }
+
     @Test("A removed node destroys its key rings once it is no longer needed, and this is recorded")
     func keyDestruction() throws {
         let cluster = try KeyRingCluster()

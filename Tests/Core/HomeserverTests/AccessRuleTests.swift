@@ -84,27 +84,55 @@ struct AccessRuleTests {
     )
     func clocks() throws {
         var leader = try Leader(seed: 1, of: .control)
-        func run(_ step: AdvanceErasure.Step, _ id: String, at time: WallTime) throws -> Int? {
-            let command = AdvanceErasure(step, id: id, subject: "!\(id)", by: "@a:t", at: time)
-            return try leader.run(.advanceErasure(command)).rejection?.status
+        func run(_ step: AdvanceApproval.Step, _ id: String, at time: WallTime) throws -> Int? {
+            let command = AdvanceApproval(step, id: id, subject: "!\(id)", by: "@a:t", at: time)
+            return try leader.run(.advanceApproval(command)).rejection?.status
         }
         #expect(try run(.request, "new", at: start.subtracting(milliseconds: hour)) == nil)
-        #expect(try #require(try leader.reader.erasures().first).row.requestedAt > start)
+        #expect(try #require(try leader.reader.approvals().first).row.requestedAt > start)
         for (id, age) in [("young", 23 * hour + hour / 2), ("due", 24 * hour), ("old", 169 * hour)]
         {
-            let row = ErasureRow(
+            let row = ApprovalRow(
                 subject: "!\(id)",
                 requester: "@a:t",
                 requestedAt: start.subtracting(milliseconds: age)
             )
-            try leader.record([.erasureSet(ErasureSet(id: id, row: row))])
+            try leader.record([.approvalSet(ApprovalSet(id: id, row: row))])
         }
         #expect(try run(.approve, "young", at: start.adding(milliseconds: hour)) == 403)
         #expect(try run(.approve, "due", at: start.subtracting(milliseconds: hour)) == 403)
         #expect(try run(.approve, "old", at: start) == 404)
         #expect(try run(.approve, "due", at: start) == nil)
         #expect(try run(.cancel, "due", at: start) == 403)
-        #expect(try leader.reader.erasures().map(\.id) == ["due", "new", "young"])
+        #expect(try leader.reader.approvals().map(\.id) == ["due", "new", "young"])
+    }
+
+    @Test("A user's erasure request never expires, and an approval can be used only once")
+    func lifeCycle() throws {
+        var leader = try Leader(seed: 1, of: .control)
+        let purposes: [String: ApprovalRow.Purpose] = [
+            "admin": .erasure, "self": .selfErasure,
+            "command": .command("user.recover", .supportUsers, assigning: nil),
+        ]
+        for (id, purpose) in purposes {
+            let row = ApprovalRow(
+                subject: "@b:t",
+                requester: "@a:t",
+                requestedAt: start.subtracting(milliseconds: id == "self" ? 9_000 * hour : hour),
+                purpose: purpose
+            )
+            try leader.record([.approvalSet(ApprovalSet(id: id, row: row))])
+        }
+        func run(_ step: AdvanceApproval.Step, _ id: String) throws -> Int? {
+            let command = AdvanceApproval(step, id: id, subject: "@b:t", by: "@c:t", at: start)
+            return try leader.run(.advanceApproval(command)).rejection?.status
+        }
+        #expect(try run(.approve, "self") == nil)
+        #expect(try run(.finish, "self") == nil)
+        #expect(try leader.reader.approvals().map(\.id) == ["command"])
+        #expect(try run(.approve, "command") == nil)
+        #expect(try run(.remove, "command") == nil)
+        #expect(try run(.remove, "command") == 404)
     }
 
     @Test("Two accounts that one user could control do not satisfy two-person approval")

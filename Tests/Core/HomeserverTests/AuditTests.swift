@@ -87,8 +87,8 @@ struct AuditTests {
         #expect(
             try leader.run(.recordAuditEvents(RecordAuditEvents([login]))).rejection == .storageFull
         )
-        let failures = CountLoginFailures([.init(time: 0, count: 1, draft: refused)])
-        #expect(try leader.run(.countLoginFailures(failures)).rejection == .storageFull)
+        let failures = CountAuditEvents([.init(time: 0, count: 1, draft: refused)])
+        #expect(try leader.run(.countAuditEvents(failures)).rejection == .storageFull)
         #expect(try leader.run(.beginAuditMonth(BeginAuditMonth(2))).facts != nil)
         _ = try leader.run(
             .recordAuditEvents(
@@ -108,19 +108,19 @@ struct AuditTests {
                 AuditEvent("login", .failed, address: network),
                 month: month
             )
-            let tally = CountLoginFailures.LoginFailureCount(
+            let tally = CountAuditEvents.EventCount(
                 time: 1_699_999_940_000,
                 count: count,
                 draft: draft
             )
-            _ = try leader.run(.countLoginFailures(CountLoginFailures([tally])))
+            _ = try leader.run(.countAuditEvents(CountAuditEvents([tally])))
         }
-        for _ in 0..<20 { _ = try leader.run(.countLoginFailures(CountLoginFailures([]))) }
+        for _ in 0..<20 { _ = try leader.run(.countAuditEvents(CountAuditEvents([]))) }
         let entries = try leader.reader.auditEntries(0..<9).map {
             try read($0).joined(separator: " ")
         }
         #expect(entries.sorted() == ["a 18", "b 1"])
-        #expect(try !leader.reader.hasPendingLoginFailures())
+        #expect(try !leader.reader.hasPendingEventCounts())
     }
 
     @Test(
@@ -128,11 +128,54 @@ struct AuditTests {
     )
     func ages() {
         let day: UInt64 = 86_400_000
+        func expired(at now: UInt64) -> [UInt64] {
+            month.expired(namesDays: 365) {
+                WallTime(milliseconds: now).subtracting(milliseconds: $0 * day)
+            }
+        }
         #expect(MonthKeys.month(at: WallTime(milliseconds: 30 * day)) == 1)
         #expect(MonthKeys.month(at: WallTime(milliseconds: 60 * day - 1)) == 1)
-        #expect(month.expired(at: WallTime(milliseconds: 120 * day - 1), namesDays: 365) == [])
-        #expect(month.expired(at: WallTime(milliseconds: 120 * day), namesDays: 365) == [51])
-        #expect(month.expired(at: WallTime(milliseconds: 425 * day - 1), namesDays: 365) == [51])
-        #expect(month.expired(at: WallTime(milliseconds: 425 * day), namesDays: 365) == [51, 50])
+        #expect(expired(at: 120 * day - 1) == [])
+        #expect(expired(at: 120 * day) == [51])
+        #expect(expired(at: 425 * day - 1) == [51])
+        #expect(expired(at: 425 * day) == [51, 50])
+    }
+
+    @Test("Data expires only when both the date and the cluster's uptime have advanced")
+    func uptime() throws {
+        var leader = try Leader(seed: 1, of: .audit)
+        func day(_ number: UInt64) -> WallTime { WallTime(milliseconds: number * 86_400_000) }
+        func cutoff(running days: UInt64, on date: UInt64) throws -> WallTime {
+            _ = try leader.run(UptimeSample(hours: days * 24, time: day(date)).command)
+            return try leader.reader.retentionCutoff(days: 10, now: day(date))
+        }
+        #expect(try cutoff(running: 0, on: 1_000) == .zero)
+        #expect(try cutoff(running: 1, on: 1_001) == .zero)
+        #expect(try cutoff(running: 11, on: 1_011) == day(1_001))
+        #expect(try cutoff(running: 12, on: 5_000) == day(1_001), "the clock jumped ahead")
+        #expect(try cutoff(running: 20, on: 5_008) == day(1_011))
+        #expect(try cutoff(running: 21, on: 5_009) == day(4_999), "the new date has lasted")
+        #expect(try cutoff(running: 22, on: 1_022) == day(1_012), "the clock was corrected")
+    }
+
+    @Test("Long lists of networks and devices continue in further audit entries")
+    func longLists() throws {
+        var leader = try Leader(seed: 1, of: .audit)
+        let list = (0..<2_000).map { "10.0.\($0 / 250).\($0 % 250)" }.joined(separator: " ")
+        var event = AuditEvent("a", address: "::1", device: ByteString(list), subject: anna)
+        event.personal = AuditDetail.split("networks", list)
+        event.details = AuditDetail.split("after", list)
+        let draft = AuditEntryDraft(event, month: month)
+        _ = try leader.run(.recordAuditEvents(RecordAuditEvents([draft])))
+        let details = try leader.reader.auditEntries(0..<99).flatMap { leaf -> [AuditDetail] in
+            let entry = try #require(AuditEntry(leaf))
+            let keys = entry.entryKeys {
+                if case .found(let key) = NumberedKeys().key($0) { key } else { nil }
+            }
+            return entry.decryptedDetails(with: keys)
+        }
+        for name in ["device", "networks", "after"] {
+            #expect(details.filter { $0.name.hasPrefix(name) }.map(\.value).joined() == list)
+        }
     }
 }

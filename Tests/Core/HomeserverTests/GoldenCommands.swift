@@ -38,6 +38,36 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
 
     private static let rooms: [GoldenCommand] = [
         GoldenCommand(
+            action: .upgradeRoom(
+                UpgradeRoom(
+                    roomID: room,
+                    step: .replace(
+                        with: CreateRoom(
+                            creator: anna,
+                            version: .v12,
+                            roomID: nil,
+                            events: [],
+                            isPublic: false,
+                            alias: nil,
+                            isDirect: false
+                        ),
+                        tombstone: "$e"
+                    )
+                )
+            ),
+            hex: "c8010421723a7400" + "0440613a74ac020104416e6e6100" + "0231320000000000"
+                + "01022465"
+        ),
+        GoldenCommand(
+            action: .upgradeRoom(
+                UpgradeRoom(
+                    roomID: room,
+                    step: .complete(by: anna, events: [EventIntent(type: "t", content: empty)])
+                )
+            ),
+            hex: "c8010421723a7401" + "0440613a74ac020104416e6e6100" + "01017400027b7d000000"
+        ),
+        GoldenCommand(
             action: .createRoom(
                 CreateRoom(
                     creator: anna,
@@ -211,6 +241,20 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "2f010440613a74020908ac02"
         ),
         GoldenCommand(
+            action: .recordSessionUse(
+                RecordSessionUse(
+                    userID: alice,
+                    tokenMAC: [9, 8],
+                    exchange: RefreshExchange(generation: 300, parent: 7)
+                )
+            ),
+            hex: "a8010440613a7402090801ac0207"
+        ),
+        GoldenCommand(
+            action: .spendOnce(SpendOnce(ExpiringName([4], until: time), of: alice)),
+            hex: "a9010440613a74010480d095ffbc31"
+        ),
+        GoldenCommand(
             action: .setAccountData(
                 SetAccountData(userID: alice, roomID: nil, type: "m.direct", content: empty)
             ),
@@ -259,12 +303,21 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
                         .unlink(ExternalIdentity(provider: "idp", subject: "s")),
                         .approve(ExpiringName([4], until: time)),
                         .link(ExternalIdentity(provider: "idp", subject: "s"), byUser: true),
+                        .setIdentityStatus(
+                            IdentityStatus(
+                                of: ExternalIdentity(provider: "idp", subject: "s"),
+                                confirmedAt: time,
+                                displayName: "A"
+                            ),
+                            replacing: time
+                        ),
                     ]
                 )
             ),
-            hex: "38010440613a740f01020102ac020203ad02040105010600000007016b80d095ffbc310501050601"
+            hex: "38010440613a741001020102ac020203ad02040105010600000007016b80d095ffbc310501050601"
                 + "0500000008010980d095ffbc3107020101010208010109010303626f7480d095ffbc3100000a0103"
-                + "0b0103034445560c0369647001730d0369647001730e010480d095ffbc311003696470017300"
+                + "0b0103034445560c0369647001730d0369647001730e010480d095ffbc3110036964700173"
+                + "a003696470017380d095ffbc31000101410180d095ffbc3100"
         ),
         GoldenCommand(
             action: .setRole(
@@ -277,10 +330,18 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "8c010440613a7407020101060170ac02010440613a74030401016f02"
         ),
         GoldenCommand(
-            action: .advanceErasure(
-                AdvanceErasure(.approve, id: "i", subject: "!r", by: alice, at: 300)
+            action: .advanceApproval(
+                AdvanceApproval(.approve, id: "i", subject: "!r", by: alice, at: 300)
             ),
-            hex: "8d010201690221720440613a74ac02"
+            hex: "8d010201690221720440613a74ac0201"
+        ),
+        GoldenCommand(
+            action: .closeRoom(CloseRoom(roomID: "!r:t", members: [alice])),
+            hex: "b0010421723a74010440613a74"
+        ),
+        GoldenCommand(
+            action: .setInvitation(SetInvitation(InvitationSet(userID: alice, row: nil))),
+            hex: "b1010440613a7400"
         ),
         GoldenCommand(
             action: .lockAccount(
@@ -300,8 +361,8 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         GoldenCommand(action: .beginAuditMonth(BeginAuditMonth(300)), hex: "7b01ac02"),
         GoldenCommand(action: .setAuditMetadata(SetAuditMetadata("n", "v")), hex: "7c01016e0176"),
         GoldenCommand(
-            action: .countLoginFailures(
-                CountLoginFailures([.init(time: 6, count: 7, draft: draft)])
+            action: .countAuditEvents(
+                CountAuditEvents([.init(time: 6, count: 7, draft: draft)])
             ),
             hex: "7d01010607016109737563636565646564010440613a74000000000001016e0176000102030400"
         ),
@@ -344,7 +405,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
                     claimant: "@b:t"
                 )
             ),
-            hex: "23020440613a740101440161010440623a74"
+            hex: "23030440613a740101440161010440623a7400"
         ),
         GoldenCommand(
             action: .sendToDevice(
@@ -500,6 +561,10 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         GoldenCommand(
             action: .rewrapKeys(RewrapKeys(epoch: 3, limit: 128)),
             hex: "3401000000038001"
+        ),
+        GoldenCommand(
+            action: .retireWrapKeys(RetireWrapKeys(WrapKeysRetired(epoch: 2, removedNodes: 1))),
+            hex: "c0010000000200000001"
         ),
         GoldenCommand(
             action: .deliverMessage(

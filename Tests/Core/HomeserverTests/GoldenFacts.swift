@@ -160,7 +160,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
                     networks: [258]
                 )
             ),
-            hex: "21020440613a7403444556040707070780d095ffbc310108010000000000000102"
+            hex: "21030440613a7403444556040707070780d095ffbc31010801000000000000010280d095ffbc31"
         ),
         GoldenFact(
             fact: .deviceRenamed(DeviceRenamed(userID: alice, deviceID: "DEV", sealedName: [9])),
@@ -175,6 +175,12 @@ struct GoldenFact: Sendable, CustomStringConvertible {
                 TokensRefreshed(tokenMAC: [7, 7], generation: 300, confirmedAt: time)
             ),
             hex: "3502020707ac0280d095ffbc31"
+        ),
+        GoldenFact(
+            fact: .sessionUsed(
+                SessionUsed(tokenMAC: [7, 7], usedAt: time, refreshHistory: RefreshHistory())
+            ),
+            hex: "a80102070780d095ffbc31000000"
         ),
         GoldenFact(
             fact: .profileSet(ProfileSet(userID: alice, ciphertext: [10])),
@@ -248,8 +254,12 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "8c010440613a74020101060170ac02010440613a740304"
         ),
         GoldenFact(
-            fact: .erasureSet(ErasureSet(id: "i", row: .golden)),
-            hex: "8d010169010221720440613a74ac0200"
+            fact: .approvalSet(ApprovalSet(id: "i", row: .golden)),
+            hex: "8d010169010221720440613a74ac02000100"
+        ),
+        GoldenFact(
+            fact: .invitationSet(InvitationSet(userID: alice, row: .golden)),
+            hex: "b0010440613a740105010440613a74ac02"
         ),
         GoldenFact(
             fact: .accountLocked(AccountLocked(userID: alice, locks: .byLDAP)),
@@ -519,10 +529,15 @@ struct GoldenFact: Sendable, CustomStringConvertible {
                             message: [15, 16]
                         )
                     ],
-                    group: [18]
+                    group: [18],
+                    retired: WrapKeysRetired(epoch: 2, removedNodes: 1)
                 )
             ),
-            hex: "48010000000300000002ac02010102ac02010102ac02020f100112"
+            hex: "48010000000300000002ac02010102ac02010102ac02020f1001120000000200000001"
+        ),
+        GoldenFact(
+            fact: .wrapKeysRetired(WrapKeysRetired(epoch: 2, removedNodes: 1)),
+            hex: "c0010000000200000001"
         ),
         GoldenFact(
             fact: .keysRewrapped(

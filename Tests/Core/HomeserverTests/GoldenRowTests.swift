@@ -21,8 +21,12 @@ extension RoleRow {
     }
 }
 
-extension ErasureRow {
-    static let golden = ErasureRow(subject: "!r", requester: alice, requestedAt: 300)
+extension InvitationRow {
+    static let golden = InvitationRow(serial: 5, isOwner: true, creator: alice, expiresAt: 300)
+}
+
+extension ApprovalRow {
+    static let golden = ApprovalRow(subject: "!r", requester: alice, requestedAt: 300)
 }
 
 /// Tests that compare rows with golden bytes produced by an independent implementation of
@@ -91,7 +95,8 @@ struct GoldenRowTests {
         erasure.end = 300
         erasure.through = 200
         erasure.isComplete = true
-        try check(erasure, "0100000001000000020000000000000009ac02c80101")
+        erasure.retired = WrapKeysRetired(epoch: 3, removedNodes: 4)
+        try check(erasure, "0100000001000000020000000000000009ac02c801010000000300000004")
     }
 
     @Test("Room rows match their golden bytes")
@@ -192,11 +197,16 @@ struct GoldenRowTests {
         try check(PlacementRow(regions: ["eu"], balancingPausedUntil: 300), "010001026575ac02")
     }
 
-    @Test("Role and erasure approval rows match their golden bytes")
+    @Test("Role, approval and invitation rows match their golden bytes")
     func roles() throws {
         try check(RoleRow.golden, "01020101060170ac02010440613a740304")
         try check(RoleRow(), "010000000000000000")
-        try check(ErasureRow.golden, "010221720440613a74ac0200")
+        try check(ApprovalRow.golden, "010221720440613a74ac02000100")
+        var command = ApprovalRow.golden
+        command.purpose = .command("c", .chat, assigning: .owner)
+        command.approver = alice
+        try check(command, "010221720440613a74ac0200030163046368617401010440613a74")
+        try check(InvitationRow.golden, "0105010440613a74ac02")
     }
 
     @Test("Account and alias rows match their golden bytes")
@@ -210,7 +220,7 @@ struct GoldenRowTests {
         )
         account.passwordVersion = 300
         account.networks = [258]
-        account.locks = .byLDAP
+        account.restrictions = .byLDAP
         try check(account, "03ac0280d095ffbc31010003010203ac0201000000000000010202")
         try check(
             DeviceRow(tokenMAC: [9, 8], createdAt: time, sealedName: [4]),
@@ -218,7 +228,9 @@ struct GoldenRowTests {
         )
         var token = TokenRow(userID: alice, deviceID: "DEV", refreshGeneration: 300)
         token.refreshedAt = time
-        try check(token, "030440613a7403444556ac0280d095ffbc31")
+        (token.loggedInAt, token.usedAt) = (1, 2)
+        token.refreshHistory.record(.init(generation: 5, parent: 4), latestUsed: 6, now: 3)
+        try check(token, "040440613a7403444556ac0280d095ffbc310102050306")
         try check(EncryptedRow(index: LogIndex(5), ciphertext: [1, 2]), "010000000000000005020102")
         try check(ExternalAccountRow(userID: "@a:t"), "010440613a74")
         try check(AccountDataUsageRow(items: 3, bytes: 300), "0103ac02")
@@ -265,9 +277,13 @@ struct GoldenRowTests {
         factors.identities = [ExternalIdentity(provider: "idp", subject: "s")]
         factors.usedChallenges = [ExpiringName([9], until: time)]
         factors.userLinks = factors.identities
+        factors.identityStatuses = [
+            IdentityStatus(of: factors.identities[0], confirmedAt: time, refreshToken: "r")
+        ]
         let golden =
-            "0201020102ac02010105010600000007016b80d095ffbc3101010101010303626f7480d095ffbc31"
+            "0301020102ac02010105010600000007016b80d095ffbc3101010101010303626f7480d095ffbc31"
             + "0001034445560103696470017301010980d095ffbc31000103696470017300"
+            + "0103696470017380d095ffbc3101017200"
         #expect(hexadecimal(factors.withVersion()) == golden)
         #expect(try Factors(versioned: bytes(golden)[...]) == factors)
     }

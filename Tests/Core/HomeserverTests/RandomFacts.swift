@@ -196,6 +196,10 @@ struct RandomFacts {
                     confirmedAt: now
                 )
             )
+        case 6 where below(3) == 0:
+            return .sessionUsed(
+                SessionUsed(tokenMAC: mac(), usedAt: now, refreshHistory: RefreshHistory())
+            )
         case 6: return .devicesRemoved(DevicesRemoved(userID: user, deviceIDs: [device()]))
         case 7: return .profileSet(ProfileSet(userID: user, ciphertext: sealed()))
         case 8:
@@ -236,7 +240,9 @@ struct RandomFacts {
         case 11 where below(3) == 0:
             return .roleSet(RoleSet(userID: user, row: below(2) == 0 ? RoleRow() : .golden))
         case 11 where below(2) == 0:
-            return .erasureSet(ErasureSet(id: "e\(below(3))", row: below(2) == 0 ? nil : .golden))
+            return .approvalSet(ApprovalSet(id: "e\(below(3))", row: below(2) == 0 ? nil : .golden))
+        case 11 where below(2) == 0:
+            return .invitationSet(InvitationSet(userID: user, row: below(2) == 0 ? nil : .golden))
         case 11: return .roomForgotten(RoomForgotten(userID: user, roomID: room()))
         case 12 where below(2) == 0:
             let month = MonthKeys(month: UInt64(below(3)), names: 1, details: 2)

@@ -53,6 +53,10 @@ struct StorageSpaceTests {
         #expect(try rejects(logout) == rejectsLogout)
         #expect(try rejects(deactivation) == false)
         #expect(try rejects(keys) == false)
+        for (action, isRejected) in [(deactivation, false), (logout, rejectsLogout)] {
+            let confirmed = Confirmed(userID: alice, passwordVersion: 0, action: action)
+            #expect(try rejects(.confirmed(confirmed)) == isRejected)
+        }
         #expect((space.receiptRejection != nil) == rejectsWrites)
     }
 }

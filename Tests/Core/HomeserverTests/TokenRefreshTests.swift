@@ -105,6 +105,72 @@ struct TokenRefreshTests {
         #expect(try leader.reader.token([2]) == nil)
     }
 
+    /// A client that refreshes against a simulated token row.
+    private struct Login {
+        var history = RefreshHistory()
+        var used: UInt64 = 0
+        var nonce: UInt32 = 0
+        var now: WallTime = 1_000
+        /// The result of `parallelSince` for the last refresh.
+        var parallelSince: WallTime?
+
+        /// Exchanges a token an hour after the previous exchange, and uses the new token.
+        mutating func refresh(_ token: RefreshExchange) -> RefreshExchange {
+            now = now.adding(milliseconds: 3_600_000)
+            nonce += 1
+            parallelSince = history.parallelSince(token, latestUsed: used)
+            history.record(token, latestUsed: used, now: now)
+            used = RefreshGeneration.next(after: token.generation, latestUsed: used, nonce: nonce)
+            return RefreshExchange(generation: used, parent: token.generation)
+        }
+    }
+
+    @Test("Two holders that take turns are tracked from their first switch until one of them stops")
+    func takingTurns() {
+        var login = Login()
+        let first = RefreshExchange(generation: 0, parent: 0)
+        var (user, thief) = (login.refresh(first), login.refresh(first))
+        user = login.refresh(user)
+        thief = login.refresh(thief)
+        let firstSwitch = login.now
+        #expect(login.parallelSince == nil)
+        for _ in 0..<30 {
+            user = login.refresh(user)
+            #expect(login.parallelSince == firstSwitch)
+            thief = login.refresh(thief)
+            #expect(login.parallelSince == firstSwitch)
+        }
+        for _ in 0..<3 { user = login.refresh(user) }
+        var other = login.refresh(user)
+        user = login.refresh(user)
+        other = login.refresh(other)
+        user = login.refresh(user)
+        #expect(login.parallelSince == nil, "a later switch begins a new series")
+    }
+
+    @Test("An app that resumes after its notification process refreshed never causes a switch")
+    func resumingApp() {
+        var login = Login()
+        var stored = RefreshExchange(generation: 0, parent: 0)
+        for _ in 0..<100 {
+            _ = login.refresh(stored)
+            stored = login.refresh(stored)
+        }
+        #expect(login.history.firstSwitchAt == .zero)
+    }
+
+    @Test("A single-use name is accepted once, and a new password version clears the spent names")
+    func spendOnce() throws {
+        var leader = try leader()
+        let spend = SpendOnce(ExpiringName([1], until: .distantFuture), of: alice)
+        #expect(try leader.run(.spendOnce(spend)).facts != nil)
+        #expect(try leader.run(.spendOnce(spend)).rejection?.code == .forbidden)
+        let expired = SpendOnce(ExpiringName([2], until: start), of: alice)
+        #expect(try leader.run(.spendOnce(expired)).rejection?.code == .forbidden)
+        _ = try leader.run(.endBrowserSessions(EndBrowserSessions(of: alice)))
+        #expect(try leader.reader.spentCodes(of: alice).isEmpty)
+    }
+
     @Test("Confirming a token refresh succeeds when the disk is critically full")
     func full() throws {
         var leader = try leader()

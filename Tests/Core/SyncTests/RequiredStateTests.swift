@@ -45,6 +45,16 @@ struct RequiredStateTests {
         #expect(union == RequiredState([("a", "1"), ("a", "2"), ("b", "*"), ("*", "$LAZY")]))
     }
 
+    @Test("Different pairs have different digests, wherever their strings are split")
+    func digests() {
+        let states: [[Pair]] = [
+            [("a", "1"), ("a", "2")], [("a", "1\u{2}2")], [("a", "12")], [("a1", "2")], [],
+            [("m.room.member", "$LAZY")],
+        ]
+        let digests = states.map { RequiredState($0.map { (type: $0.0, stateKey: $0.1) }).digest }
+        #expect(Set(digests).count == states.count)
+    }
+
     @Test("Canonically equivalent state keys are different keys, as they are in room state")
     func bytes() {
         #expect(!RequiredState([("a", "\u{E9}")]).names("a", "e\u{301}", by: "@me:t"))

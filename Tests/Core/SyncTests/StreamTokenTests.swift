@@ -117,6 +117,17 @@ struct StreamTokenTests {
         #expect(StreamToken.read(text(bytes)) == .token(token))
     }
 
+    @Test("A sync token with an issue time encodes to and decodes from its golden bytes")
+    func issueTime() {
+        var token = StreamToken(timelineNumber: 2, account: LogIndex(3), positions: [])
+        token.issuedAt = WallTime(milliseconds: 300)
+        let bytes: [UInt8] = [7, 2, 3, 0, 0, 0, 0, 0xAC, 0x02]
+        #expect(token.text == text(bytes) && StreamToken(text(bytes)) == token)
+        token.presence = PresenceCursor(tableID: 4, timestamp: 5)
+        let both: [UInt8] = [8, 2, 3, 0, 0, 0, 0, 0, 0, 0, 4, 5, 0xAC, 0x02]
+        #expect(token.text == text(both) && StreamToken(text(both)) == token)
+    }
+
     @Test("A token of a pre-release version has an unknown version", arguments: UInt8(1)...4)
     func preRelease(version: UInt8) {
         #expect(StreamToken.read(text([version, 1, 2, 3])) == .otherVersion(version))
@@ -124,8 +135,8 @@ struct StreamTokenTests {
 
     @Test("A token of an unknown version is distinguished from a malformed token")
     func versions() {
-        #expect(StreamToken.read(text([7, 1, 2, 3])) == .otherVersion(7))
-        #expect(StreamToken.read(text([7])) == .otherVersion(7))
+        #expect(StreamToken.read(text([9, 1, 2, 3])) == .otherVersion(9))
+        #expect(StreamToken.read(text([9])) == .otherVersion(9))
         #expect(StreamToken.read(text([5, 1, 2, 3])) == .invalid)
         #expect(StreamToken.read(text([])) == .invalid)
         #expect(StreamToken.read("s" + Base64.encode([2, 1, 2, 3, 0, 0, 0, 0])) == .invalid)

@@ -1,6 +1,7 @@
 import Accounts
 import GatewayCore
 import GatewayTestSupport
+import Homeserver
 import MatrixModel
 import Testing
 
@@ -103,7 +104,7 @@ struct AccessTests {
             let alice = try await server.user("alice")
             let path = "/_matrix/client/v3/login/sso/redirect?redirectUrl="
             let redirect = try await server.ask("GET", path + "http%3A%2F%2Flocalhost%3A9%2Fsso")
-            redirect.expect(303)
+            redirect.expect(302)
             #expect(redirect.head.contains("warbler/sso?redirectUrl=http%3A%2F%2Flocalhost"))
             var browser = Browser(server)
             for bad in ["javascript:alert(1)", "http://evil.org/", "data:text/html,x", ""] {
@@ -127,9 +128,10 @@ struct AccessTests {
     )
     func confirmed() async throws {
         try await TestServer.run {
-            $0.secondFactorFor = .allUsers
+            $0.secondFactorFor = .administrators
         } _: { server in
-            let (alice, _) = (try await server.user("alice"), try await server.user("bob"))
+            let alice = try await server.user("alice", as: .support)
+            _ = try await server.user("bob")
             let body =
                 #"{"auth":{"type":"m.login.password","user":"alice","password":"secret-alice"}}"#
             let own = try await alice.get("/account/whoami")["device_id"]?.string

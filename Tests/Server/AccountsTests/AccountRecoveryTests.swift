@@ -180,7 +180,11 @@ struct AccountRecoveryTests: ProviderVisiting {
 
     private func withAccount(_ body: (inout Account) async throws -> Void) async throws {
         try await IdentityProvider.with { company in
-            try await TestServer.run({ $0.openIDProviders = [company.settings()] }) { server in
+            try await TestServer.run({
+                $0.openIDProviders = [company.settings()]
+                // Only then can one account have both a password and links.
+                $0.login.enforcesSSO = false
+            }) { server in
                 var account = Account(
                     user: try await server.user("alice"),
                     browser: Browser(server)
@@ -188,6 +192,7 @@ struct AccountRecoveryTests: ProviderVisiting {
                 try await addTokens(to: &account)
                 try await addLinks(to: &account, at: company)
                 let phone = try await addFactors(to: &account)
+                try await addPendingLogins(to: &account)
                 let commands = try await addCLILogin(to: &account, with: phone)
                 try await body(&account)
                 await commands.stop(withinMilliseconds: 100)
@@ -250,23 +255,27 @@ struct AccountRecoveryTests: ProviderVisiting {
                 of: device.userID
             ).isEmpty
         }
-        let issued = try await server.ask(
-            "POST",
-            "/_matrix/client/v1/login/get_token",
-            #"{"auth":{\#(password)}}"#,
-            token: intruder.token
-        ).expect(200)
-        let token = #""type":"m.login.token","token":"\#(issued["login_token"]?.string ?? "")""#
-        account.works[.loginToken] = { try await logIn(token, at: server).status == 200 }
         let openID = try await intruder.post("/user/\(user.id)/openid/request_token", "{}")
         let query = form(["access_token": openID["access_token"]?.string ?? ""])
         account.works[.openIDToken] = {
             try await server.ask("GET", "/_matrix/federation/v1/openid/userinfo?" + query).status
                 == 200
         }
+    }
+
+    /// Begins two logins. Call it after `addFactors`, because a new factor cancels pending logins.
+    private func addPendingLogins(to account: inout Account) async throws {
+        let server = account.user.server
+        var browser = account.browser
+        try await browser.open(["redirectUrl": OAuthApp.redirect], at: "sso")
+        try await browser.send(["answer": "allow"])
+        let loginToken = try #require(browser.answer("loginToken"))
+        let token = #""type":"m.login.token","token":"\#(loginToken)""#
+        account.works[.loginToken] = { try await logIn(token, at: server).status == 200 }
         let app = try await OAuthApp(at: server)
-        var browser = Browser(server)
-        let code = try await browser.authorize(app, "alice")
+        try await browser.open(app.request())
+        try await browser.send(["answer": "allow"])
+        let code = try #require(browser.answer("code"))
         account.works[.authorizationCode] = { try await app.tokens(for: code).status == 200 }
     }
 
@@ -288,7 +297,7 @@ struct AccountRecoveryTests: ProviderVisiting {
                 var browser = Browser(server)
                 try await browser.open([:], at: "account")
                 // Without a link, the provider's user would need a new account, and this name is taken.
-                try await visit(company, as: subject, named: "alice", &browser)
+                try await visit(company, as: subject, named: "bob", &browser)
                 return browser.page.status != 403
             }
         }

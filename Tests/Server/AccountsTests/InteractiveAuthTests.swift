@@ -73,9 +73,13 @@ struct InteractiveAuthTests {
             )
             let first = try await register(cluster.servers[1], "{\(auth(session))}").expect(200)
             #expect(first["device_id"] == "POT")
-            #expect(
-                try await register(cluster.servers[2], "{\(auth(session))}").expect(200) == first
-            )
+            // A retry returns the access token, so the session ID alone is not sufficient.
+            try await register(cluster.servers[2], "{\(auth(session))}")
+                .expect(400, "M_USER_IN_USE")
+            try await register(cluster.servers[2], #"{"password":"a-wrong-one",\#(auth(session))}"#)
+                .expect(403, "M_FORBIDDEN")
+            let retry = #"{"password":"long-enough",\#(auth(session))}"#
+            #expect(try await register(cluster.servers[2], retry).expect(200) == first)
             let alice = TestUser(
                 server: cluster.servers[2],
                 id: "@alice:test.example",

@@ -1,6 +1,7 @@
 import Accounts
 import GatewayCore
 import GatewayTestSupport
+import Homeserver
 import MatrixModel
 import Primitives
 import Providers
@@ -34,6 +35,19 @@ struct LDAPLoginTests {
             }
             #expect(!server.internalErrors.take().isEmpty)
             #expect(try await logIn("alice", "secret-alice", at: server) == 200)
+        }
+    }
+
+    @Test("While LDAP is unreachable, a correct password that needs MFA fails like a wrong one")
+    func noOracle() async throws {
+        let nowhere = LDAPAddress(host: "127.0.0.1", port: 1, isTLS: true)
+        let settings = LDAPSettings(addresses: [nowhere], base: "dc=example")
+        try await TestServer.run({ $0.ldap = settings }) { server in
+            _ = try await server.user("olga", as: .owner)
+            for password in ["wrong", "secret-olga"] {
+                #expect(try await logIn("olga", password, at: server) == 503)
+            }
+            #expect(!server.internalErrors.take().isEmpty)
         }
     }
 

@@ -116,7 +116,11 @@ struct NoticeTests {
             try await reader.state("m.room.encryption").expect(404)
 
             let room = "/rooms/\(try #require(reader.rooms.first))"
-            try await alice.ask("PUT", room + "/send/m.room.message/1", #"{"body":"x"}"#).expect(
+            try await alice.ask(
+                "PUT",
+                room + "/send/m.room.message/1",
+                #"{"msgtype":"m.text","body":"x"}"#
+            ).expect(
                 403
             )
             try await alice.ask("PUT", room + "/state/m.room.topic", #"{"topic":"x"}"#).expect(403)

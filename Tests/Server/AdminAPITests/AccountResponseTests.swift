@@ -46,7 +46,8 @@ struct AccountResponseTests {
         try expectRoundTrip(
             \.userDeactivate,
             [
-                "id": "1", "target": "@a:b", "state": "pending", "requested_by": "@c:b",
+                "id": "1", "action": "erasure", "target": "@a:b", "state": "pending",
+                "requested_by": "@c:b",
                 "requested_at": 1, "expires_at": 2, "approvers": [], "next_step": "n",
             ]
         )

@@ -4,6 +4,7 @@ import AuditTrail
 import Encryption
 import Glibc
 import KeyFiles
+import Primitives
 import Testing
 
 /// Exports and witnesses as real files, of a server that has its keys and says what it likes. That others' programs
@@ -100,6 +101,34 @@ final class ProofTests {
         // The witness has not stored any part of the forgery.
         try witness.follow(server(honest, hashes: true))
         #expect(try export(honest, "true").verify(against: [], witness: witness).problems == [])
+    }
+
+    @Test(
+        "Verification detects zeroed, missing and misplaced entry keys",
+        arguments: ["zeroed", "missing", "misplaced"]
+    )
+    func entryKeys(tampering: String) throws {
+        let entries = (0..<600 as Range<UInt64>).map {
+            AuditEntry(time: WallTime(milliseconds: $0), action: "a", outcome: "b").encoded
+        }
+        let signer = CheckpointSigner(of: "t.example", seed: SecretKey(Entropy.bytes(32)))
+        var tree = MerkleTree()
+        for entry in entries { tree.append(MerkleTree.hash(ofLeaf: entry[...])) }
+        let path = directory + "/export"
+        let export = try AuditExportDirectory(writing: path) { index, _ in
+            var page = AuditPage(signer.sign(tree), by: signer.key)
+            page.items = Array(entries.dropFirst(Int(index)).prefix(512))
+            page.addEntryKeys(signedBy: signer) { _ in [UInt8](repeating: 7, count: 32) }
+            return try AuditPage(page.response)
+        } progress: { _, _ in
+        }
+        try export.requireIntegrity(signedBy: signer.key)
+        let file = path + "/entry-keys/001"
+        var bytes = try #require(try readSmallFile(file))
+        bytes.replaceSubrange(2..<34, with: [UInt8](repeating: 0, count: 32))
+        if tampering == "misplaced" { bytes = try readSmallFile(path + "/entry-keys/000") ?? [] }
+        if tampering == "missing" { try removeFile(file) } else { try replaceFile(bytes, at: file) }
+        #expect(throws: AdminFailure.self) { try export.requireIntegrity(signedBy: nil) }
     }
 
     @Test("A witness rejects a checkpoint signed with another key")

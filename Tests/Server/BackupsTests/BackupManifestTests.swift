@@ -74,10 +74,10 @@ struct BackupManifestTests {
         #expect(read == written)
     }
 
-    @Test("A manifest of another version is rejected", arguments: [0, 1, 2, 3, 4, 5, 7] as [UInt8])
+    @Test("A manifest of another version is rejected", arguments: [0, 1, 2, 3, 4, 6, 8] as [UInt8])
     func otherVersion(version: UInt8) throws {
         var body = Array(try manifest().signed(by: signer).dropLast(BackupSigner.signatureCount))
-        #expect(body[9] == 6)
+        #expect(body[9] == 7)
         body[9] = version
         let bytes = try body + signer.signature(of: body)
         #expect(throws: ArchiveError.self) { try BackupManifest(bytes, signedBy: signer.publicKey) }

@@ -93,6 +93,11 @@ struct EgressTests {
             "/{path...}",
             HTTPRoute { _, responder in responder.respond(HTTPResponse(json: Array("read".utf8))) }
         )
+        router.add(
+            .put,
+            "/{path...}",
+            HTTPRoute { request, responder in responder.respond(HTTPResponse(json: request.body)) }
+        )
         var logger = Logger(label: "test")
         logger.logLevel = .error
         let server = try HTTPServer(
@@ -145,7 +150,8 @@ struct EgressTests {
             let received = try await post(client, base + "x").get()
             #expect(received.status == 200 && received.body == Array(#"{"rejected":[]}"#.utf8))
             #expect(seen.requests.withLock { $0[0].body } == Array("{}".utf8))
-            #expect(try await post(client, base + "away").get().status == 302)
+            let redirect = try await post(client, base + "away").get()
+            #expect(redirect.status == 302 && redirect.header("location") == "/elsewhere")
             #expect(seen.count == 2, "redirects are not followed")
             #expect(try await post(client, base + "long") == .failure(.tooLarge))
             #expect(try await post(client, base + "never") == .failure(.timedOut))
@@ -207,6 +213,55 @@ struct EgressTests {
             read.allowsPrivateAddress = true
             #expect(try await client.call(read).body == Array("read".utf8))
         }
+    }
+
+    @Test("A PUT request sends its body, and a request's own limits replace the client's")
+    func putAndLimits() async throws {
+        try await withServer { port, _ in
+            let client = client { $0.timeoutMilliseconds = 600_000 }
+            defer { client.stop() }
+            let url = try #require(EgressURL("http://127.0.0.1:\(port)/never"))
+            let body = [UInt8](repeating: 0x20, count: 70_000)
+            var request = EgressRequest(.put(body, type: "text/plain"), url)
+            await #expect(throws: EgressFailure.tooLarge) { try await client.call(request) }
+            request.responseBytesMax = body.count
+            #expect(try await client.call(request).body == body)
+            var stalled = EgressRequest(.post([], type: "text/plain"), url)
+            stalled.timeoutMilliseconds = 50
+            await #expect(throws: EgressFailure.timedOut) { try await client.call(stalled) }
+        }
+    }
+
+    @Test("Cancelling a task ends its request")
+    func cancellation() async throws {
+        try await withServer { port, _ in
+            let client = client { $0.timeoutMilliseconds = 600_000 }
+            defer { client.stop() }
+            let url = try #require(EgressURL("http://127.0.0.1:\(port)/never"))
+            let (sent, continuation) = AsyncStream.makeStream(of: Void.self)
+            var request = EgressRequest(.post([], type: "text/plain"), url)
+            request.whenSent = { continuation.finish() }
+            let task = Task { [request] in try await client.call(request) }
+            for await _ in sent {}
+            task.cancel()
+            await #expect(throws: EgressFailure.cancelled) { try await task.value }
+        }
+    }
+
+    @Test("The allowlist matches whole names, subdomains and addresses")
+    func allowlist() async throws {
+        var policy = EgressPolicy()
+        policy.allowedHosts = ["push.example.org", "*.example.com", "::1"]
+        for host in ["PUSH.example.org", "a.b.example.com", "0:0::1"] {
+            #expect(policy.allows(host))
+        }
+        for host in ["xpush.example.org", "push.example.org.net", "example.com", "badexample.com"] {
+            #expect(!policy.allows(host))
+        }
+        let client = client { $0.policy = policy }
+        defer { client.stop() }
+        let outcome = try await post(client, "http://127.0.0.1/")
+        #expect(outcome == .failure(.notListed(host: "127.0.0.1")))
     }
 
     @Test("A host name that does not resolve fails as an unknown host")

@@ -1,3 +1,4 @@
+import Glibc
 import NodeRuntime
 import PeerLinks
 import Primitives
@@ -53,6 +54,18 @@ struct PeersFileTests {
         try withTemporaryDirectory { directory in
             let read = try PeersFile.read(in: directory)
             #expect(read == nil)
+        }
+    }
+
+    @Test("An unreadable file is an error, and is not mistaken for a single-node server")
+    func unreadableFile() throws {
+        try withTemporaryDirectory { directory in
+            let path = PeersFile.path(in: directory)
+            // Permissions do not stop root, but a link to itself cannot be opened.
+            try #require(symlink(path, path) == 0)
+            expectStartFailure("E-DISK-IO") { _ = try PeersFile.read(in: directory) }
+            try #require(unlink(path) == 0 && mkdir(path, 0o700) == 0)
+            expectStartFailure("E-DISK-IO") { _ = try PeersFile.read(in: directory) }
         }
     }
 

@@ -279,6 +279,28 @@ struct AggregationTests {
         return try JSONDocument(parsing: bytes).root
     }
 
+    @Test("A former member's threads are ordered and paginated by the replies before the leave")
+    func threadsOfFormerMember() async throws {
+        let world = world()
+        let roots = (0..<3).map { world.send(room, alice, "\($0)") }
+        for index in [2, 0, 1, 2] { _ = relate(world, "m.thread", roots[index]) }
+        world.member(room, carol, "leave")
+        func pages() async throws -> (roots: [EventID], tokens: [String?]) {
+            var (found, tokens): ([EventID], [String?]) = ([], [])
+            repeat {
+                let page = try await threads(world, from: tokens.last ?? nil, limit: "1")
+                found += page["chunk"].ids
+                tokens.append(page["next_batch"]?.string)
+            } while tokens[tokens.count - 1] != nil
+            return (found, tokens)
+        }
+        let before = try await pages()
+        for index in [1, 0] { _ = relate(world, "m.thread", roots[index]) }
+        let after = try await pages()
+        #expect(before.roots == [roots[2], roots[1], roots[0]])
+        #expect(after.roots == before.roots && after.tokens == before.tokens)
+    }
+
     @Test("Threads are ordered by their latest event, paginated and filterable by participation")
     func threadList() async throws {
         let world = world()

@@ -23,7 +23,9 @@ struct DirectoryFilterTests {
 
     @Test(
         "A search finds any substring and treats an asterisk literally",
-        arguments: [("AAB", 1), ("b*c", 1), ("*", 1), ("é", 1), ("aaaa", 0), ("a*c", 0)]
+        arguments: [
+            ("AAB", 1), ("b*c", 1), ("*", 1), ("é", 1), ("aaaa", 0), ("a*c", 0), ("ce aab ", 1),
+        ]
     )
     func search(term: String, count: Int) async throws {
         let world = SyncWorld()

@@ -100,6 +100,7 @@ struct PresenceSyncTests {
         arguments: [
             (#"{"presence":{"types":[]}}"#, false), (#"{"presence":{"not_types":["*"]}}"#, false),
             (#"{"presence":{"not_senders":["@bob:t"]}}"#, false),
+            (#"{"presence":{"limit":0}}"#, false), (#"{"presence":{"limit":9}}"#, true),
             (#"{"presence":{"senders":["@bob:t"]}}"#, true), (#"{"room":{"rooms":[]}}"#, true),
         ]
     )

@@ -417,26 +417,38 @@ struct QueriesTests {
         #expect(try await because(late) == nil)
     }
 
-    @Test("Paginating with a token that has no position for the room's partition omits no events")
+    @Test("A sync token from before a join or after a leave divides the room's history")
     func tokenWithoutRoom() async throws {
         let world = SyncWorld()
         world.room(room, by: alice)
         let user = world.user(bob)
-        let early = try world.sync(user).nextBatch
+        func token() throws -> String {
+            defer { world.clock.withLock { $0 = $0.adding(milliseconds: 5_000) } }
+            return try world.sync(user).nextBatch
+        }
+        func bodies(_ dir: String, from: String? = nil, to: String? = nil) async throws -> [String]
+        {
+            try await world.messages(user, room, from: from, to: to, dir: dir)["chunk"].bodies
+        }
+        world.send(room, alice, "old")
+        let early = try token()
+        world.send(room, alice, "new")
         world.member(room, bob, "join")
-        world.send(room, alice, "hello")
-        let section = try #require(try world.sync(user).joined(room))
-        let since = section.at("timeline", "prev_batch")?.string
-        let count = 7
-        let forwards = try await world.messages(user, room, from: early, dir: "f")
-        #expect(forwards["chunk"].ids.count == count)
-        #expect(forwards["chunk"].bodies == ["hello"])
-        let backwards = try await world.messages(user, room, from: early, dir: "b")
-        #expect(backwards["chunk"].ids.count == count)
-        let back = try await world.messages(user, room, from: "", to: early, dir: "b")
-        #expect(back["chunk"].ids.count == count)
-        let forth = try await world.messages(user, room, from: since, to: early, dir: "f")
-        #expect(forth["chunk"].ids.count == count)
+        #expect(try await bodies("f", from: early) == ["new"])
+        #expect(try await bodies("b", from: early) == ["old"])
+        #expect(try await bodies("f", to: early) == ["old"])
+        #expect(try await bodies("b", to: early) == ["new"])
+        world.member(room, bob, "leave")
+        let late = try token()
+        world.send(room, alice, "hidden")
+        #expect(try await world.messages(user, room, from: late, dir: "f")["chunk"].ids == [])
+        #expect(try await bodies("b", from: late) == ["new", "old"])
+        // The position of a token does not reveal whether hidden events preceded it.
+        let pages = [
+            try await world.messages(user, room, from: late),
+            try await world.messages(user, room, from: token()),
+        ]
+        #expect(pages[0]["start"]?.string == pages[1]["start"]?.string)
     }
 
     @Test("State keys are compared by bytes, not by Unicode equivalence")

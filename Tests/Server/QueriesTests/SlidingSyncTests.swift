@@ -1,5 +1,6 @@
 import ChangeFeeds
 import Homeserver
+import Keyspace
 import MatrixModel
 import Primitives
 import Queries
@@ -123,8 +124,9 @@ struct SlidingSyncTests {
         let fixture = Fixture()
         var known = try fixture.sync(list(0...99))
         fixture.world.setState(fixture.rooms[0], bob, "m.room.topic", #"{"topic":"x"}"#)
+        for room in fixture.rooms[3...] { fixture.send(room, "newer") }
         known = try fixture.sync(list(0...1), from: known)
-        #expect(rooms(known) == [])
+        #expect(rooms(known) == Set(fixture.rooms[3...]))
         known = try fixture.sync(list(0...99), from: known)
         #expect(rooms(known) == [fixture.rooms[0]])
         #expect(known.at("rooms", fixture.rooms[0], "initial")?.bool == true)
@@ -235,7 +237,8 @@ struct SlidingSyncTests {
             $0.at("content", "membership")?.string
         }
         #expect(own == ["leave"])
-        #expect(left.at("lists", "all", "count")?.integer == 1)
+        // A room from which the user was kicked stays in the list until the user forgets it.
+        #expect(left.at("lists", "all", "count")?.integer == 2)
         #expect(rooms(try fixture.sync(list(0...99), from: left)) == [])
     }
 
@@ -365,6 +368,54 @@ struct SlidingSyncTests {
         #expect(waiting.map { $0.result == nil } == [true, false, false])
         fixture.node.fireTimers()
         #expect(try waiting[0].view?["pos"]?.string?.isEmpty == false)
+    }
+
+    @Test("The messages before a kick are sent although the account records the kick later")
+    func messagesBeforeKick() throws {
+        let fixture = Fixture(rooms: 1)
+        let (room, body) = (fixture.rooms[0], list(0...9, limit: 9))
+        let known = try fixture.sync(body)
+        fixture.send(room, "last")
+        let kick = fixture.world.member(room, alice, "leave", by: bob, isLate: true)
+        fixture.send(room, "hidden")
+        let first = try fixture.sync(body, from: known)
+        fixture.world.recordMembership(room, alice, "leave", at: kick, event: "$kick", by: bob)
+        let second = try fixture.sync(body, from: first)
+        #expect([first, second].flatMap { $0.at("rooms", room, "timeline").bodies } == ["last"])
+        #expect(second.at("rooms", room, "required_state").types == ["m.room.member"])
+    }
+
+    @Test("A forged position does not reveal whether a room was active after the user left")
+    func activityAfterLeaving() throws {
+        func sentRooms(isActive: Bool) throws -> SentRooms? {
+            let fixture = Fixture(rooms: 1)
+            let (world, room) = (fixture.world, fixture.rooms[0])
+            func read(_ response: JSONView) -> SlidingPosition? {
+                let text = response["pos"]?.string ?? ""
+                let result = SlidingPosition.read(text, by: alice, fixture.user.deviceID)
+                return if case .position(let position) = result { position } else { nil }
+            }
+            var forged = try #require(read(try fixture.sync(list(0...9))))
+            let other = world.neighbour(of: room, apart: true)
+            world.room(other, by: alice)
+            let ban = world.member(room, alice, "ban", by: bob)
+            if isActive { fixture.send(room, "hidden") }
+            // The position is ahead in the other room's partition, which holds back the ban.
+            forged.stream = StreamToken(
+                timelineNumber: forged.stream.timelineNumber,
+                account: forged.stream.account,
+                positions: [
+                    .init(world.map.partition(of: room), ban.index),
+                    .init(world.map.partition(of: other), LogIndex(1_000_000)),
+                ]
+            )
+            fixture.node.advance()
+            let pending = try fixture.node.slidingSync(fixture.user, list(5...9), from: forged.text)
+            fixture.node.fireTimers()
+            return read(try #require(try pending.view))?.rooms
+        }
+        let (active, quiet) = (try sentRooms(isActive: true), try sentRooms(isActive: false))
+        #expect(active != nil && active == quiet)
     }
 
     @Test("A renamed room returns its new name, and a room whose name is removed returns heroes")

@@ -110,11 +110,14 @@ struct ProviderLoginTests: ProviderVisiting {
     }
 
     @Test(
-        "If the username is taken, its owner can link and unlink the external identity in My account"
+        "Without enforced SSO, the owner of a taken username can link and unlink the identity"
     )
     func taken() async throws {
         try await IdentityProvider.with { company in
-            try await TestServer.run({ $0.openIDProviders = [company.settings()] }) { server in
+            try await TestServer.run({
+                $0.openIDProviders = [company.settings()]
+                $0.login.enforcesSSO = false
+            }) { server in
                 _ = try await server.user("alice")
                 _ = try await server.user("bob")
                 let app = try await OAuthApp(at: server)
@@ -154,10 +157,13 @@ struct ProviderLoginTests: ProviderVisiting {
         }
     }
 
-    @Test("A user without a password cannot unlink their only external identity")
+    @Test("Without enforced SSO, a user can unlink their only identity after setting a password")
     func lastWay() async throws {
         try await IdentityProvider.with { company in
-            try await TestServer.run({ $0.openIDProviders = [company.settings()] }) { server in
+            try await TestServer.run({
+                $0.openIDProviders = [company.settings()]
+                $0.login.enforcesSSO = false
+            }) { server in
                 var browser = Browser(server)
                 try await browser.open([:], at: "account")
                 try await visit(company, as: "1", named: "ada", &browser)
@@ -257,7 +263,12 @@ struct ProviderLoginTests: ProviderVisiting {
                     let accounts = AccountAdministration(server.accounts)
                     _ = try await accounts.link("alice", "company", "1", true)
                     var browser = Browser(server)
-                    try await browser.logIn("alice")
+                    func signIn() async throws {
+                        try await browser.open([:], at: "account")
+                        try await visit(company, as: "1", named: "alice", &browser)
+                        try await browser.open([:], at: "account")
+                    }
+                    try await signIn()
                     #expect(browser.text.contains("My account"))
                     let path = "/_matrix/client/unstable/warbler/logout/company"
                     func sendLogout(_ token: String) async throws -> TestResponse {
@@ -278,7 +289,7 @@ struct ProviderLoginTests: ProviderVisiting {
                     let status = try await alice.ask("GET", "/account/whoami").status
                     #expect(status == (endsChats ? 401 : 200))
 
-                    try await browser.logIn("alice")
+                    try await signIn()
                     try await sendLogout(token).expect(200)
                     try await browser.open([:], at: "account")
                     #expect(browser.text.contains("My account"), "the notice was already shown")

@@ -175,6 +175,17 @@ struct ConfigurationTests {
                 "warbler.yaml:3: unknown key `prot` in an entry of `listen`; did you mean "
                     + "`port`?"
             ),
+            (
+                "outbound: {proxy: \"http://user:secret@proxy:3128\"}",
+                "warbler.yaml:1: `outbound.proxy` must have the form http://HOST:PORT. Put a user "
+                    + "name and password into `outbound.proxy_credentials_file`."
+            ),
+            (
+                "outbound: {allowed_hosts: [\"h:443\"]}",
+                "warbler.yaml:1: `outbound.allowed_hosts` contains \"h:443\", which is not a host. "
+                    + "Use a name, an IP address or a wildcard such as *.example.org, without a "
+                    + "scheme or port."
+            ),
             ("listen: []", "warbler.yaml:1: `listen` must be a list with at least one entry"),
             ("server: 3", "warbler.yaml:1: `server` must be a mapping of keys to values"),
             (

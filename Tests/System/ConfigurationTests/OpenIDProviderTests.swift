@@ -43,6 +43,20 @@ struct OpenIDProviderTests {
     }
 
     @Test(
+        "An allowed redirect is accepted only in a form that can match a client",
+        arguments: [
+            ("https://app.example:8443", true), ("io.element.android:", true),
+            ("http://localhost", true), ("app.example", false), ("https://app.example/", false),
+            ("https://App.example", false), ("http://app.example", false), ("https:", false),
+        ]
+    )
+    func allowedRedirects(item: String, isValid: Bool) {
+        let yaml = "login: {allowed_redirects: [\"\(item)\"]}"
+        let configuration = try? Configuration.load(yaml: yaml, named: "w", environment: [:])
+        #expect((configuration != nil) == isValid)
+    }
+
+    @Test(
         "An invalid provider causes an error that says how to fix it",
         arguments: [
             ("[{}]", "requires `issuer`"),

@@ -69,6 +69,26 @@ struct ThreadTests {
         timers.stop()
     }
 
+    @Test("A timer queue that stops notifies the timers that will never fire, once each")
+    func stoppedTimers() {
+        let timers = TimerQueue()
+        let stopped = Mutex(0)
+        func schedule() -> @Sendable () -> Void {
+            timers.schedule(afterMilliseconds: 3_600_000) {
+                Issue.record("the timer fired")
+            } ifStopped: {
+                stopped.withLock { $0 += 1 }
+            }
+        }
+        _ = schedule()
+        schedule()()
+        timers.stop()
+        #expect(stopped.withLock { $0 } == 1)
+        _ = schedule()
+        timers.stop()
+        #expect(stopped.withLock { $0 } == 2)
+    }
+
     @Test("Jobs submitted together run on all threads")
     func together() {
         let pool = WorkerPool(threads: 2)

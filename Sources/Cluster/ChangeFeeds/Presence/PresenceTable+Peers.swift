@@ -61,6 +61,14 @@ extension PresenceTable {
         if reported.presence != .offline {
             users[number].reports.append(Report(node: from, presence: reported.presence))
         }
+        if reported.setBy == users[number].setBy { users[number].setBy = nil }
+        if let deviceID = reported.setBy,
+            users[number].devices.contains(where: { $0.id == deviceID })
+        {
+            // The device's new presence replaces the one that it had on this node.
+            users[number].devices.removeAll { $0.id == deviceID }
+            send(number, now)
+        }
         if reported.recalled != .offline, users[number].devices.isEmpty,
             now < began.adding(milliseconds: Self.reconnectMilliseconds)
         {
@@ -131,6 +139,7 @@ extension PresenceTable {
         now: WallTime
     ) -> [(to: NodeID, letter: PeerPresence)] {
         defer {
+            for number in outbox { users[number].setBy = nil }
             outbox = []
             fullStateRequesters = []
         }
@@ -205,7 +214,10 @@ extension PresenceTable {
                 ago: ago(userState.status.time)
             )
         }
-        guard let node else { return reported }
+        guard let node else {
+            reported.setBy = userState.setBy
+            return reported
+        }
         reported.recalled = userState.reports.first { $0.node == node }?.presence ?? .offline
         if stamps[number] > .zero, let lastPublished = userState.published {
             reported.published = PeerPresence.Published(lastPublished, ago: ago(stamps[number]))

@@ -24,7 +24,7 @@ extension PresenceTable {
     static let wakesMax = 200
     private static let wakeScanMax = 10_000
 
-    /// Returns the presence changes since `cursor` of the users who share a room with `userID`.
+    /// Returns the presence changes since `cursor` of `userID` and of the users who share a room.
     ///
     /// - Parameter newRooms: The rooms that the user has joined since the cursor. Their members who
     ///   are not offline are included even if unchanged.
@@ -52,7 +52,7 @@ extension PresenceTable {
         let viewerRooms = users[viewer].rooms
         guard
             lastChange > from && viewerRooms.contains(where: { rooms[Int($0)].changed > from })
-                || !newRooms.isEmpty
+                || !newRooms.isEmpty || stamps[viewer] > from
         else { return PresenceUpdates(cursor: isOwn ? cursor : self.cursor(now)) }
 
         let found = changed(since: from, isFirst: cursor == nil, viewer, newRooms)
@@ -71,7 +71,9 @@ extension PresenceTable {
         updates.events = included.map {
             presenceEvent($0, as: users[$0].published ?? .offline, now)
         }
-        updates.isUnseen = !newRooms.isEmpty || included.contains { stamps[$0] > known }
+        updates.isUnseen =
+            !newRooms.isEmpty
+            || included.contains { ($0 == viewer ? users[$0].ownChange : stamps[$0]) > known }
         return updates
     }
 
@@ -88,15 +90,16 @@ extension PresenceTable {
         for room in users[viewer].rooms { rooms[Int(room)].round = known }
         for room in newRooms.compactMap({ roomNumbers[$0] }) { rooms[Int(room)].round = new }
         var found: [Int] = []
-        for number in stamps.indices where number != viewer {
+        for number in stamps.indices {
             let isUnseen = stamps[number] > from
             guard isUnseen || !newRooms.isEmpty, stamps[number] > .zero else { continue }
             // A client treats a user for whom it has no presence as offline.
             if isFirst || !isUnseen, users[number].published ?? .offline == .offline { continue }
             let least = isUnseen ? known : new
-            if users[number].rooms.contains(where: { rooms[Int($0)].round >= least }) {
-                found.append(number)
-            }
+            let isIncluded =
+                number == viewer
+                ? isUnseen : users[number].rooms.contains { rooms[Int($0)].round >= least }
+            if isIncluded { found.append(number) }
         }
         if found.count > Self.updatesMax { found.sort { stamps[$0] < stamps[$1] } }
         return found
@@ -144,9 +147,10 @@ extension PresenceTable {
                 users[number].lastWoken.adding(milliseconds: wakeIntervalMilliseconds) <= now
             else { continue }
             users[number].checked = lastStamp
-            guard users[number].rooms.contains(where: { rooms[Int($0)].changed > checked }) else {
-                continue
-            }
+            guard
+                users[number].ownChange > checked
+                    || users[number].rooms.contains(where: { rooms[Int($0)].changed > checked })
+            else { continue }
             users[number].isListening = false
             users[number].lastWoken = now
             woken.append(users[number].userID)

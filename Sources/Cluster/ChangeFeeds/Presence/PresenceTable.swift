@@ -66,12 +66,17 @@ struct PresenceTable: Sendable {
         /// Whether the presence must be published again because the user has joined rooms whose
         /// members have not received it.
         var needsRepublish = false
+        /// The stamp of the last change that wakes the user's own syncs. Merely coming online does
+        /// not, because each first sync would then end the next one.
+        var ownChange = WallTime.zero
 
         /// The values last sent to the other nodes, and the time at which they were sent.
         var sent = Presence.offline
         var sentStatus = WallTime.zero
         var sentActive = WallTime.zero
         var sentTime = WallTime.zero
+        /// The device that has set its presence explicitly since then.
+        var setBy: DeviceID?
 
         /// Whether one of the user's syncs has read presence and has not been woken since.
         var isListening = false
@@ -198,6 +203,7 @@ struct PresenceTable: Sendable {
         now: WallTime
     ) {
         guard let number = number(of: userID) else { return }
+        users[number].setBy = deviceID
         if users[number].status.text != status {
             users[number].status = Status(text: status, time: now)
         }
@@ -287,7 +293,7 @@ struct PresenceTable: Sendable {
             next = min(next, user.active.adding(milliseconds: Self.idleMilliseconds))
         }
 
-        if user.own != user.sent || user.status.time != user.sentStatus
+        if user.own != user.sent || user.status.time != user.sentStatus || user.setBy != nil
             || user.active >= user.sentActive.adding(milliseconds: Self.activityMilliseconds)
         {
             if user.sentTime.adding(milliseconds: intervalMilliseconds) <= now {
@@ -313,21 +319,27 @@ struct PresenceTable: Sendable {
         due[number] = next
     }
 
-    private mutating func send(_ number: Int, _ now: WallTime) {
+    /// Queues a user's state for the next message to the other nodes.
+    mutating func send(_ number: Int, _ now: WallTime) {
         users[number].sent = users[number].own
         users[number].sentStatus = users[number].status.time
         users[number].sentActive = users[number].active
         users[number].sentTime = now
-        outbox.append(number)
+        if outbox.last != number { outbox.append(number) }
     }
 
     private mutating func publish(_ number: Int, _ presence: Presence, _ now: WallTime) {
+        let before = users[number].published ?? .offline
+        let wakesOwner =
+            users[number].publishedStatus != users[number].status.time
+            || (presence != before && (before != .offline || presence != .online))
         users[number].published = presence
         users[number].publishedStatus = users[number].status.time
         users[number].needsRepublish = false
         lastStamp = max(now, lastStamp.adding(milliseconds: 1))
         lastChange = lastStamp
         stamps[number] = lastStamp
+        if wakesOwner { users[number].ownChange = lastStamp }
         for room in users[number].rooms { rooms[Int(room)].changed = lastStamp }
     }
 

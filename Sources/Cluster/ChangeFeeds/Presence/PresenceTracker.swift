@@ -7,11 +7,19 @@ import Synchronization
 /// and to the other nodes. Presence is never stored on disk.
 ///
 /// The owner must call `tick` every `tickMilliseconds`. Changes are recorded immediately but are
-/// only distributed by `tick`.
+/// only distributed by `tick` and `broadcast`.
 package final class PresenceTracker: Sendable {
+    private struct Outgoing {
+        var messages: [(to: NodeID, message: PeerMessage)] = []
+        var isSending = false
+    }
+
     /// The interval at which the owner calls `tick`.
     package let tickMilliseconds: UInt64
     private let table: Mutex<PresenceTable>
+    /// The numbered messages that wait to be sent. One thread at a time sends them, which keeps them
+    /// in order.
+    private let outgoing = Mutex(Outgoing())
     private let now: @Sendable () -> WallTime
     private let others: @Sendable () -> [NodeID]
     private let send: @Sendable ([(to: NodeID, message: PeerMessage)]) -> Void
@@ -146,16 +154,47 @@ package final class PresenceTracker: Sendable {
             table.withLock { $0.markUnknown(known) }
         }
         let now = now()
-        let (messages, usersToWake) = table.withLock { table in
+        let usersToWake = table.withLock { table in
             table.checkPeers(others, now: now)
             table.review(now: now)
-            let messages = table.pendingMessages(to: others, now: now)
+            enqueue(table.pendingMessages(to: others, now: now))
             let usersToWake = table.usersToWake(now: now)
             table.evict(now: now)
-            return (messages, usersToWake)
+            return usersToWake
         }
-        if !messages.isEmpty { send(messages.map { ($0.to, .presence($0.letter)) }) }
+        flush()
         return usersToWake
+    }
+
+    /// Sends a user's state to the other nodes without waiting for the next tick. The caller must
+    /// limit the rate.
+    package func broadcast(_ userID: UserID) {
+        let others = others()
+        let now = now()
+        table.withLock { table in
+            if let number = table.numbers[userID] { table.send(number, now) }
+            enqueue(table.pendingMessages(to: others, now: now))
+        }
+        flush()
+    }
+
+    private func enqueue(_ messages: [(to: NodeID, letter: PeerPresence)]) {
+        outgoing.withLock { outgoing in
+            for (to, letter) in messages { outgoing.messages.append((to, .presence(letter))) }
+        }
+    }
+
+    private func flush() {
+        while true {
+            let messages = outgoing.withLock { outgoing -> [(to: NodeID, message: PeerMessage)] in
+                guard !outgoing.isSending, !outgoing.messages.isEmpty else { return [] }
+                defer { outgoing = Outgoing(messages: [], isSending: true) }
+                return outgoing.messages
+            }
+            guard !messages.isEmpty else { return }
+            send(messages)
+            outgoing.withLock { $0.isSending = false }
+        }
     }
 
     /// The maximum number of users whose rooms are read in one tick. Each read takes about 0.1 ms.
@@ -170,6 +209,11 @@ package final class PresenceTracker: Sendable {
     /// Applies a presence message from another node.
     package func receive(_ message: PeerPresence) {
         let now = now()
-        table.withLock { $0.receive(message, now: now) }
+        let superseded = table.withLock { table -> UserID? in
+            table.receive(message, now: now)
+            return table.outbox.first.map { table.users[$0].userID }
+        }
+        // The other nodes must stop counting a presence that its device has replaced.
+        if let superseded { broadcast(superseded) }
     }
 }

@@ -14,7 +14,8 @@ package import Primitives
 ///
 /// The next action is derived from the state store and the key rings, so a crash only loses the
 /// step that it interrupts. This type only tracks steps that are safe to repeat. All keys that were
-/// destroyed before a round begins share that round.
+/// destroyed before a round begins share that round. The removal of a node also causes a round,
+/// which replaces the wrap keys that the node may still hold.
 package struct KeyErasure: Sendable {
     /// The node's current view of the cluster, from which the next action is derived.
     package struct Input: Sendable {
@@ -102,14 +103,17 @@ package struct KeyErasure: Sendable {
             let held = ring.begun(from: rows.epoch).last(where: tracker.isHeldByMajority)
             return held.map { .useEpoch($0) } ?? .awaitKeyRing(epoch: rows.epoch)
         }
-        guard rows.destroyedUnder > 0, ring.floor <= rows.destroyedUnder else { return .nothing }
-        guard current > rows.destroyedUnder else {
-            let begun = ring.begun(from: rows.destroyedUnder + 1)
+        let obsolete = rows.obsoleteThrough
+        guard obsolete > 0, ring.floor <= obsolete else { return .nothing }
+        guard current > obsolete else {
+            // A follower could count a majority of voters that have since been replaced.
+            guard input.isLeader else { return .awaitLeader }
+            let begun = ring.begun(from: obsolete + 1)
             if let held = begun.last(where: tracker.isHeldByMajority) { return .useEpoch(held) }
             if let last = begun.last { return .awaitMajority(last) }
-            return input.isLeader ? .beginEpoch(above: rows.destroyedUnder) : .awaitLeader
+            return .beginEpoch(above: obsolete)
         }
-        guard rows.epoch > rows.destroyedUnder, rows.isComplete else {
+        guard rows.epoch > obsolete, rows.isComplete else {
             return input.isLeader ? .rewrapKeys(under: current) : .awaitLeader
         }
         // Each node performs the remaining steps independently.

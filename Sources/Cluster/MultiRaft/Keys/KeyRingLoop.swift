@@ -88,6 +88,7 @@ package final class KeyRingLoop<Store: KeyValueStore>: Sendable {
         case destructionRecorded(NodeID, CommandOutcome)
         case replicaStatus(KeyReplicaStatus?)
         case rewrapped(CommandOutcome)
+        case retired(CommandOutcome)
         case trimmed(through: LogIndex, Bool)
     }
 
@@ -100,9 +101,11 @@ package final class KeyRingLoop<Store: KeyValueStore>: Sendable {
         var own: ReplicaID?
         /// Nil if the status may have changed since the scheduler reported it.
         var replicaStatus: KeyReplicaStatus?
+        /// The learners that hold all epochs of this node, as last reported to the scheduler.
+        var wrapKeyHolders: Set<ReplicaID> = []
         /// Whether a request to the scheduler is in flight.
         var isAwaitingScheduler = false
-        /// The reason why the last re-wrap command was not accepted.
+        /// The reason why the last command was not accepted.
         var refusal: String?
         /// Whether both key ring files are known to match the key ring in memory.
         var isKeyRingDurable = false
@@ -128,6 +131,7 @@ package final class KeyRingLoop<Store: KeyValueStore>: Sendable {
         self.node = node
         self.ring = ring
         work = Mutex(Work(tracker: KeyEpochTracker(of: node.keys.ring.clusterID)))
+        node.setWrapKeyHolders([])
         node.onKeyRowsChange { [inbox] in inbox.put(.rowsChanged) }
         node.onKeyRingMessage { [inbox] message in
             switch message {
@@ -226,7 +230,14 @@ package final class KeyRingLoop<Store: KeyValueStore>: Sendable {
         case .rewrapped(let outcome):
             work.isAwaitingScheduler = false
             work.replicaStatus = nil
-            return try rewrapped(outcome, &work)
+            guard try isCompleted(outcome, &work) else { return nil }
+            let rows = try node.keyErasure()
+            return .rewrapped(through: rows.through, end: rows.end)
+        case .retired(let outcome):
+            work.isAwaitingScheduler = false
+            work.replicaStatus = nil
+            _ = try isCompleted(outcome, &work)
+            return nil
         case .trimmed(let index, let isDone):
             work.isAwaitingScheduler = false
             guard isDone else {
@@ -237,18 +248,16 @@ package final class KeyRingLoop<Store: KeyValueStore>: Sendable {
         }
     }
 
-    private func rewrapped(_ outcome: CommandOutcome, _ work: inout Work) throws -> Step? {
+    private func isCompleted(_ outcome: CommandOutcome, _ work: inout Work) throws -> Bool {
         switch outcome {
-        case .completed:
-            let rows = try node.keyErasure()
-            return .rewrapped(through: rows.through, end: rows.end)
+        case .completed: return true
         case .rejected(let error): throw KeyErasureError(error.message)
         case .unavailable(let reason):
             // This is not an error if the leadership has moved to another node.
             work.refusal = reason
-            return nil
+            return false
         // A repeated command continues from the progress in the state store.
-        case .outcomeUnknown: return nil
+        case .outcomeUnknown: return false
         }
     }
 
@@ -261,11 +270,13 @@ package final class KeyRingLoop<Store: KeyValueStore>: Sendable {
         let (rows, members, held) = (try node.keyErasure(), try node.keyMembers(), node.keys.ring)
         work.tracker.change(to: members)
         let removed = try node.removedNodes()
-        guard rows.destroyedUnder > 0 || members.members.count > 1 || !removed.isEmpty else {
+        let former = try node.formerNodes()
+        guard rows.obsoleteThrough > 0 || members.members.count > 1 || !former.isEmpty else {
             // A single node has no peers to synchronise with.
             work.sync = KeyRingSync()
             return .nothing
         }
+        updateWrapKeyHolders(held, &work)
         guard let replicaStatus = work.replicaStatus else {
             work.isAwaitingScheduler = true
             node.requestKeyReplicaStatus { [inbox] in inbox.put(.replicaStatus($0)) }
@@ -279,10 +290,41 @@ package final class KeyRingLoop<Store: KeyValueStore>: Sendable {
         // Only the leader contacts removed nodes.
         requestKeyDestruction(replicaStatus.isLeader ? removed : [], now, &work)
         send(from: replicaStatus.replica, held, now, &work)
+        // A member of the key partition would receive the new wrap key too.
+        if replicaStatus.isLeader, former.count > rows.retired.removedNodes,
+            !members.members.contains(where: { former.contains($0.node) })
+        {
+            let retired = WrapKeysRetired(
+                epoch: held.epochs.last?.epoch.number ?? 0,
+                removedNodes: UInt32(former.count)
+            )
+            work.isAwaitingScheduler = true
+            node.submitToKeys(.retireWrapKeys(RetireWrapKeys(retired))) { [inbox] in
+                inbox.put(.retired($0))
+            }
+            return nil
+        }
         let action = work.erasure.next(
             KeyErasure.Input(rows, held, work.tracker, isLeader: replicaStatus.isLeader, now: now)
         )
         return try perform(action, rows, &work)
+    }
+
+    /// Reports to the scheduler which learners hold all epochs of this node.
+    ///
+    /// The scheduler promotes only these learners. The status is then requested again, which
+    /// reveals a promotion that was proposed earlier. A new epoch therefore comes into use only
+    /// when each new voter either holds it or is counted in the majority.
+    private func updateWrapKeyHolders(_ held: ClusterKeyRing, _ work: inout Work) {
+        let holders = Set(
+            work.tracker.members.learners.filter { learner in
+                work.tracker.report(of: learner).map { !held.holdsMore(than: $0) } ?? false
+            }
+        )
+        guard holders != work.wrapKeyHolders else { return }
+        work.wrapKeyHolders = holders
+        work.replicaStatus = nil
+        node.setWrapKeyHolders(holders)
     }
 
     private func perform(

@@ -24,18 +24,6 @@ struct AwaitedReplicas: Sendable {
     }
 }
 
-extension WatermarkEntry {
-    /// Returns an entry that only records that `replica` has replaced the previous replica.
-    static func successor(_ replica: ReplicaID, _ partition: PartitionID) -> WatermarkEntry {
-        WatermarkEntry(
-            partition: partition,
-            hardState: LogHardState(replica: replica),
-            lastIndex: .zero,
-            chain: .zero
-        )
-    }
-}
-
 extension MessageLog {
     /// Whether no replica has ever used this log.
     var isUnclaimed: Bool { lastIndex == .zero && hardState.replica == .none }

@@ -11,6 +11,8 @@ import Raft
 /// The identity and role of this node's replica of the key partition.
 struct KeyReplicaStatus: Sendable {
     var replica: ReplicaID
+    /// Whether the replica leads and has applied all membership changes, so that the state store
+    /// lists the voters that count.
     var isLeader: Bool
 }
 
@@ -36,6 +38,19 @@ extension Node {
     /// Returns the removed nodes that are not known to have destroyed their key rings.
     func removedNodes() throws -> [NodeID] {
         try view().reader(.control).nodes().filter { $0.row.state == .removed }.map(\.id)
+    }
+
+    /// Returns all nodes that have been removed from the running cluster. The nodes of the cluster
+    /// before a restore are excluded, because a restore creates a new wrap key.
+    func formerNodes() throws -> [NodeID] {
+        try view().reader(.control).nodes().filter { _, row in
+            row.state == .removed || row.state == .erased && !row.description.key.isEmpty
+        }.map(\.id)
+    }
+
+    /// Sets the learners of the key partition that may become voters.
+    func setWrapKeyHolders(_ learners: Set<ReplicaID>) {
+        scheduler.inbox.put(.control { $0.setWrapKeyHolders(learners) })
     }
 
     /// Calls `done` with true once the state store has the current members of every partition, or
@@ -100,7 +115,10 @@ extension Node {
             .control { turn in
                 done(
                     turn.with(.keys) {
-                        KeyReplicaStatus(replica: $0.raft.id, isLeader: $0.raft.isLeader)
+                        KeyReplicaStatus(
+                            replica: $0.raft.id,
+                            isLeader: $0.raft.isLeader && !$0.raft.isChangePending
+                        )
                     }
                 )
             }
@@ -112,12 +130,14 @@ extension Node {
         under epoch: UInt32,
         _ done: @escaping @Sendable (CommandOutcome) -> Void
     ) {
-        let command = Command(
-            id: mintCommandID(),
-            resultLifetime: 0,
-            action: .rewrapKeys(RewrapKeys(epoch: epoch, limit: Self.rewrapBatchSize))
-        )
-        submit(command, to: .keys, done)
+        submitToKeys(.rewrapKeys(RewrapKeys(epoch: epoch, limit: Self.rewrapBatchSize)), done)
+    }
+
+    func submitToKeys(
+        _ action: Command.Action,
+        _ done: @escaping @Sendable (CommandOutcome) -> Void
+    ) {
+        submit(Command(id: mintCommandID(), resultLifetime: 0, action: action), to: .keys, done)
     }
 
     /// Removes the key partition's log entries up to and including `index`. `done` receives whether

@@ -2,12 +2,18 @@ package import Homeserver
 package import Partitions
 package import Primitives
 
-/// Reports the node's free disk space and requests leadership transfers.
+/// Reports the node's free disk space and uploaded files, and requests leadership transfers.
 extension Node {
     /// Reports the free space on this node's disk. The partitions that this node leads use it from
     /// now on.
     package func updateStorageSpace(_ space: StorageSpace) {
         scheduler.inbox.put(.input(.space(space)))
+    }
+
+    /// Reports whether this node has all uploaded files that it can fetch. Leaders do not promote
+    /// its learners while it lacks any.
+    package func updateHasFiles(_ hasFiles: Bool) {
+        scheduler.inbox.put(.control { $0.setHasFiles(hasFiles) })
     }
 
     /// Requests that the leadership of every partition in which `node` is a voter moves to that

@@ -85,6 +85,9 @@ package final class SteppedNode<Store: KeyValueStore> {
 
     // MARK: Storage
 
+    /// Whether all writes that the scheduler has requested are complete.
+    package var isStorageIdle: Bool { node.storage.inbox.isEmpty && storage.isIdle }
+
     /// Returns the next log write, or nil if none can start now. At most one write is in flight.
     package func nextWrite() -> StorageWrite? {
         batches.removeAll(keepingCapacity: true)

@@ -184,6 +184,9 @@ extension Node {
         let end = time.monotonic().adding(milliseconds: Self.cutTimeoutSeconds * 1_000)
         // Entries that other leaders log at or before this timestamp may still be in flight.
         while let open = partitions.first(where: { closedTimestamp($0) < clock }) {
+            // A node that has just started, or whose last peer was removed, learns only now that it
+            // is alone. A single node closes no timestamps.
+            if isSingleNode { return try cutLogs() }
             guard time.monotonic() < end else {
                 throw CutFailure(
                     description:

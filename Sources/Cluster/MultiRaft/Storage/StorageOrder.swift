@@ -63,6 +63,11 @@ package struct StorageOrder: Sendable {
 
     package mutating func add(_ batches: [LogBatch]) { waiting += batches }
 
+    /// Whether all batches and their watermark entries are durable.
+    var isIdle: Bool {
+        waiting.isEmpty && !isWriting && !isWritingWatermark && pendingEntries.isEmpty
+    }
+
     /// Whether progress is blocked until the in-flight watermark write is durable.
     package var awaitsWatermark: Bool { held != nil }
 

@@ -24,6 +24,8 @@ package struct CoalescedHeartbeat: Hashable, Sendable {
     package var space: StorageSpace
     /// Whether the sender is about to stop, so that no leadership should be transferred to it.
     package var isStopping: Bool
+    /// Whether the sender has all uploaded files that it can fetch, which a new voter must have.
+    package var hasFiles: Bool
     /// The peers with which the sender has been in two-way contact for several seconds.
     package var reached: [NodeID]
     /// The peers that the sender does not reach although another node does.
@@ -38,6 +40,7 @@ package struct CoalescedHeartbeat: Hashable, Sendable {
         floor: HybridTimestamp,
         space: StorageSpace = .enough,
         isStopping: Bool = false,
+        hasFiles: Bool = false,
         reached: [NodeID] = [],
         unreached: [NodeID] = [],
         replicas: [ReplicaHeartbeat]
@@ -49,6 +52,7 @@ package struct CoalescedHeartbeat: Hashable, Sendable {
         self.floor = floor
         self.space = space
         self.isStopping = isStopping
+        self.hasFiles = hasFiles
         self.reached = reached
         self.unreached = unreached
         self.replicas = replicas

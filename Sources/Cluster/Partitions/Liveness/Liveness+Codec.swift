@@ -56,8 +56,8 @@ extension SupportResponse: PeerPayload {
 
 extension CoalescedHeartbeat: PeerPayload {
     package static var kind: UInt8 { 18 }
-    /// Version 2 did not include the reached and unreached peers.
-    package static var version: UInt8 { 3 }
+    /// Version 3 did not include `hasFiles`.
+    package static var version: UInt8 { 4 }
 
     /// A decoding limit that exceeds the possible number of partitions.
     private static let replicasMax = 1 << 17
@@ -72,6 +72,7 @@ extension CoalescedHeartbeat: PeerPayload {
         writer.u64(floor.raw)
         writer.u8(UInt8(space.rawValue))
         writer.bool(isStopping)
+        writer.bool(hasFiles)
         for nodes in [reached, unreached] {
             writer.varint(nodes.count)
             for node in nodes { writer.u32(node.raw) }
@@ -91,6 +92,7 @@ extension CoalescedHeartbeat: PeerPayload {
             throw .unknownKind(UInt64(level))
         }
         let isStopping = try reader.bool()
+        let hasFiles = try reader.bool()
         let reached = try Self.nodes(from: &reader)
         let unreached = try Self.nodes(from: &reader)
         let count = try reader.count(limit: min(Self.replicasMax, reader.remaining))
@@ -105,6 +107,7 @@ extension CoalescedHeartbeat: PeerPayload {
             floor: floor,
             space: space,
             isStopping: isStopping,
+            hasFiles: hasFiles,
             reached: reached,
             unreached: unreached,
             replicas: replicas

@@ -54,6 +54,10 @@ struct PeerTracker: Sendable {
     var isStopping = false
     /// The peers that have announced that they are about to stop.
     var stopping: Set<NodeID> = []
+    /// Whether this node has all uploaded files that it can fetch.
+    var hasFiles = false
+    /// The peers whose last heartbeat reported that they have those files.
+    var nodesWithFiles: Set<NodeID> = []
     /// The target of each partition's most recent transfer during the handover.
     var lastSuccessors: [PartitionID: ReplicaID] = [:]
 

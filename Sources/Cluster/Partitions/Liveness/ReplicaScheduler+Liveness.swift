@@ -25,6 +25,11 @@ extension ReplicaScheduler {
         } else {
             peerTracker.stopping.remove(heartbeat.from)
         }
+        if heartbeat.hasFiles {
+            peerTracker.nodesWithFiles.insert(heartbeat.from)
+        } else {
+            peerTracker.nodesWithFiles.remove(heartbeat.from)
+        }
         let earliest = peerTracker.tick(ofSent: heartbeat.lastReceived)
         let peers = peerTracker.nodes
         peerTracker.links.note(heartbeat, sentAfter: earliest, peers: peers, tick: tick)
@@ -231,6 +236,7 @@ extension ReplicaScheduler {
                 // to it.
                 space: peerTracker.isUnfit ? .critical : space,
                 isStopping: peerTracker.isStopping,
+                hasFiles: peerTracker.hasFiles,
                 reached: reached,
                 unreached: unreached,
                 replicas: heartbeats

@@ -13,7 +13,8 @@ struct Membership: Sendable {
         var isAdmitted = false
     }
 
-    /// Rows for the next log batch: the initial rows of a new replica, or repaired entries.
+    /// Rows for the next log batch: the initial rows of a new replica, or repaired entries. The
+    /// write that records the loss of a replica has only a watermark.
     struct PendingWrite: Sendable {
         var partition: PartitionID
         var rows: WriteBatch
@@ -52,6 +53,9 @@ struct Membership: Sendable {
     var requestedReplicas: [NodeID: [AddReplicaRequest.Replica]] = [:]
     /// The commit index at the last check. A replica that has reached it is considered caught up.
     var settled: [PartitionID: LogIndex] = [:]
+    /// The learners of the key partition that hold all wrap keys of this node, or `nil` if nothing
+    /// replicates the key ring.
+    var wrapKeyHolders: Set<ReplicaID>?
     var awaited: [PartitionID: Awaited] = [:]
     /// The peers to contact in addition to those listed in the state store.
     var peers: [NodeID] = []

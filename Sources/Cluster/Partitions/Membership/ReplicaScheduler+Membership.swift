@@ -1,6 +1,7 @@
+import Encryption
 package import Homeserver
 package import KeyValue
-import MessageLog
+package import MessageLog
 package import Primitives
 import Raft
 
@@ -95,7 +96,24 @@ extension ReplicaScheduler {
         // If the control partition is lost too, these members are the only known peers.
         let others = replica.raft.configuration.members.map(\.node).filter { $0 != last.node }
         membership.peers = Set(membership.peers).union(others).sorted()
-        expect(.next(after: last, seconds: membership.seconds), of: replica.id)
+        let successor = ReplicaID.next(after: last, seconds: membership.seconds)
+        expect(successor, of: replica.id)
+        #if PLANTED_BUGS
+        if PlantedBug.discardNotStored.isActive { return }
+        #endif
+        // Only peers can reveal these losses, so a restart would let the replica vote again. Other
+        // errors are not recorded: a bug could raise one on all nodes and discard every replica.
+        switch error {
+        case is SupersededReplica, StepError.logLost(commit: _, lastIndex: _):
+            membership.pendingWrites.append(
+                Membership.PendingWrite(
+                    partition: replica.id,
+                    rows: WriteBatch(),
+                    watermark: .successor(successor, replica.id)
+                )
+            )
+        default: break
+        }
     }
 
     // MARK: Leadership
@@ -186,6 +204,7 @@ extension ReplicaScheduler {
             let departing =
                 try id == .control && isReady(id) ? departingNodes(beside: clusterMembers) : []
             let settled = membership.settled[id]
+            let unprepared = unpreparedLearners(of: id)
             let view = membership
             let committed = with(id) { [settings, tick] replica -> LogIndex? in
                 let isSingleNode =
@@ -205,6 +224,7 @@ extension ReplicaScheduler {
                         aim,
                         staying,
                         settled,
+                        unprepared,
                         joiningReplicas,
                         reading
                     ) {
@@ -246,6 +266,19 @@ extension ReplicaID {
         if PlantedBug.replicaIDReused.isActive { return last }
         #endif
         return ReplicaID(of: last.node, generation: max(seconds, last.generation + 1))
+    }
+}
+
+extension WatermarkEntry {
+    /// Returns an entry that only records that `replica` has replaced the previous replica.
+    package static func successor(_ replica: ReplicaID, _ partition: PartitionID) -> WatermarkEntry
+    {
+        WatermarkEntry(
+            partition: partition,
+            hardState: LogHardState(replica: replica),
+            lastIndex: .zero,
+            chain: .zero
+        )
     }
 }
 
@@ -308,6 +341,7 @@ extension PartitionReplica {
     /// - Parameter departing: Nodes outside the roster that remain learners.
     /// - Parameter settled: A recent commit index. A replica that has reached it is considered
     ///   caught up.
+    /// - Parameter unprepared: The learners that must not vote yet, even if they have caught up.
     /// - Parameter joiningReplicas: The replicas that ask to be added, by node.
     fileprivate mutating func reconcileMembers(
         _ clusterMembers: [Membership.ClusterMember],
@@ -315,6 +349,7 @@ extension PartitionReplica {
         _ pattern: [NodeID]?,
         _ departing: [NodeID],
         _ settled: LogIndex,
+        _ unprepared: [ReplicaID],
         _ joiningReplicas: [NodeID: ReplicaID],
         _ reading: ClockReading,
         _ presence: (NodeID) -> PlacedNode.Presence
@@ -342,7 +377,7 @@ extension PartitionReplica {
             leader: raft.id,
             nodes: nodes,
             caughtUp: status.members.filter { $0.state == .replicate && $0.match >= settled }
-                .map(\.id),
+                .map(\.id).filter { !unprepared.contains($0) },
             departing: departing,
             leavers: members.filter { member in
                 !clusterMembers.contains { $0.id == member.node }

@@ -35,6 +35,9 @@ package struct PeerPresence: PeerPayload {
         package var activeAgo: UInt64?
         package var status: Status?
         package var published: Published?
+        /// The device that has just set its presence on the sending node. Messages contain it only
+        /// without `published`.
+        package var setBy: DeviceID?
 
         package init(_ userID: UserID, _ presence: Presence) {
             self.userID = userID
@@ -115,19 +118,26 @@ extension PeerPresence.User {
     /// The current, recalled and published presence occupy two bits each.
     private static let hasStatus: UInt8 = 1 << 6
     private static let hasPublished: UInt8 = 1 << 7
+    /// Without `hasPublished`, the bits of the published presence are free.
+    private static let hasSetBy: UInt8 = 1 << 4
 
     fileprivate func encode(into writer: inout ByteWriter) {
         writer.string(userID)
         var flags = presence.rawValue | recalled.rawValue << 2
         if status != nil { flags |= Self.hasStatus }
         if let published { flags |= Self.hasPublished | published.presence.rawValue << 4 }
+        if published == nil, setBy != nil { flags |= Self.hasSetBy }
         writer.u8(flags)
         writer.varint(activeAgo.map { $0 &+ 1 } ?? 0)
         if let status {
             writer.varint(status.ago)
             writer.string(status.text)
         }
-        if let published { writer.varint(published.ago) }
+        if let published {
+            writer.varint(published.ago)
+        } else if let setBy {
+            writer.string(setBy)
+        }
     }
 
     fileprivate init(from reader: inout ByteReader) throws(DecodeError) {
@@ -147,7 +157,10 @@ extension PeerPresence.User {
             let ago = try reader.varint()
             status = PeerPresence.Status(try reader.string(), ago: ago)
         }
-        guard flags & Self.hasPublished != 0 else { return }
+        guard flags & Self.hasPublished != 0 else {
+            if flags & Self.hasSetBy != 0 { setBy = try reader.string() as DeviceID }
+            return
+        }
         published = PeerPresence.Published(try presence(4), ago: try reader.varint())
     }
 }

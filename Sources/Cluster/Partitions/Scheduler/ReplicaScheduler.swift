@@ -230,7 +230,7 @@ package struct ReplicaScheduler: Sendable {
         if log.mustSync || (peerTracker.wantsFloor && inFlight.isEmpty) {
             writeFloor(&log, &batch, now: reading.wallTime)
         }
-        if !batch.isEmpty || !log.rows.isEmpty {
+        if !batch.isEmpty || !log.rows.isEmpty || !log.watermarks.isEmpty {
             inFlight.append(batch)
             nextBatch += 1
             output.log = log

@@ -63,5 +63,7 @@ package struct SchedulerSettings: Sendable {
     /// Without a placement policy, the time for which all voters must be up and unchanged before
     /// the leaders are spread over them (2 min).
     package var balanceTicks: UInt64 = 1_200
+    /// Whether a learner is promoted only after its node reports that it has all uploaded files.
+    package var requiresFilesToVote = false
     package init() {}
 }

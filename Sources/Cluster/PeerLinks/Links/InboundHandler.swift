@@ -241,8 +241,8 @@ final class InboundHandler: ChannelInboundHandler {
 
     private func disconnect(_ channel: ChannelHandlerContext) {
         switch state {
-        case .pendingHandshake: context.registry.removePendingHandshake(pendingHandshake)
-        case .candidate: context.registry.removeCandidate()
+        case .pendingHandshake, .candidate:
+            context.registry.removePendingHandshake(pendingHandshake)
         case .authenticated(_, let number): context.registry.leave(number)
         case .disconnect: return
         }

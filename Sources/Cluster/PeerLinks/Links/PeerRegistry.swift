@@ -1,3 +1,4 @@
+import NIOCore
 package import Primitives
 import Synchronization
 
@@ -46,17 +47,9 @@ final class PeerRegistry: Sendable {
         var addresses: [NodeID: PeerAddress] = [:]
         var connections: [UInt64: InboundConnection] = [:]
         var nextConnectionID: UInt64 = 0
-        /// Connections that have not completed the handshake, oldest first, with the callbacks that
-        /// close them.
-        var pendingHandshakes: [(number: UInt64, cut: @Sendable () -> Void)] = []
-        var candidates = 0
+        var handshakes = HandshakeLimiter()
     }
 
-    /// The limit on unauthenticated connections. A real node completes the handshake within
-    /// milliseconds, so the oldest is closed first.
-    private static let pendingHandshakesMax = 64
-    /// The limit on concurrent join requests, each of which the cluster has to record.
-    private static let candidatesMax = 16
     private let state = Mutex(State())
 
     func peer(_ node: NodeID) -> Peer? { state.withLock { $0.peers[node] } }
@@ -89,6 +82,9 @@ final class PeerRegistry: Sendable {
                 // The configured address has changed, so it is newer than the advertised one.
                 state.addresses[node] = nil
             }
+            state.handshakes.peers = Set(
+                peers.compactMap(\.address).map { HandshakeLimiter.Source(host: $0.host) }
+            )
             state.addresses = state.addresses.filter { state.peers[$0.key] != nil }
             let gone = state.connections.filter { _, connection in
                 let (before, now) = (old[connection.node], state.peers[connection.node])
@@ -102,34 +98,28 @@ final class PeerRegistry: Sendable {
 
     // MARK: Inbound connections
 
-    /// Registers a new connection and returns its ID. Closes the oldest pending connection if there
-    /// are too many.
-    func addPendingHandshake(_ cut: @escaping @Sendable () -> Void) -> UInt64 {
-        let (number, oldest) = state.withLock { state in
+    /// Registers a new connection and returns its ID. Closes this or another pending connection if
+    /// there are too many.
+    func addPendingHandshake(from host: String?, _ cut: @escaping @Sendable () -> Void) -> UInt64 {
+        let source = HandshakeLimiter.Source(host: host)
+        let (number, excess) = state.withLock { state in
             state.nextConnectionID += 1
-            state.pendingHandshakes.append((state.nextConnectionID, cut))
-            let isFull = state.pendingHandshakes.count > Self.pendingHandshakesMax
-            return (state.nextConnectionID, isFull ? state.pendingHandshakes.removeFirst() : nil)
+            let number = state.nextConnectionID
+            return (number, state.handshakes.add(number, from: source, now: .now(), close: cut))
         }
-        oldest?.cut()
+        excess?()
         return number
     }
 
+    /// Removes a pending handshake, or the join request that it has become.
     func removePendingHandshake(_ number: UInt64) {
-        state.withLock { state in state.pendingHandshakes.removeAll { $0.number == number } }
+        state.withLock { $0.handshakes.remove(number) }
     }
 
     /// Converts a pending handshake to a join request. Returns false if too many are in progress.
     func becomeCandidate(_ handshakeID: UInt64) -> Bool {
-        state.withLock { state in
-            guard state.candidates < Self.candidatesMax else { return false }
-            state.pendingHandshakes.removeAll { $0.number == handshakeID }
-            state.candidates += 1
-            return true
-        }
+        state.withLock { $0.handshakes.becomeCandidate(handshakeID) }
     }
-
-    func removeCandidate() { state.withLock { $0.candidates -= 1 } }
 
     /// Authorises and registers a connection after its handshake, replacing any older one for the
     /// same node and lane. The check and the registration are atomic, so a later `set` can close

@@ -55,6 +55,7 @@ package struct AccountCreated: FactPayload {
             encryptedCredentials: encryptedCredentials
         )
         rows.put(rows.keys.account(userID), row)
+        rows.notify(.profile(userID: userID))
         if isAdministrator { rows.notify(.initialOwner(userID: userID)) }
         try rows.useKey(keyID)
     }

@@ -19,7 +19,12 @@ package struct AccountRow: Row {
     /// only the servers can compute.
     package var networks: [UInt64] = []
     package static let networksMax = 16
-    package var locks: AccountLocks = []
+    /// The lock reasons and the suspension.
+    package var restrictions: AccountLocks = []
+
+    /// The reasons for which the account is locked.
+    package var locks: AccountLocks { restrictions.subtracting(.suspension) }
+    package var isSuspended: Bool { restrictions.contains(.suspension) }
 
     package init(
         keyID: UInt64,
@@ -46,7 +51,7 @@ package struct AccountRow: Row {
         writer.blob(encryptedCredentials)
         writer.varint(passwordVersion)
         writer.networks(networks)
-        writer.u8(locks.rawValue)
+        writer.u8(restrictions.rawValue)
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         keyID = try reader.varint()
@@ -56,7 +61,7 @@ package struct AccountRow: Row {
         encryptedCredentials = Array(try reader.blob())
         passwordVersion = try reader.varint()
         networks = try reader.networks()
-        locks = AccountLocks(rawValue: try reader.u8())
+        restrictions = AccountLocks(rawValue: try reader.u8())
     }
 }
 

@@ -10,6 +10,11 @@ package struct AccountLocks: OptionSet, Sendable, Hashable {
     package static let byAdministrator = AccountLocks(rawValue: 1)
     /// The user's LDAP directory no longer permits the user to log in.
     package static let byLDAP = AccountLocks(rawValue: 2)
+    /// A suspension, which is set and stored like a lock but lets the user log in and read.
+    /// `AccountRow.locks` never contains it.
+    package static let suspension = AccountLocks(rawValue: 0x80)
+    /// The user's OIDC provider refuses the user, or has not confirmed the user for too long.
+    package static let byOIDC = AccountLocks(rawValue: 8)
 }
 
 /// A command that adds or removes one lock reason. The account is unlocked when no reason remains.
@@ -47,9 +52,13 @@ package struct LockAccount: CommandPayload {
         guard let account = try decider.rows.account(userID), !account.isDeactivated else {
             return .rejected(.notFound("User not found"))
         }
-        let locks = isLocked ? account.locks.union(reason) : account.locks.subtracting(reason)
-        guard locks != account.locks else { return .repeated(.done, after: .zero) }
-        return .append([.accountLocked(AccountLocked(userID: userID, locks: locks))], .done)
+        let before = account.restrictions
+        let locks = isLocked ? before.union(reason) : before.subtracting(reason)
+        guard locks != before else { return .repeated(.done, after: .zero) }
+        var facts: [Fact] = [.accountLocked(AccountLocked(userID: userID, locks: locks))]
+        // A new sign-in removes this lock, and only a browser without a session is offered one.
+        if isLocked, reason == .byOIDC { facts += try decider.invalidateConfirmations(of: userID) }
+        return .append(facts, .done)
     }
 }
 
@@ -76,7 +85,7 @@ package struct AccountLocked: FactPayload {
     }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
-        try rows.change(rows.keys.account(userID)) { $0.locks = locks }
+        try rows.change(rows.keys.account(userID)) { $0.restrictions = locks }
         if !locks.isEmpty { rows.delete(rows.keys.cliLogins(userID)) }
         rows.notify(.locked(userID: userID))
     }

@@ -33,5 +33,6 @@ package struct ProfileSet: FactPayload {
             rows.keys.profile(userID),
             EncryptedRow(index: position.index, ciphertext: ciphertext)
         )
+        rows.notify(.profile(userID: userID))
     }
 }

@@ -56,9 +56,16 @@ package struct ProfileUpdateRequested: PartitionMessage {
         case .absent: return .parked
         case .found(let found): key = found
         }
-        let profile = try Profile(
+        var profile = try Profile(
             ItemSealer.open(encryptedProfile, for: .profile(userID), with: key)
         )
+        // The user may have chosen another name or avatar for this room.
+        if let event = head.event(at: StateSlot("m.room.member", userID.raw)),
+            event.redactedBy == nil, let content = decider.senderContent(of: event, in: head),
+            let current = try? Profile(Array(content))
+        {
+            profile.keepUnchangedField(of: current)
+        }
         var content = JSONWriter()
         content.beginObject()
         profile.write(into: &content)
@@ -71,5 +78,26 @@ package struct ProfileUpdateRequested: PartitionMessage {
             in: &head,
             context
         )
+    }
+}
+
+/// The `unchanged` member of a profile update, which names the field that rooms must keep.
+extension Profile {
+    private static let unchangedKey = "unchanged"
+
+    /// Records which field still has its value from `before`, if exactly one of the two does.
+    mutating func markUnchangedField(since before: Profile) {
+        func isSame(_ old: String?, _ new: String?) -> Bool {
+            (old ?? "").sameBytes(as: new ?? "")
+        }
+        let isSameName = isSame(before.displayName, displayName)
+        guard isSameName != isSame(before.avatarURL, avatarURL) else { return }
+        customFields = [.init(Self.unchangedKey, isSameName ? "displayname" : "avatar_url")]
+    }
+
+    fileprivate mutating func keepUnchangedField(of current: Profile) {
+        let field = customFields.first { $0.key == Self.unchangedKey }?.value
+        if field == "displayname" { displayName = current.displayName }
+        if field == "avatar_url" { avatarURL = current.avatarURL }
     }
 }

@@ -93,6 +93,7 @@ package struct RevokeCredentials: UserCommand {
         var remaining = resetsFactors ? Factors() : factors
         if resetsFactors {
             remaining.identities = factors.identities.filter { !factors.userLinks.contains($0) }
+            remaining.identityStatuses = remaining.identities.compactMap(factors.status)
         }
         remaining.appPasswords = []
         remaining.approvals = []

@@ -73,11 +73,12 @@ package struct SetProfile: UserCommand {
             let ciphertext = decider.encrypt(profile, .profile(userID), key)
             var facts: [Fact] = [.profileSet(ProfileSet(userID: userID, ciphertext: ciphertext))]
             guard updatesRooms else { return .append(facts, .done) }
-            let fullProfile = try Profile(profile)
-            let encryptedMemberProfile =
-                fullProfile.customFields.isEmpty
-                ? ciphertext
-                : decider.encrypt(fullProfile.memberProfile.encoded, .profile(userID), key)
+            var update = try Profile(profile).memberProfile
+            let before = try decider.rows.profile(userID).flatMap {
+                try? Profile(ItemSealer.open($0.ciphertext, for: .profile(userID), with: key))
+            }
+            update.markUnchangedField(since: before ?? Profile())
+            let encryptedMemberProfile = decider.encrypt(update.encoded, .profile(userID), key)
             for (room, row) in try decider.rows.memberships(userID) where row.membership == "join" {
                 let message = ProfileUpdateRequested(
                     userID: userID,

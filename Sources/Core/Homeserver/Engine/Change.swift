@@ -22,6 +22,8 @@ package enum Change: Sendable, Hashable {
     case role(userID: UserID, given: Role)
     /// An account was created with `--admin`.
     case initialOwner(userID: UserID)
+    /// An account was created, or its profile changed.
+    case profile(userID: UserID)
     case deactivated(userID: UserID)
     /// The reasons for which the account is locked changed, or the account was unlocked.
     case locked(userID: UserID)

@@ -28,6 +28,7 @@ package struct Command: Hashable, Sendable {
     package enum Action: Hashable, Sendable {
         // Rooms
         case createRoom(CreateRoom)
+        indirect case upgradeRoom(UpgradeRoom)
         case sendEvent(SendEvent)
         case publishRoom(PublishRoom)
         case reportContent(ReportContent)
@@ -44,6 +45,8 @@ package struct Command: Hashable, Sendable {
         case renameDevice(RenameDevice)
         case removeDevices(RemoveDevices)
         case confirmRefresh(ConfirmRefresh)
+        case recordSessionUse(RecordSessionUse)
+        case spendOnce(SpendOnce)
         case setAccountData(SetAccountData)
         case storeFilter(StoreFilter)
         case forgetRoom(ForgetRoom)
@@ -52,7 +55,9 @@ package struct Command: Hashable, Sendable {
         case changeFactors(ChangeFactors)
         case lockAccount(LockAccount)
         case setRole(SetRole)
-        case advanceErasure(AdvanceErasure)
+        case advanceApproval(AdvanceApproval)
+        case setInvitation(SetInvitation)
+        case closeRoom(CloseRoom)
         case setExternalAccount(SetExternalAccount)
         case createExternalAccount(CreateExternalAccount)
         case endBrowserSessions(EndBrowserSessions)
@@ -81,13 +86,14 @@ package struct Command: Hashable, Sendable {
         case createKeys(CreateKeys)
         case destroyKeys(DestroyKeys)
         case rewrapKeys(RewrapKeys)
+        case retireWrapKeys(RetireWrapKeys)
         // Audit log
         indirect case audited(Audited)
         case recordAuditEvents(RecordAuditEvents)
         case signCheckpoint(SignCheckpoint)
         case beginAuditMonth(BeginAuditMonth)
         case setAuditMetadata(SetAuditMetadata)
-        case countLoginFailures(CountLoginFailures)
+        case countAuditEvents(CountAuditEvents)
         // Cross-partition messages
         case deliverMessage(DeliverMessage)
         case acknowledgeOutbox(AcknowledgeOutbox)
@@ -113,6 +119,7 @@ extension Command.Action {
     package var payload: any CommandPayload {
         switch self {
         case .createRoom(let command): command
+        case .upgradeRoom(let command): command
         case .sendEvent(let command): command
         case .publishRoom(let command): command
         case .reportContent(let command): command
@@ -128,6 +135,8 @@ extension Command.Action {
         case .renameDevice(let command): command
         case .removeDevices(let command): command
         case .confirmRefresh(let command): command
+        case .recordSessionUse(let command): command
+        case .spendOnce(let command): command
         case .setAccountData(let command): command
         case .storeFilter(let command): command
         case .forgetRoom(let command): command
@@ -136,7 +145,9 @@ extension Command.Action {
         case .changeFactors(let command): command
         case .lockAccount(let command): command
         case .setRole(let command): command
-        case .advanceErasure(let command): command
+        case .advanceApproval(let command): command
+        case .setInvitation(let command): command
+        case .closeRoom(let command): command
         case .setExternalAccount(let command): command
         case .createExternalAccount(let command): command
         case .endBrowserSessions(let command): command
@@ -162,12 +173,13 @@ extension Command.Action {
         case .createKeys(let command): command
         case .destroyKeys(let command): command
         case .rewrapKeys(let command): command
+        case .retireWrapKeys(let command): command
         case .audited(let command): command
         case .recordAuditEvents(let command): command
         case .signCheckpoint(let command): command
         case .beginAuditMonth(let command): command
         case .setAuditMetadata(let command): command
-        case .countLoginFailures(let command): command
+        case .countAuditEvents(let command): command
         case .deliverMessage(let command): command
         case .acknowledgeOutbox(let command): command
         case .changeNode(let command): command
@@ -191,6 +203,7 @@ extension Command.Action {
         let version = try reader.u8()
         switch kind {
         case CreateRoom.kind: self = .createRoom(try .read(version, from: &reader))
+        case UpgradeRoom.kind: self = .upgradeRoom(try .read(version, from: &reader))
         case SendEvent.kind: self = .sendEvent(try .read(version, from: &reader))
         case PublishRoom.kind: self = .publishRoom(try .read(version, from: &reader))
         case ReportContent.kind: self = .reportContent(try .read(version, from: &reader))
@@ -208,6 +221,8 @@ extension Command.Action {
         case RenameDevice.kind: self = .renameDevice(try .read(version, from: &reader))
         case RemoveDevices.kind: self = .removeDevices(try .read(version, from: &reader))
         case ConfirmRefresh.kind: self = .confirmRefresh(try .read(version, from: &reader))
+        case RecordSessionUse.kind: self = .recordSessionUse(try .read(version, from: &reader))
+        case SpendOnce.kind: self = .spendOnce(try .read(version, from: &reader))
         case SetAccountData.kind: self = .setAccountData(try .read(version, from: &reader))
         case StoreFilter.kind: self = .storeFilter(try .read(version, from: &reader))
         case ForgetRoom.kind: self = .forgetRoom(try .read(version, from: &reader))
@@ -216,7 +231,9 @@ extension Command.Action {
         case ChangeFactors.kind: self = .changeFactors(try .read(version, from: &reader))
         case LockAccount.kind: self = .lockAccount(try .read(version, from: &reader))
         case SetRole.kind: self = .setRole(try .read(version, from: &reader))
-        case AdvanceErasure.kind: self = .advanceErasure(try .read(version, from: &reader))
+        case SetInvitation.kind: self = .setInvitation(try .read(version, from: &reader))
+        case CloseRoom.kind: self = .closeRoom(try .read(version, from: &reader))
+        case AdvanceApproval.kind: self = .advanceApproval(try .read(version, from: &reader))
         case SetExternalAccount.kind:
             self = .setExternalAccount(try .read(version, from: &reader))
         case CreateExternalAccount.kind:
@@ -246,13 +263,14 @@ extension Command.Action {
         case MoveAlias.kind: self = .moveAlias(try .read(version, from: &reader))
         case CreateKeys.kind: self = .createKeys(try .read(version, from: &reader))
         case DestroyKeys.kind: self = .destroyKeys(try .read(version, from: &reader))
+        case RetireWrapKeys.kind: self = .retireWrapKeys(try .read(version, from: &reader))
         case RewrapKeys.kind: self = .rewrapKeys(try .read(version, from: &reader))
         case Audited.kind: self = .audited(try .read(version, from: &reader))
         case RecordAuditEvents.kind: self = .recordAuditEvents(try .read(version, from: &reader))
         case SignCheckpoint.kind: self = .signCheckpoint(try .read(version, from: &reader))
         case BeginAuditMonth.kind: self = .beginAuditMonth(try .read(version, from: &reader))
         case SetAuditMetadata.kind: self = .setAuditMetadata(try .read(version, from: &reader))
-        case CountLoginFailures.kind: self = .countLoginFailures(try .read(version, from: &reader))
+        case CountAuditEvents.kind: self = .countAuditEvents(try .read(version, from: &reader))
         case DeliverMessage.kind: self = .deliverMessage(try .read(version, from: &reader))
         case AcknowledgeOutbox.kind:
             self = .acknowledgeOutbox(try .read(version, from: &reader))

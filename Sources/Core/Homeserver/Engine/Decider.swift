@@ -100,7 +100,7 @@ package struct Decider: Sendable {
         if let draft, !canEncrypt(draft) { return .parked }
         let decision = try payload.decide(in: &self, context)
         guard case .append(var facts, let result) = decision else { return decision }
-        if let draft { facts.append(try auditEntry(draft, of: payload, facts, context)) }
+        if let draft { facts += try auditFacts(draft, of: payload, facts, context) }
         if Payload.storesResult {
             facts.append(
                 .commandCompleted(

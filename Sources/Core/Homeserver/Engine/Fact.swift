@@ -21,6 +21,7 @@ package enum Fact: Sendable, Hashable {
     case deviceRenamed(DeviceRenamed)
     case devicesRemoved(DevicesRemoved)
     case tokensRefreshed(TokensRefreshed)
+    case sessionUsed(SessionUsed)
     case profileSet(ProfileSet)
     case accountDataSet(AccountDataSet)
     case filterStored(FilterStored)
@@ -33,7 +34,8 @@ package enum Fact: Sendable, Hashable {
     case factorsSet(FactorsSet)
     case accountLocked(AccountLocked)
     case roleSet(RoleSet)
-    case erasureSet(ErasureSet)
+    case approvalSet(ApprovalSet)
+    case invitationSet(InvitationSet)
     case externalAccountSet(ExternalAccountSet)
     case deviceKeysUploaded(DeviceKeysUploaded)
     case keysClaimed(KeysClaimed)
@@ -74,6 +76,7 @@ package enum Fact: Sendable, Hashable {
     case keysDestroyed(KeysDestroyed)
     case keyLogBegun(KeyLogBegun)
     case keysRewrapped(KeysRewrapped)
+    case wrapKeysRetired(WrapKeysRetired)
     // Cluster
     case nodeChanged(NodeChanged)
     case ipRulesChanged(IPRulesChanged)
@@ -105,6 +108,7 @@ package enum Fact: Sendable, Hashable {
         case .deviceRenamed(let fact): fact
         case .devicesRemoved(let fact): fact
         case .tokensRefreshed(let fact): fact
+        case .sessionUsed(let fact): fact
         case .profileSet(let fact): fact
         case .accountDataSet(let fact): fact
         case .filterStored(let fact): fact
@@ -117,7 +121,8 @@ package enum Fact: Sendable, Hashable {
         case .factorsSet(let fact): fact
         case .accountLocked(let fact): fact
         case .roleSet(let fact): fact
-        case .erasureSet(let fact): fact
+        case .approvalSet(let fact): fact
+        case .invitationSet(let fact): fact
         case .externalAccountSet(let fact): fact
         case .deviceKeysUploaded(let fact): fact
         case .keysClaimed(let fact): fact
@@ -153,6 +158,7 @@ package enum Fact: Sendable, Hashable {
         case .keysDestroyed(let fact): fact
         case .keyLogBegun(let fact): fact
         case .keysRewrapped(let fact): fact
+        case .wrapKeysRetired(let fact): fact
         case .nodeChanged(let fact): fact
         case .ipRulesChanged(let fact): fact
         case .pendingRuleChangeSet(let fact): fact
@@ -194,6 +200,7 @@ package enum Fact: Sendable, Hashable {
         case DeviceRenamed.kind: self = .deviceRenamed(try read(version, &reader))
         case DevicesRemoved.kind: self = .devicesRemoved(try read(version, &reader))
         case TokensRefreshed.kind: self = .tokensRefreshed(try read(version, &reader))
+        case SessionUsed.kind: self = .sessionUsed(try read(version, &reader))
         case ProfileSet.kind: self = .profileSet(try read(version, &reader))
         case AccountDataSet.kind: self = .accountDataSet(try read(version, &reader))
         case FilterStored.kind: self = .filterStored(try read(version, &reader))
@@ -206,7 +213,8 @@ package enum Fact: Sendable, Hashable {
         case FactorsSet.kind: self = .factorsSet(try read(version, &reader))
         case AccountLocked.kind: self = .accountLocked(try read(version, &reader))
         case RoleSet.kind: self = .roleSet(try read(version, &reader))
-        case ErasureSet.kind: self = .erasureSet(try read(version, &reader))
+        case InvitationSet.kind: self = .invitationSet(try read(version, &reader))
+        case ApprovalSet.kind: self = .approvalSet(try read(version, &reader))
         case ExternalAccountSet.kind: self = .externalAccountSet(try read(version, &reader))
         case DeviceKeysUploaded.kind: self = .deviceKeysUploaded(try read(version, &reader))
         case KeysClaimed.kind: self = .keysClaimed(try read(version, &reader))
@@ -243,6 +251,7 @@ package enum Fact: Sendable, Hashable {
         case KeysCreated.kind: self = .keysCreated(try read(version, &reader))
         case KeysDestroyed.kind: self = .keysDestroyed(try read(version, &reader))
         case KeyLogBegun.kind: self = .keyLogBegun(try read(version, &reader))
+        case WrapKeysRetired.kind: self = .wrapKeysRetired(try read(version, &reader))
         case KeysRewrapped.kind: self = .keysRewrapped(try read(version, &reader))
         case NodeChanged.kind: self = .nodeChanged(try read(version, &reader))
         case IPRulesChanged.kind: self = .ipRulesChanged(try read(version, &reader))

@@ -17,6 +17,9 @@ package enum StorageSpace: Int, Sendable {
         case .enough: return nil
         case .low where payload.isAllowedOnLowDisk: return nil
         case .low, .critical:
+            if let confirmed = payload as? Confirmed {
+                return rejection(of: confirmed.action.payload)
+            }
             return Payload.storesResult && !Payload.isUrgent ? .storageFull : nil
         }
     }

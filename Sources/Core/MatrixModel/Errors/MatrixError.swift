@@ -7,6 +7,9 @@ package struct MatrixError: Error, Hashable, Sendable {
     package var status: Int
     package var message: String
     package var fields: [JSONValue.Member]
+    /// Whether the response only requests interactive authentication. Its body then has no
+    /// `errcode` and no `error`, because clients show those as a failed attempt.
+    package var isChallenge = false
 
     package init(
         _ code: MatrixErrorCode,
@@ -23,8 +26,10 @@ package struct MatrixError: Error, Hashable, Sendable {
     /// Writes the response body: `errcode`, `error` and the additional fields.
     package func write(into writer: inout JSONWriter) {
         writer.beginObject()
-        writer.member("errcode", code.rawValue)
-        writer.member("error", message)
+        if !isChallenge {
+            writer.member("errcode", code.rawValue)
+            writer.member("error", message)
+        }
         for field in fields {
             writer.key(field.key)
             field.value.write(into: &writer)

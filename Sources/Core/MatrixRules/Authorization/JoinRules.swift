@@ -14,7 +14,8 @@ package enum JoinRule: String, Hashable, Sendable, CaseIterable {
     /// Whether members of certain rooms may join without an invitation.
     package var isRestricted: Bool { self == .restricted || self == .knockRestricted }
 
-    func exists(in version: RoomVersion) -> Bool {
+    /// Returns whether the authorization rules of `version` know this rule.
+    package func exists(in version: RoomVersion) -> Bool {
         switch self {
         case .public, .invite, .private: true
         case .knock: version.hasKnocking

@@ -1,4 +1,5 @@
 package import MatrixModel
+import Primitives
 
 /// The operations of the `/pushrules` endpoints.
 extension PushRules {
@@ -43,13 +44,13 @@ extension PushRules {
         }
         let rule = parts.rule(id, isEnabled: existing.map { self[kind][$0].isEnabled } ?? true)
         let neighbour = before ?? after
-        if let existing, neighbour == nil || neighbour == id {
+        if let existing, neighbour?.sameBytes(as: id) ?? true {
             update(kind) { $0[existing] = rule }
             return
         }
         update(kind) { rules in
             if let existing { rules.remove(at: existing) }
-            let position = rules.firstIndex { $0.id == neighbour }.map {
+            let position = rules.firstIndex { neighbour?.sameBytes(as: $0.id) == true }.map {
                 before != nil ? $0 : $0 + 1
             }
             rules.insert(rule, at: position ?? firstOwnIndex(kind))

@@ -1,4 +1,5 @@
 package import MatrixModel
+import Primitives
 
 /// All push rules of one user, in the form that the endpoints read and edit. To evaluate events,
 /// compile them into a `PushRuleSet`.
@@ -29,7 +30,7 @@ package struct PushRules: Hashable, Sendable {
     package subscript(_ kind: PushRuleKind) -> [PushRule] { byKind[kind] ?? [] }
 
     package func rule(_ kind: PushRuleKind, _ id: String) -> PushRule? {
-        self[kind].first { $0.id == id }
+        self[kind].first { $0.id.sameBytes(as: id) }
     }
 
     /// The number of user-defined rules.
@@ -38,7 +39,7 @@ package struct PushRules: Hashable, Sendable {
     }
 
     func index(_ kind: PushRuleKind, _ id: String) -> Int? {
-        self[kind].firstIndex { $0.id == id }
+        self[kind].firstIndex { $0.id.sameBytes(as: id) }
     }
 
     mutating func update(_ kind: PushRuleKind, _ body: (inout [PushRule]) -> Void) {
@@ -101,7 +102,7 @@ extension PushRules {
                 if id.utf8.first == UInt8(ascii: ".") {
                     applyStored(entry, toDefault: id, kind)
                 } else if let parts = try? PushRuleParts(entry, kind),
-                    !own.contains(where: { $0.id == id })
+                    !own.contains(where: { $0.id.sameBytes(as: id) })
                 {
                     own.append(parts.rule(id, isEnabled: entry["enabled"]?.bool ?? true))
                 }

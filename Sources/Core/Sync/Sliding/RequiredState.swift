@@ -110,16 +110,21 @@ package struct RequiredState: Hashable, Sendable {
             || slots.contains(Pair(type: Self.any, key: Self.any))
     }
 
-    /// A canonical string, which is equal for equal values.
-    package var text: String {
-        var text = isLazy ? "\u{1}" : ""
+    /// A digest that identifies this value in position tokens.
+    package var digest: UInt64 {
+        var writer = ByteWriter()
+        writer.u8(isLazy ? 1 : 0)
         for entry in entries {
-            text += entry.type.raw
-            for stateKey in entry.stateKeys { text += "\u{2}" + stateKey.raw }
-            text += "\u{3}"
+            writer.string(entry.type)
+            writer.strings(entry.stateKeys)
         }
-        return text
+        return shortDigest(writer.bytes)
     }
+}
+
+/// Returns the first 8 bytes of the SHA-256 hash, as a big-endian number.
+func shortDigest(_ bytes: [UInt8]) -> UInt64 {
+    sha256(bytes).prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
 }
 
 extension RequiredState {

@@ -11,21 +11,17 @@ package struct SentRooms: Hashable, Sendable {
     /// The required state and the timeline limit with which a room was sent.
     package struct SentConfiguration: Hashable, Sendable {
         /// The `digest` of the required state.
-        package let state: UInt32
+        package let state: UInt64
         package let timelineLimit: Int
 
         package init(_ detail: SlidingSyncParameters.Detail) {
-            state = Self.digest(detail.required)
+            state = detail.required.digest
             timelineLimit = detail.timelineLimit
         }
 
-        fileprivate init(state: UInt32, timelineLimit: Int) {
+        fileprivate init(state: UInt64, timelineLimit: Int) {
             self.state = state
             self.timelineLimit = timelineLimit
-        }
-
-        package static func digest(_ required: RequiredState) -> UInt32 {
-            CRC32C.of(Array(required.text.utf8))
         }
     }
 
@@ -101,7 +97,7 @@ extension SentRooms {
             .sorted { ($0.state, $0.timelineLimit) < ($1.state, $1.timelineLimit) }
         writer.varint(configurations.count)
         for configuration in configurations {
-            writer.u32(configuration.state)
+            writer.u64(configuration.state)
             writer.varint(configuration.timelineLimit)
         }
         writer.varint(others.flatMap { configurations.firstIndex(of: $0) }.map { $0 + 1 } ?? 0)
@@ -118,7 +114,7 @@ extension SentRooms {
     init(from reader: inout ByteReader) throws(DecodeError) {
         var configurations: [SentConfiguration?] = [nil]
         for _ in 0..<(try reader.count(limit: Self.configurationsMax)) {
-            let state = try reader.u32()
+            let state = try reader.u64()
             configurations.append(
                 SentConfiguration(
                     state: state,
@@ -141,10 +137,11 @@ extension SentRooms {
 /// The `pos` token of sliding sync: the client's stream position and the rooms that were sent to
 /// it.
 package struct SlidingPosition: Hashable, Sendable {
-    package static let version: UInt8 = 1
+    package static let version: UInt8 = 2
 
     package var stream: StreamToken
     package var rooms: SentRooms
+    package var scopes = SentScopes()
     /// A checksum of the user and device, so that no other device can continue from this position.
     package let owner: UInt32
 
@@ -159,12 +156,13 @@ package struct SlidingPosition: Hashable, Sendable {
     }
 
     /// The text form: a stream token, a dot, and the URL-safe base64 of version u8 ‖ owner u32 ‖
-    /// rooms ‖ CRC-32C of the preceding fields.
+    /// rooms ‖ scopes ‖ CRC-32C of the preceding fields.
     package var text: String {
         var writer = ByteWriter(reserving: 32)
         writer.u8(Self.version)
         writer.u32(owner)
         rooms.encode(into: &writer)
+        scopes.encode(into: &writer)
         writer.u32(CRC32C.of(writer.bytes))
         return stream.text + "." + Base64.encode(writer.bytes, urlSafe: true)
     }
@@ -191,14 +189,15 @@ package struct SlidingPosition: Hashable, Sendable {
             guard try reader.u8() == version else { return .otherVersion }
             guard try reader.u32() == owner(user, device) else { return .unknown }
             let rooms = try SentRooms(from: &reader)
+            let scopes = try SentScopes(from: &reader)
             try reader.expectEnd()
             switch StreamToken.read(String(decoding: parts[0], as: UTF8.self)) {
             case .invalid: return .unknown
             case .otherVersion: return .otherVersion
             case .token(let stream):
-                return .position(
-                    SlidingPosition(stream: stream, rooms: rooms, user: user, device: device)
-                )
+                var position = Self(stream: stream, rooms: rooms, user: user, device: device)
+                position.scopes = scopes
+                return .position(position)
             }
         } catch {
             return .unknown

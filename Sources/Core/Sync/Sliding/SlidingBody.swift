@@ -19,8 +19,11 @@ package struct SlidingRoom: Sendable {
     /// Whether the client has no valid earlier data for the room.
     package var isInitial = false
     package var isDirect = false
+    /// The room's name and avatar. An empty string means that the value was removed.
     package var name: String?
     package var avatar: String?
+    /// The number of timeline events that the client should treat as new, or nil for all.
+    package var liveCount: Int?
     package var heroes: [Hero] = []
     /// The time of the latest event that moves the room to the top of a list.
     package var bumpedAt: WallTime?
@@ -42,8 +45,8 @@ package enum BumpingEvents {
 extension RoomSection {
     /// Writes the members of the room's JSON object that are the same for all users.
     ///
-    /// - Parameter isInitial: Whether the timeline contains no live events.
-    func writeSliding(into writer: inout JSONWriter, now: WallTime, isInitial: Bool = false) {
+    /// - Parameter liveCount: The number of live events, or nil if all events are live.
+    func writeSliding(into writer: inout JSONWriter, now: WallTime, liveCount: Int? = nil) {
         if !state.isEmpty {
             writer.key("required_state")
             writer.array { writer in
@@ -58,7 +61,7 @@ extension RoomSection {
         }
         if isLimited { writer.member("limited", true) }
         if !previousBatch.isEmpty { writer.member("prev_batch", previousBatch) }
-        writer.member("num_live", isInitial ? 0 : timeline.count)
+        writer.member("num_live", liveCount ?? timeline.count)
         if let bumpedAt { writer.member("bump_stamp", Int64(clamping: bumpedAt.milliseconds)) }
     }
 
@@ -108,12 +111,12 @@ package struct SlidingBody: Sendable {
         if let serialized = section.serialized {
             writer.raw(serialized)
         } else {
-            section.writeSliding(into: &writer, now: now, isInitial: room.isInitial)
+            section.writeSliding(into: &writer, now: now, liveCount: room.liveCount)
         }
         if room.isInitial { writer.member("initial", true) }
         if room.isDirect { writer.member("is_dm", true) }
-        if let name = room.name { writer.member("name", name) }
-        if let avatar = room.avatar { writer.member("avatar", avatar) }
+        write("name", room.name, isInitial: room.isInitial)
+        write("avatar", room.avatar, isInitial: room.isInitial)
         if !section.includesBumpStamp, let bumpedAt = room.bumpedAt {
             writer.member("bump_stamp", Int64(clamping: bumpedAt.milliseconds))
         }
@@ -127,6 +130,13 @@ package struct SlidingBody: Sendable {
             writer.member("highlight_count", total.highlights)
         }
         writer.endObject()
+    }
+
+    /// Writes null for a removed value, because an update without the field means "unchanged".
+    private mutating func write(_ key: StaticString, _ value: String?, isInitial: Bool) {
+        guard let value, !value.isEmpty || !isInitial else { return }
+        writer.key(key)
+        if value.isEmpty { writer.null() } else { writer.string(value) }
     }
 
     private mutating func writeHeroes(_ heroes: [SlidingRoom.Hero]) {

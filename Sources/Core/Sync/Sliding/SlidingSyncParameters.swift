@@ -165,7 +165,9 @@ extension SlidingSyncParameters.List {
         self.name = name
         ranges = []
         filter = try RoomListFilter(parsing: view.object("filters"))
-        for range in try view.list("ranges") ?? [] {
+        let requested = try view.list("ranges") ?? view.field("range").map { [$0] }
+        if requested == nil { ranges = [0...SlidingSyncParameters.positionEnd] }
+        for range in requested ?? [] {
             let ends = range.elements.compactMap(\.integer)
             guard ends.count == 2, range.count == 2, ends[0] >= 0, ends[0] <= ends[1] else {
                 throw .invalidParam(
@@ -186,18 +188,11 @@ extension SlidingSyncParameters.List {
 
 extension SlidingSyncParameters.Scope {
     fileprivate init(parsing view: JSONView) throws(MatrixError) {
-        // A malformed room ID matches no room.
         func names<Name: ByteStringRepresentable>(
             _ name: StaticString
         ) throws(MatrixError) -> Set<Name>? {
-            guard let names = try view.filterStrings(name), !names.contains(RequiredState.any.raw)
-            else {
-                return nil
-            }
-            for text in names {
-                try MatrixError.checkKey(text, "A string in \(name)", code: .invalidParam)
-            }
-            return Set(names.map(Name.init(trusted:)))
+            let names: Set<Name>? = try view.keys(name)
+            return names?.contains(Name(trusted: RequiredState.any.raw)) == true ? nil : names
         }
         lists = try names("lists")
         rooms = try names("rooms")
@@ -207,6 +202,17 @@ extension SlidingSyncParameters.Scope {
 }
 
 extension JSONView {
+    /// Parses a bounded list of names or identifiers. A malformed identifier matches nothing.
+    fileprivate func keys<Key: ByteStringRepresentable>(
+        _ name: StaticString
+    ) throws(MatrixError) -> Set<Key>? {
+        guard let texts = try filterStrings(name) else { return nil }
+        for text in texts {
+            try MatrixError.checkKey(text, "A string in \(name)", code: .invalidParam)
+        }
+        return Set(texts.map(Key.init(trusted:)))
+    }
+
     /// Returns an extension's parameters, or nil if the extension is absent or disabled.
     fileprivate func enabled(_ name: StaticString) throws(MatrixError) -> JSONView? {
         guard let parameters = try object(name), try parameters.flag("enabled") == true else {
@@ -224,6 +230,11 @@ package struct RoomListFilter: Hashable, Sendable {
     /// The accepted room types, from the create event. A nil element matches rooms without a type.
     package var types: Set<ByteString?>?
     package var notTypes: Set<ByteString?> = []
+    /// The tags of which a room must have at least one.
+    package var tags: Set<ByteString>?
+    package var notTags: Set<ByteString> = []
+    /// The spaces of which at least one must have the room as a direct child.
+    package var spaces: Set<RoomID>?
 
     /// Whether the filter needs room state in addition to the account's data.
     package var needsRoomState: Bool { isEncrypted != nil || types != nil || !notTypes.isEmpty }
@@ -234,9 +245,17 @@ package struct RoomListFilter: Hashable, Sendable {
         guard let view else { return }
         isDirect = try view.flag("is_dm")
         isEncrypted = try view.flag("is_encrypted")
-        isInvite = try view.flag("is_invite")
-        types = try view.roomTypes("room_types").flatMap { $0.isEmpty ? nil : $0 }
+        let isInvited = try view.flag("is_invited")
+        isInvite = try view.flag("is_invite") ?? isInvited
+        types = try view.roomTypes("room_types")
         notTypes = try view.roomTypes("not_room_types") ?? []
+        tags = try view.keys("tags")
+        notTags = try view.keys("not_tags") ?? []
+        spaces = try view.keys("spaces")
+    }
+
+    package func permits(tags present: Set<ByteString>) -> Bool {
+        notTags.isDisjoint(with: present) && tags?.isDisjoint(with: present) != true
     }
 
     package func permits(type: ByteString?) -> Bool {

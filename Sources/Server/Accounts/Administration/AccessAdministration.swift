@@ -1,6 +1,6 @@
 import Encryption
 import GatewayCore
-import Homeserver
+package import Homeserver
 import Identity
 import Keyspace
 package import MatrixModel
@@ -14,7 +14,7 @@ extension AccountAdministration {
     private static let hour: UInt64 = 3_600 * 1_000
 
     /// Returns a single-use invitation link with which a new user sets the password of the account
-    /// `name`.
+    /// `name`. An earlier link for the same name becomes invalid.
     package func invite(
         _ name: String,
         isAdministrator: Bool,
@@ -24,16 +24,50 @@ extension AccountAdministration {
         guard try await gateway.account(user) == nil else {
             throw MatrixError(.userInUse, "User \(user) already exists.")
         }
-        return try await link(
+        let lifetime = UInt64(Self.invitationDays) * 24 * Self.hour
+        let row = InvitationRow(
+            serial: gateway.node.random(7).reduce(0) { $0 << 8 | UInt64($1) },
+            isOwner: isAdministrator,
+            creator: creator,
+            expiresAt: gateway.time.adding(milliseconds: lifetime)
+        )
+        let text = try await link(
             AccountLink(
                 kind: .invitation,
                 userID: user,
                 isAdministrator: isAdministrator,
-                passwordVersion: 0,
+                passwordVersion: row.serial,
                 creator: creator
             ),
-            for: UInt64(Self.invitationDays) * 24 * Self.hour
+            for: lifetime
         )
+        try await setInvitation(of: user, to: row)
+        return text
+    }
+
+    /// Returns the invitations that have neither expired nor been used, ordered by user ID.
+    package func invitations() async throws -> [(userID: UserID, row: InvitationRow)] {
+        let all = try await gateway.reading.latestAccess().invitations()
+        let (view, now) = (try await gateway.reading.latestOfShared(), gateway.time)
+        return try all.filter { try $0.row.expiresAt > now && view.account($0.userID) == nil }
+    }
+
+    /// Makes the invitation link for `name` invalid, and returns the user ID.
+    package func revokeInvitation(_ name: String) async throws -> UserID {
+        let user = try userID(name)
+        try await setInvitation(of: user, to: nil)
+        guard try await gateway.account(user) == nil else {
+            throw MatrixError(
+                .userInUse,
+                "User \(user) already exists. To block the account, run `warbler user lock`."
+            )
+        }
+        return user
+    }
+
+    private func setInvitation(of user: UserID, to row: InvitationRow?) async throws {
+        let command = SetInvitation(InvitationSet(userID: user, row: row))
+        _ = try await gateway.perform(.setInvitation(command), in: .control)
     }
 
     /// Removes an account's password and revokes its other credentials, as `resetCredentials` does.
@@ -47,8 +81,10 @@ extension AccountAdministration {
         }
         try await resetCredentials(of: account, passwordHash: "")
         accounts.notify(account.userID, .rescued)
-        guard gateway.settings.oauth != nil else { return nil }
+        guard let oauth = gateway.settings.oauth else { return nil }
         let recovered = try await find(name)
+        // The user of an SSO account sets no password, and signs in through the provider instead.
+        guard try gateway.mayResetPassword(of: recovered) else { return oauth.issuer + "account" }
         return try await link(
             AccountLink(
                 kind: .recovery,
@@ -63,10 +99,17 @@ extension AccountAdministration {
 
     /// Locks or unlocks an account. A locked user stays logged in but cannot do anything.
     ///
-    /// - Returns: The updated account, which may still be locked by LDAP sync.
+    /// - Returns: The updated account, which may still be locked by LDAP or OIDC.
     package func lock(_ name: String, _ isLocked: Bool) async throws -> AccountView {
         let account = try await find(name)
         try await gateway.lock(account.userID, for: .byAdministrator, isLocked)
+        return try await find(name)
+    }
+
+    /// Suspends an account or ends its suspension, and returns the updated account. A suspended
+    /// user can log in and read, but cannot send or join.
+    package func suspend(_ name: String, _ isSuspended: Bool) async throws -> AccountView {
+        try await gateway.lock(find(name).userID, for: .suspension, isSuspended)
         return try await find(name)
     }
 
@@ -98,7 +141,7 @@ extension AccountAdministration {
         var identity = ExternalIdentity(provider: provider, subject: externalUser.subject)
         if isLinked, identity.isLDAP { identity = try await canonicalIdentity(identity) }
         // Without this check, a mistyped subject would appear to remove an intruder's link.
-        let liftsLock = identity.isLDAP && account.locks.contains(.byLDAP)
+        let liftsLock = account.locks.contains(identity.isLDAP ? .byLDAP : .byOIDC)
         guard try isLinked || liftsLock || account.factors().identities.contains(identity) else {
             throw MatrixError.notFound(
                 "\(user) has no such linked identity. Run `warbler user show` to list them."
@@ -115,8 +158,12 @@ extension AccountAdministration {
                 try await accounts.link(identity, to: user, byUser: false, by: change)
             } else {
                 try await accounts.unlink(identity, from: user, by: change)
-                // The state of the LDAP entry no longer applies to this account.
-                if identity.isLDAP { try await gateway.lock(user, byLDAP: false) }
+                // The state of the external identity no longer applies to this account.
+                if identity.isLDAP {
+                    try await gateway.lock(user, byLDAP: false)
+                } else if liftsLock, try accounts.isConfirmed(await find(name)) != false {
+                    try await gateway.lock(user, for: .byOIDC, false)
+                }
             }
         } catch ExternalIdentityError.linked {
             throw MatrixError.invalidParam(

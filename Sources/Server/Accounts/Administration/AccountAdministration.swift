@@ -3,6 +3,7 @@ import Homeserver
 import Identity
 import Keyspace
 package import MatrixModel
+import Primitives
 package import Queries
 
 /// Administrative operations on accounts, which bypass the registration policy and its limits.
@@ -68,11 +69,37 @@ package struct AccountAdministration: Sendable {
     package func resetPassword(of name: String, to password: String) async throws -> UserID {
         let account = try await find(name)
         try gateway.settings.checkNewPassword(password)
+        guard try gateway.mayResetPassword(of: account) else {
+            throw MatrixError.forbidden(
+                """
+                \(account.userID) uses single sign-on and cannot have a local password \
+                (`login.enforce_sso`). Run `warbler user recover` to revoke its credentials, or \
+                `warbler user unlink` to make it a local account.
+                """
+            )
+        }
         let isInUse = try !account.deviceIDs().isEmpty
         let hash = try await accounts.passwords.hash(password, from: "the operator")
         try await resetCredentials(of: account, passwordHash: hash)
         if isInUse { accounts.notify(account.userID, .passwordSet) }
         return account.userID
+    }
+
+    /// Throws if a password reset would end single sign-on for the account, by removing an identity
+    /// that the user linked, and `caller` may not unlink identities.
+    ///
+    /// - Parameter caller: The remote administrator, or nil for a local command.
+    package func checkReset(of name: String, by caller: UserID?) async throws {
+        guard let caller, ![.owner, .administrator].contains(try await gateway.holder(caller).role)
+        else { return }
+        let account = try await find(name)
+        guard gateway.enforcesSSO(for: try account.factors().identities),
+            try gateway.mayResetPassword(of: account)
+        else { return }
+        throw MatrixError.forbidden(
+            "This command would unlink \(account.userID) from single sign-on, which your role "
+                + "does not permit. Ask an administrator to run it."
+        )
     }
 
     /// Replaces the password and revokes everything else that an intruder could have obtained or
@@ -101,6 +128,18 @@ package struct AccountAdministration: Sendable {
     /// which makes everything encrypted with it unreadable.
     package func deactivate(_ name: String, erase: Bool) async throws -> UserID {
         let account = try await find(name)
+        if erase {
+            try await gateway.erasing(ByteString(account.userID)) {
+                try await deactivate(account, erase: true)
+            }
+        } else {
+            try await deactivate(account, erase: false)
+        }
+        return account.userID
+    }
+
+    /// Runs the steps of a deactivation, all of which can be repeated.
+    func deactivate(_ account: AccountView, erase: Bool) async throws {
         try await gateway.keepingAnOwner(without: account.userID) {
             _ = try await gateway.perform(
                 .deactivateAccount(DeactivateAccount(userID: account.userID, erase: erase)),
@@ -108,7 +147,6 @@ package struct AccountAdministration: Sendable {
             )
         }
         if erase { try await gateway.erase(account) }
-        return account.userID
     }
 
     package func find(_ name: String) async throws -> AccountView {

@@ -17,7 +17,8 @@ package struct AccountLink: Sendable, Hashable {
     package let kind: Kind
     package let userID: UserID
     package let isAdministrator: Bool
-    /// The password version of the account that is being recovered.
+    /// The password version of the account that is being recovered, or the serial number of an
+    /// invitation.
     package let passwordVersion: UInt64
     /// The administrator who created the link through the remote CLI. The link works only while
     /// that administrator is still permitted to create it.

@@ -1,5 +1,6 @@
 package import GatewayCore
 import Homeserver
+import Keyspace
 package import MatrixModel
 import Primitives
 import Queries
@@ -10,19 +11,53 @@ package struct RoomAdministration: Sendable {
 
     package init(_ gateway: Gateway) { self.gateway = gateway }
 
-    /// Erases a room for all users by destroying its room key, and removes the files that its
-    /// members uploaded for it.
+    /// Erases a room for all users by destroying its room key. Also removes the files that its
+    /// members uploaded for it, its memberships, its aliases and its entry in the room directory.
     package func shred(_ roomID: RoomID) async throws {
-        let view = try await gateway.reading.latest([roomID])
-        guard let room = try view.room(roomID) else {
-            throw MatrixError.notFound("Room \(roomID) does not exist.")
-        }
+        _ = try await room(roomID)
+        try await gateway.erasing(ByteString(roomID)) { try await erase(roomID) }
+    }
+
+    /// Runs the steps of `shred`, all of which can be repeated.
+    func erase(_ roomID: RoomID) async throws {
+        let keyID = try await room(roomID).keyID
         // The files must be removed first, because the events that refer to them are unreadable
         // once the key is destroyed.
+        let view = try await gateway.reading.latest([roomID])
         for (sender, files) in try view.mediaReferenced(in: roomID) {
             // A sender can also refer to other users' files, which are kept.
             try await gateway.removeMedia(of: sender) { files.contains(ByteString($0.id.text)) }
         }
-        _ = try await gateway.perform(.destroyKeys(DestroyKeys([room.keyID])), in: .keys)
+        _ = try await gateway.perform(.destroyKeys(DestroyKeys([keyID])), in: .keys)
+        // Without its key, the room accepts no new members. The erasure has its audit entry.
+        try await AuditScope.recording(nil) { try await close(roomID) }
+    }
+
+    private func close(_ roomID: RoomID) async throws {
+        let map = gateway.node.map
+        var members = try await room(roomID).currentMembers()[...]
+        repeat {
+            let batch = Array(members.prefix(CloseRoom.membersMax))
+            members = members.dropFirst(batch.count)
+            _ = try await gateway.perform(
+                .closeRoom(CloseRoom(roomID: roomID, members: batch)),
+                in: map.partition(of: roomID)
+            )
+        } while !members.isEmpty
+        for alias in try await gateway.reading.latestOfShared().aliases(of: roomID) {
+            do throws(MatrixError) {
+                let removal = RemoveAlias(alias: alias)
+                _ = try await gateway.perform(.removeAlias(removal), in: map.partition(of: alias))
+            } catch {
+                guard error.code == .notFound else { throw error }
+            }
+        }
+    }
+
+    private func room(_ roomID: RoomID) async throws -> RoomView {
+        guard let room = try await gateway.reading.latest([roomID]).room(roomID) else {
+            throw MatrixError.notFound("Room \(roomID) does not exist.")
+        }
+        return room
     }
 }

@@ -20,11 +20,11 @@ package enum AccountNotice: String, Sendable {
     case passwordSet, rescued
     /// This notice goes to owners, and names the CLI command and the Unix user.
     case doneOnMachine
-    /// This notice goes to the users who can approve or cancel the erasure, and names the command
+    /// This notice goes to the users who can approve or cancel a request, and names the command
     /// that shows the request.
-    case erasureRequested
+    case approvalRequested
 
-    var isAboutServer: Bool { self == .doneOnMachine || self == .erasureRequested }
+    var isAboutServer: Bool { self == .doneOnMachine || self == .approvalRequested }
 
     var isByAdministrator: Bool { self == .passwordSet || self == .rescued }
 
@@ -46,7 +46,7 @@ package enum AccountNotice: String, Sendable {
         case .removeAppPassword: (.appPasswordRemoved, nil)
         case .link(let identity, _): (.accountLinked, identity.provider)
         case .unlink(let identity): (.accountUnlinked, identity.provider)
-        case .useAuthenticator, .usePasskey, .useAppPassword, .approve: nil
+        case .useAuthenticator, .usePasskey, .useAppPassword, .setIdentityStatus, .approve: nil
         }
     }
 }

@@ -58,8 +58,8 @@ struct NoticeStrings: Sendable {
         case .oldTokenUsed:
             "One of your devices was signed out because an old sign-in token was reused and may have been stolen"
         case .doneOnMachine: "An administrative command was run locally on a server node"
-        case .erasureRequested:
-            "An administrator requested the erasure of a user or room. To review the request, run"
+        case .approvalRequested:
+            "An erasure or another sensitive action is waiting for approval. To review the request, run"
         case .passwordSet:
             "An administrator reset your password and removed your two-factor authentication methods"
         case .rescued:
@@ -105,8 +105,8 @@ struct NoticeStrings: Sendable {
             "Eines Ihrer Geräte wurde abgemeldet, weil ein altes Anmeldetoken erneut verwendet und möglicherweise gestohlen wurde"
         case .doneOnMachine:
             "Auf einem Serverknoten wurde lokal ein Administrationsbefehl ausgeführt"
-        case .erasureRequested:
-            "Ein Administrator hat die Löschung eines Benutzers oder Raums beantragt. Prüfen Sie den Antrag mit"
+        case .approvalRequested:
+            "Eine Löschung oder eine andere kritische Aktion wartet auf Genehmigung. Prüfen Sie den Antrag mit"
         case .passwordSet:
             "Ein Administrator hat Ihr Passwort zurückgesetzt und Ihre Methoden zur Zwei-Faktor-Authentifizierung entfernt"
         case .rescued:
@@ -143,7 +143,7 @@ struct NoticeStrings: Sendable {
         case .accountUnlinked: "您的账户已取消关联一个外部账户"
         case .oldTokenUsed: "旧的登录令牌被重复使用，可能已遭窃取，因此您的一台设备已退出登录"
         case .doneOnMachine: "有人在服务器节点上本地执行了管理命令"
-        case .erasureRequested: "有管理员申请删除用户或房间的数据。如需查看该申请，请运行"
+        case .approvalRequested: "有一项数据删除或其他敏感操作正在等待批准。如需查看该申请，请运行"
         case .passwordSet: "管理员重置了您的密码，并移除了您的双重验证方式"
         case .rescued: "管理员移除了您的双重验证方式，并创建了账户恢复链接"
         }

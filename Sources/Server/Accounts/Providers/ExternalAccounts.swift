@@ -1,3 +1,4 @@
+import Encryption
 import GatewayCore
 package import Homeserver
 import Identity
@@ -36,10 +37,16 @@ extension AccountService {
         creatingFor externalUser: ExternalUser?
     ) async throws -> AccountView {
         if let account = try await account(of: identity) { return account }
-        guard let externalUser, let user = userID(requestedBy: externalUser) else {
+        guard let externalUser, let name = externalUser.name else {
             throw ExternalIdentityError.unknown
         }
-        guard try await gateway.account(user) == nil else { throw ExternalIdentityError.taken }
+        // A user whose account was deactivated must not get a new one under another name.
+        if let previous = try await owner(of: identity),
+            try await gateway.account(previous)?.isDeactivated == true
+        {
+            throw ExternalIdentityError.taken
+        }
+        let user = try await unusedUserID(for: identity, named: name)
         try await setMapping(identity, to: user)
         let create = CreateExternalAccount(
             userID: user,
@@ -118,10 +125,44 @@ extension AccountService {
         )
     }
 
-    /// Returns the user ID for the provider's name, using the part before `@` of an email address.
-    /// Returns nil if that is not a valid localpart.
-    private func userID(requestedBy externalUser: ExternalUser) -> UserID? {
-        let localpart = (externalUser.name ?? "").prefix { $0 != "@" }.lowercased()
-        return UserID(new: localpart, on: ServerName(trusted: gateway.settings.serverName))
+    /// Returns the user ID for a new account.
+    ///
+    /// The first choice is the name, or the part before `@` of an email address. If another
+    /// external user has that ID, the next choices are the whole address and a suffix.
+    ///
+    /// - Throws: `ExternalIdentityError.taken` if the ID belongs to an account that may be the
+    ///   user's own, which the user should link instead.
+    private func unusedUserID(
+        for identity: ExternalIdentity,
+        named name: String
+    ) async throws -> UserID {
+        let server = ServerName(trusted: gateway.settings.serverName)
+        let short = Self.localpart(for: String(name.prefix { $0 != "@" }))
+        let whole = Self.localpart(for: name)
+        let digest = Cipher.sha256(Array("\(identity.provider) \(identity.subject)".utf8))
+        let suffixed = "\(short.prefix(63))-\(hexadecimal(digest.prefix(3)))"
+        for user in [short, whole, suffixed].compactMap({ UserID(new: $0, on: server) }) {
+            guard let existing = try await gateway.account(user) else { return user }
+            let factors = try existing.isDeactivated ? Factors() : existing.factors()
+            // A concurrent login of the same user may have created the account.
+            if factors.identities.contains(identity) { return user }
+            let isAnotherUser = factors.identities.contains {
+                $0.provider == identity.provider
+                    || short != whole && !factors.userLinks.contains($0)
+            }
+            guard isAnotherUser else { break }
+        }
+        throw ExternalIdentityError.taken
+    }
+
+    /// Returns a name in lower case, with `=` and two hexadecimal digits in place of each UTF-8
+    /// byte that a user ID cannot contain.
+    ///
+    /// - SeeAlso: Matrix specification, appendix "Mapping from other character sets".
+    private static func localpart(for name: String) -> String {
+        name.lowercased().utf8.map { (byte: UInt8) -> String in
+            "abcdefghijklmnopqrstuvwxyz0123456789._-/+".utf8.contains(byte)
+                ? String(UnicodeScalar(byte)) : "=" + hexadecimal([byte])
+        }.joined()
     }
 }

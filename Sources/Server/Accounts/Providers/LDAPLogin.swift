@@ -68,10 +68,10 @@ extension AccountCall {
                 return try suffices(account)
             }
         } catch let refusal as MatrixError where refusal == .wrongPassword {
-            // A correct local password must never be sent to the LDAP server.
-            if !isOwn,
-                let found = try await ldapAccount(named: name, password, where: suffices)
-            {
+            // A correct local password must never be sent to the LDAP server. A random one replaces
+            // it, because during an outage only a login that skips LDAP would fail with 403.
+            let attempt = isOwn ? hexadecimal(gateway.node.random(16)) : password
+            if let found = try await ldapAccount(named: name, attempt, where: suffices) {
                 if let user = localUser(name) { try await refundGuess(at: user) }
                 return found
             }
@@ -102,6 +102,7 @@ extension AccountCall {
                 try await gateway.syncGroupRole(identity.provider, giving: role, to: account.userID)
             }
             guard try suffices(account) else { return nil }
+            try await accounts.confirm(identity, of: account.userID, as: externalUser)
             guard account.locks.contains(.byLDAP) else { return account }
             // The LDAP server has just accepted the user, so unlock the account without waiting for
             // the next LDAP sync.
@@ -134,19 +135,20 @@ extension AccountCall {
         }
     }
 
-    /// Finds the LDAP entry for a login name. A client that logs in again sends the full user ID,
-    /// which the LDAP server does not know.
+    /// Finds the LDAP entry for a login name. A client that logs in again sends the user ID or its
+    /// localpart, which the LDAP server may not know.
     private func candidate(
         _ name: String,
         in directory: LDAPDirectory
     ) async throws -> LDAPDirectory.Candidate? {
-        guard name.hasPrefix("@") else { return try await directory.find(name) }
+        let isUserID = name.hasPrefix("@")
+        if !isUserID, let found = try await directory.find(name) { return found }
         guard let user = localUser(name) else { return nil }
         let identities = try await gateway.account(user)?.factors().identities ?? []
         if let known = identities.first(where: \.isLDAP) {
             return try await directory.find(knownBy: known.subject)
         }
-        return try await directory.find(String(user.localpart))
+        return isUserID ? try await directory.find(String(user.localpart)) : nil
     }
 
     /// Verifies the password of a logged-in user for user-interactive authentication. It accepts
@@ -204,6 +206,8 @@ extension Gateway {
         await withCheckedContinuation { continuation in
             timers.schedule(afterMilliseconds: end.milliseconds(since: now)) {
                 continuation.resume()
+            } ifStopped: {
+                continuation.resume()
             }
         }
     }
@@ -215,17 +219,12 @@ extension Gateway {
 
 /// Operations on the accounts that are linked to LDAP, for use by LDAP sync.
 extension AccountAdministration {
-    package func ldapMembers() async throws -> [LDAPSyncPlan.Member] {
-        try await gateway.reading.latestOfShared().accounts().compactMap { account in
-            guard !account.isDeactivated else { return nil }
-            let subjects = try account.factors().identities.filter(\.isLDAP).map(\.subject)
-            return subjects.isEmpty
-                ? nil
-                : LDAPSyncPlan.Member(
-                    userID: account.userID,
-                    subjects: subjects,
-                    isLocked: account.locks.contains(.byLDAP)
-                )
+    /// Returns the LDAP-linked accounts, and the accounts that cannot be read.
+    package func ldapMembers() async throws -> (
+        members: [ProviderSyncPlan.Member], skipped: [UserID]
+    ) {
+        try await members(lockedBy: .byLDAP) {
+            try $0.factors().identities.filter(\.isLDAP).map(\.subject)
         }
     }
 

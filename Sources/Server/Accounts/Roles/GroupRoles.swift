@@ -80,9 +80,9 @@ extension AccountAdministration {
         guard let directory = accounts.ldap else { return }
         let holders = try await gateway.holders { $0 != .user }
         for holder in holders where holder.row.provider == ExternalIdentity.directory {
-            let known = try await find(holder.userID.raw).factors().identities.filter(
-                \.isLDAP
-            )
+            // `ldapMembers` reports an unreadable account, which must not stop the sync.
+            guard let factors = try? await find(holder.userID.raw).factors() else { continue }
+            let known = factors.identities.filter(\.isLDAP)
             let role = try await directory.role(of: known.map(\.subject))
             try await gateway.syncGroupRole(
                 ExternalIdentity.directory,

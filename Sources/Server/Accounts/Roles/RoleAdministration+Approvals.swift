@@ -1,62 +1,92 @@
 import AuditLog
-import Encryption
 import GatewayCore
 package import Homeserver
 package import MatrixModel
-import Primitives
+package import Primitives
 import Queries
 
-/// An erasure request that is waiting for approval.
-package struct PendingErasure: Sendable {
+/// An approval request with its ID.
+package struct PendingApproval: Sendable {
     package let id: String
-    package let row: ErasureRow
+    package let row: ApprovalRow
+
+    package init(id: String, row: ApprovalRow) {
+        self.id = id
+        self.row = row
+    }
 }
 
-/// Two-person approval of erasures. Erasing another user or a room requires a second administrator,
-/// or a wait of one day if there is none.
+/// Two-person approval. A request needs a second administrator, or a wait of one day if there is
+/// none.
 extension RoleAdministration {
-    /// Returns the unexpired erasure requests, oldest first.
-    package func erasures() async throws -> [PendingErasure] {
+    /// Returns the unexpired requests, oldest first.
+    package func approvals() async throws -> [PendingApproval] {
         let now = gateway.time
-        return try await gateway.reading.latestAccess().erasures().filter { $0.row.expiresAt > now }
-            .map { PendingErasure(id: $0.id, row: $0.row) }.sorted {
-                $0.row.requestedAt < $1.row.requestedAt
-            }
+        return try await gateway.reading.latestAccess().approvals()
+            .filter { $0.row.expiresAt > now }
+            .map { PendingApproval(id: $0.id, row: $0.row) }
+            .sorted { $0.row.requestedAt < $1.row.requestedAt }
     }
 
-    package func erasure(_ id: String) async throws -> PendingErasure {
-        guard let found = try await erasures().first(where: { $0.id == id }) else {
+    package func approval(_ id: String) async throws -> PendingApproval {
+        guard let found = try await approvals().first(where: { $0.id == id }) else {
             throw MatrixError.noSuchApproval
         }
         return found
     }
 
-    package func requestErasure(user name: String) async throws -> PendingErasure {
-        try await submitRequest(ByteString(AccountAdministration(accounts).find(name).userID))
+    package func requestErasure(user name: String) async throws -> PendingApproval {
+        let user = try await AccountAdministration(accounts).find(name).userID
+        return try await request(.erasure, of: ByteString(user))
     }
 
-    package func requestErasure(room roomID: RoomID) async throws -> PendingErasure {
+    package func requestErasure(room roomID: RoomID) async throws -> PendingApproval {
         guard try await gateway.reading.latest([roomID]).room(roomID) != nil else {
             throw MatrixError.notFound("Room \(roomID) does not exist.")
         }
-        return try await submitRequest(ByteString(roomID))
+        return try await request(.erasure, of: ByteString(roomID))
     }
 
-    /// Creates an erasure request and notifies all users who could cancel it.
-    private func submitRequest(_ subject: ByteString) async throws -> PendingErasure {
-        let new = hexadecimal(gateway.node.random(6))
-        guard case .text(let id) = try await advance(.request, new, subject) else {
-            throw MatrixError.internalError
+    /// Creates a request and notifies all users who could cancel it. If the actor has already made
+    /// the same request, returns that request.
+    package func request(
+        _ purpose: ApprovalRow.Purpose,
+        of subject: ByteString
+    ) async throws -> PendingApproval {
+        try MatrixError.checkKey(subject.raw, "The target of a request")
+        if case .command(let text, _, _) = purpose, text.utf8.count > 1_024 {
+            throw MatrixError.tooLarge("The arguments of the command are too long.")
         }
-        let pending = try await erasure(id)
-        for holder in try await permittedHolders(to: pending.row) where id == new {
-            accounts.notify(holder.userID, .erasureRequested, about: "warbler approval show \(id)")
-        }
+        let new = gateway.newApprovalID()
+        let pending = try await approval(advance(.request, new, subject, purpose))
+        if pending.id == new { try await notifyApprovers(of: pending) }
         return pending
     }
 
-    /// Returns the users who may approve an erasure request.
-    package func approvers(for row: ErasureRow) async throws -> [UserID] {
+    /// Sends a server notice about a request to all users who could cancel it.
+    package func notifyApprovers(of pending: PendingApproval) async throws {
+        let command = "warbler approval show \(pending.id)"
+        for holder in try await permittedHolders(to: pending.row) {
+            accounts.notify(holder.userID, .approvalRequested, about: command)
+        }
+    }
+
+    /// Uses up the actor's approved request for a command, and returns it. Returns nil if there is
+    /// no such request.
+    package func useApproval(
+        _ purpose: ApprovalRow.Purpose,
+        of subject: ByteString
+    ) async throws -> PendingApproval? {
+        let found = try await approvals().first {
+            $0.row.isApproved && $0.row.requester == actor && $0.row.subject == subject
+                && $0.row.purpose == purpose
+        }
+        if let found { try await gateway.advanceUnaudited(.remove, found.id, subject) }
+        return found
+    }
+
+    /// Returns the users who may approve a request.
+    package func approvers(for row: ApprovalRow) async throws -> [UserID] {
         var found: [UserID] = []
         for holder in try await permittedHolders(to: row)
         where ByteString(holder.userID) != row.subject {
@@ -67,24 +97,22 @@ extension RoleAdministration {
         return found
     }
 
-    /// Approves an erasure, after which it cannot be cancelled. The caller then calls `execute`.
+    /// Approves a request and returns its new state. For an erasure, which can then no longer be
+    /// cancelled, the caller must call `execute`.
     ///
-    /// - Parameter expectedSubject: The user or room that the actor intends to erase.
-    package func approve(_ pending: PendingErasure, of expectedSubject: String) async throws {
-        try MatrixError.checkKey(expectedSubject, "The subject of an erasure")
-        let row = pending.row
+    /// - Parameter expectedSubject: The target that the actor intends to approve.
+    @discardableResult
+    package func approve(
+        _ pending: PendingApproval,
+        of expectedSubject: String
+    ) async throws -> PendingApproval {
+        try MatrixError.checkKey(expectedSubject, "The target of a request")
+        var row = pending.row
         let subject = try await subject(of: row)
-        let actorHolder = try await require(row.action, on: subject).holder
-        // A request is valid only while its requester still has the permission.
-        let requester = try await gateway.holder(row.requester).afterReauthentication
-        let decision = Access.decide(.remoteCLI(requester), row.action, on: subject)
-        guard decision.outcome != .no else {
-            throw PermissionDenied(
-                reason:
-                    "The requester no longer has permission for this erasure. \(decision.reason)"
-            )
-        }
-        if actor == row.requester {
+        let approver = try await require(row.action, on: subject, assigning: row.assignedRole)
+            .holder
+        try await checkValidity(of: row, on: subject)
+        if let approver, approver.userID == row.requester {
             let others = try await approvers(for: row)
             guard others.isEmpty else {
                 throw PermissionDenied(
@@ -95,76 +123,109 @@ extension RoleAdministration {
                         """
                 )
             }
-        } else if let actorHolder,
-            let conflictOfInterest = try await conflictOfInterest(about: actorHolder, row)
-        {
+        } else if let approver, let conflict = try await conflictOfInterest(about: approver, row) {
             throw PermissionDenied(
-                reason:
-                    "You are not an independent approver for requests by \(row.requester): \(conflictOfInterest)."
+                reason: "You are not an independent approver for this request: \(conflict)."
             )
         }
         try await advance(.approve, pending.id, ByteString(expectedSubject))
+        if !row.isApproved { row.approver = actor }
+        row.isApproved = true
+        return PendingApproval(id: pending.id, row: row)
     }
 
-    package func cancel(_ pending: PendingErasure) async throws {
+    /// Throws if the requester could no longer make the request.
+    private func checkValidity(of row: ApprovalRow, on subject: RoleHolder?) async throws {
+        guard let requester = row.requester, !row.isErasing else { return }
+        if row.purpose == .selfErasure {
+            guard subject?.restriction != .deactivated else { return }
+            throw PermissionDenied(
+                reason: "The user did not complete the deactivation. Cancel the request."
+            )
+        }
+        let holder = try await gateway.holder(requester).afterReauthentication
+        let decision = decide(.remoteCLI(holder), row.action, on: subject, giving: row.assignedRole)
+        guard decision.outcome != .no else {
+            throw PermissionDenied(
+                reason: "The requester no longer has permission for this action. \(decision.reason)"
+            )
+        }
+    }
+
+    package func cancel(_ pending: PendingApproval) async throws {
         if actor != pending.row.requester {
             try await require(pending.row.action, on: subject(of: pending.row))
         }
         try await advance(.cancel, pending.id, pending.row.subject)
     }
 
-    /// Performs an approved erasure. The audit entry names the requester as the actor and the
-    /// current actor as the approver.
-    package func execute(_ pending: PendingErasure) async throws {
+    /// Performs or resumes an approved erasure. The audit entry names the requester as the actor.
+    package func execute(_ pending: PendingApproval) async throws {
         let (row, isRoom) = (pending.row, pending.row.action == .eraseRooms)
+        let approver = row.approver.map { ByteString($0) } ?? AuditScope.event?.actor
+        // A role would keep a user's name in the audit log after their own erasure.
+        let administrator = row.purpose == .selfErasure ? nil : row.requester
         let event = AuditEvent(
             isRoom ? "keys.shred-room" : "user.deactivate",
-            actor: row.requester,
-            role: gateway.role(of: row.requester).name,
-            approver: actor == row.requester ? nil : AuditScope.event?.actor,
+            actor: administrator,
+            role: (administrator ?? row.approver).map { gateway.role(of: $0).name },
+            approver: approver == row.requester.map({ ByteString($0) }) ? nil : approver,
             subject: row.subject,
             details: [AuditDetail("approval", pending.id)]
         )
-        try await AuditScope.recording(event) {
-            if isRoom {
-                return try await RoomAdministration(gateway).shred(RoomID(trusted: row.subject.raw))
+        try await gateway.completing(pending.id, row.subject) {
+            try await AuditScope.recording(event) {
+                if isRoom {
+                    let room = RoomID(trusted: row.subject.raw)
+                    return try await RoomAdministration(gateway).erase(room)
+                }
+                let users = AccountAdministration(accounts)
+                try await users.deactivate(users.find(row.subject.raw), erase: true)
             }
-            _ = try await AccountAdministration(accounts).deactivate(row.subject.raw, erase: true)
         }
-        try await advance(.finish, pending.id, row.subject)
     }
 
+    /// Performs an audited step and returns the request ID.
     @discardableResult
-    private func advance(
-        _ step: AdvanceErasure.Step,
+    func advance(
+        _ step: AdvanceApproval.Step,
         _ id: String,
-        _ subject: ByteString
-    ) async throws -> CommandResult {
-        let command = AdvanceErasure(
+        _ subject: ByteString,
+        _ purpose: ApprovalRow.Purpose = .erasure
+    ) async throws -> String {
+        let command = AdvanceApproval(
             step,
             id: id,
             subject: subject,
             by: actor,
-            at: gateway.time
+            at: gateway.time,
+            for: purpose
         )
-        // The final step is not audited, because the erasure has its own audit entries.
-        var event = step == .finish ? nil : AuditScope.event
+        var event = AuditScope.event
         event?.subject = subject
-        return try await AuditScope.recording(event) {
-            try await gateway.perform(.advanceErasure(command), in: .control)
+        if case .command(let text, _, _) = purpose {
+            event?.details.append(AuditDetail("command", String(text.prefix { $0 != " " })))
         }
+        let result = try await AuditScope.recording(event) {
+            try await gateway.perform(.advanceApproval(command), in: .control)
+        }
+        guard case .text(let id) = result else { throw MatrixError.internalError }
+        return id
     }
 
-    private func subject(of row: ErasureRow) async throws -> RoleHolder? {
-        row.action == .eraseUsers ? try await gateway.holder(UserID(trusted: row.subject.raw)) : nil
+    private func subject(of row: ApprovalRow) async throws -> RoleHolder? {
+        row.action.changesAccount ? try await gateway.holder(UserID(trusted: row.subject.raw)) : nil
     }
 
-    /// Returns the users who could request the same erasure, if necessary after logging in again.
-    private func permittedHolders(to row: ErasureRow) async throws -> [RoleHolder] {
+    /// Returns the users who decide about requests and could make this one, if necessary after
+    /// logging in again.
+    private func permittedHolders(to row: ApprovalRow) async throws -> [RoleHolder] {
         let subject = try await subject(of: row)
         return try await gateway.holders { $0.isPrivileged }.filter {
-            Access.decide(.remoteCLI($0.afterReauthentication), row.action, on: subject).outcome
-                != .no
+            let principal = Access.AccessPrincipal.remoteCLI($0.afterReauthentication)
+            return decide(principal, .decideApprovals).outcome != .no
+                && decide(principal, row.action, on: subject, giving: row.assignedRole).outcome
+                    != .no
         }
     }
 
@@ -172,14 +233,23 @@ extension RoleAdministration {
     /// approve.
     private func conflictOfInterest(
         about holder: RoleHolder,
-        _ row: ErasureRow
+        _ row: ApprovalRow
     ) async throws -> String? {
-        let requester = try await gateway.holder(row.requester)
+        guard let user = row.requester else { return nil }
+        guard ByteString(holder.userID) != row.subject else {
+            return "the request is about your own account"
+        }
         let view = try await gateway.reading.latestAccess()
-        return try ProvisioningChain(of: holder, rows: view.roleRow)
-            .independenceProblem(
-                about: ProvisioningChain(of: requester, rows: view.roleRow),
-                now: gateway.time
-            )
+        let requester = try await ProvisioningChain(of: gateway.holder(user), rows: view.roleRow)
+        guard row.purpose == .selfErasure else {
+            return try ProvisioningChain(of: holder, rows: view.roleRow)
+                .independenceProblem(about: requester, now: gateway.time)
+        }
+        // An administrator could otherwise reset a password, make the request as the user, and
+        // approve it at once.
+        guard requester.provisioners.contains(holder.userID),
+            try await !gateway.mayEraseItself(user)
+        else { return nil }
+        return "you granted access to this account, which was last provisioned within 24 hours"
     }
 }

@@ -6,6 +6,8 @@ import Primitives
 /// An error that denies an action because the actor lacks the permission.
 package struct PermissionDenied: Error, Sendable {
     package let reason: String
+
+    package init(reason: String) { self.reason = reason }
 }
 
 /// The role queries and role changes of one administrator.
@@ -40,7 +42,7 @@ package struct RoleAdministration: Sendable {
     ) async throws -> (holder: RoleHolder?, waits: Bool) {
         var actorHolder: RoleHolder?
         if let actor { actorHolder = try await gateway.holder(actor) }
-        let decision = Access.decide(
+        let decision = decide(
             actorHolder.map { .remoteCLI($0) } ?? .localSocket,
             action,
             on: subject,
@@ -48,6 +50,25 @@ package struct RoleAdministration: Sendable {
         )
         guard decision.outcome != .no else { throw PermissionDenied(reason: decision.reason) }
         return (actorHolder, decision.outcome == .withApproval)
+    }
+
+    /// Like `Access.decide`, and also applies the setting `approvals.protected_users`.
+    package func decide(
+        _ principal: Access.AccessPrincipal,
+        _ action: AccessAction,
+        on subject: RoleHolder? = nil,
+        giving role: Role? = nil
+    ) -> Access.AccessDecision {
+        if case .remoteCLI(let holder) = principal, holder.role == .support, action.changesAccount,
+            let user = subject?.userID,
+            gateway.settings.protectedUsers.contains(ByteString(String(user.localpart)))
+        {
+            return Access.AccessDecision(
+                .no,
+                "\(user) is listed in `approvals.protected_users`. Ask an administrator."
+            )
+        }
+        return Access.decide(principal, action, on: subject, giving: role)
     }
 
     /// Assigns a role to a user.

@@ -42,7 +42,8 @@ extension Gateway {
     package func tokens(
         _ secret: [UInt8],
         in partition: PartitionID,
-        refresh: UInt64
+        refresh: UInt64,
+        parent: UInt64 = 0
     ) -> DeviceTokens {
         let lifetime = settings.accessTokenLifetimeMilliseconds
         func token(_ kind: AccessToken.Kind, endsAt: WallTime) -> String {
@@ -51,7 +52,8 @@ extension Gateway {
                 partition,
                 secret: secret,
                 generation: refresh,
-                expiresAt: endsAt
+                expiresAt: endsAt,
+                parent: parent
             )
         }
         return DeviceTokens(

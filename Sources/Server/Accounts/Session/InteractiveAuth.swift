@@ -25,15 +25,18 @@ extension AccountCall {
             try acceptsPasswordAlone(account, factors) ? .password : .loginPage
         ]
         if approval != nil, settings.oauth != nil { stages += [.accountPage, .legacyAccountPage] }
-        let challenge = try challenge(stages, body)
-        let names = factors.approvals.unexpired(at: time)
-        let approvalNames = [challenge.session.map { Array($0.utf8) }, approval?.name].compactMap {
-            $0
-        }
-        if approvalNames.contains(where: {
-            names.contains(account.approval(of: $0, until: .zero).name)
-        }) {
-            return account
+        var challenge = try challenge(stages, body)
+        // A confirmation on the login page is valid only for this device and this request body.
+        let content = (try? body.canonical(omitting: ["auth"])) ?? request.body
+        challenge.sessionData = Cipher.sha256(Array("\(session.deviceID)\n".utf8) + content)
+        let granted = factors.approvals.unexpired(at: time)
+        for case let name? in [challenge.unchangedSession.map { Array($0.utf8) }, approval?.name] {
+            let wanted = account.approval(of: name, until: .zero).name
+            guard let found = granted.first(where: { $0.name == wanted }) else { continue }
+            // The expiry time distinguishes repeated approvals of the same action.
+            let id = Cipher.sha256(found.name + Array(" \(found.expiresAt.milliseconds)".utf8))
+            let use = ExpiringName(id, until: found.expiresAt)
+            if try await spend(use, confirmedBy: account) { return account }
         }
         // The other stages carry no proof in the request, so a client that claims to have completed
         // one is challenged again.
@@ -59,6 +62,20 @@ extension AccountCall {
         }
     }
 
+    /// Marks a single-use credential as used. Returns false if it has expired or was used before.
+    package func spend(
+        _ name: ExpiringName,
+        confirmedBy proof: some AccountProof
+    ) async throws(MatrixError) -> Bool {
+        do throws(MatrixError) {
+            try await perform(.spendOnce(SpendOnce(name, of: proof.userID)), confirmedBy: proof)
+            return true
+        } catch {
+            guard error.code == .forbidden else { throw error }
+            return false
+        }
+    }
+
     /// Returns whether the user has a password and needs no second factor.
     package func acceptsPasswordAlone(
         _ account: AccountView,
@@ -67,7 +84,7 @@ extension AccountCall {
         guard !factors.requiresSecondFactor, !gateway.needsSecondFactor(account) else {
             return false
         }
-        return try account.hasPassword || hasLDAPLogin(factors)
+        return try gateway.hasLocalPassword(account) || hasLDAPLogin(factors)
     }
 
     /// Starts a flow, or resumes the session that the client names.
@@ -134,6 +151,8 @@ package struct Challenge: Sendable {
     /// The request data that the session stores.
     package var sessionData: [UInt8] = []
     private var remembered: [UInt8] = []
+    /// The resumed session, or nil if it was started with other request data.
+    var unchangedSession: String? { sessionData == remembered ? session : nil }
 
     init(
         stages: [Stage],
@@ -191,14 +210,14 @@ package struct Challenge: Sendable {
 
     package func refuse(_ error: MatrixError?) -> MatrixError {
         let session =
-            (sessionData == remembered ? session : nil)
+            unchangedSession
             ?? sessions.begin(request, remembering: sessionData, now: now, nonce: nonce)
         var params: JSONValue = [:]
         for stage in stages where stage == .accountPage || stage == .legacyAccountPage {
             let query = "?action=\(AccountAction.reset.rawValue)"
             params[stage.rawValue] = accountPage.map { ["url": .string($0 + query)] }
         }
-        return MatrixError(
+        var response = MatrixError(
             error?.code ?? .unauthorized,
             error?.message ?? "Additional authentication is required",
             status: 401,
@@ -209,17 +228,25 @@ package struct Challenge: Sendable {
                 .init("session", .string(session)),
             ]
         )
+        response.isChallenge = error == nil
+        return response
     }
 }
 
 extension Gateway {
     /// Returns whether the configuration requires a second factor for an account.
     package func needsSecondFactor(_ account: AccountView) -> Bool {
+        needsSecondFactor(userID: account.userID)
+    }
+
+    /// Returns whether the configuration requires a second factor for a user, who need not exist
+    /// yet.
+    package func needsSecondFactor(userID: UserID) -> Bool {
         // Without the web pages, the user could not set up a second factor.
         guard settings.oauth != nil else { return false }
         return switch settings.secondFactorFor {
         case .noUsers: false
-        case .administrators: role(of: account.userID).isPrivileged
+        case .administrators: role(of: userID).isPrivileged
         case .allUsers: true
         }
     }

@@ -71,7 +71,7 @@ extension AccountCall {
         _ device: NewDevice,
         to account: AccountView
     ) throws -> (tokens: DeviceTokens, command: AddDevice, needsNotice: Bool) {
-        try admit(gateway.role(of: account.userID))
+        try base.admit(gateway.role(of: account.userID), of: account.userID)
         let secret = gateway.node.random(AccessToken.secretCount)
         let tokens = gateway.tokens(for: device, of: account.userID, secret: secret)
         var command = login(device, tokens, of: account.userID)

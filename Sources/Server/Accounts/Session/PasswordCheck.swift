@@ -1,3 +1,4 @@
+import AuditLog
 package import GatewayCore
 import HTTPService
 package import Homeserver
@@ -5,6 +6,7 @@ import Identity
 package import MatrixModel
 package import Primitives
 package import Queries
+import UnicodeText
 
 extension MatrixError {
     package static let passwordTooLong = invalidParam(
@@ -21,7 +23,10 @@ extension GatewaySettings {
     /// Validates the password of a new account or a password change.
     package func checkNewPassword(_ password: String) throws(MatrixError) {
         try checkPasswordSize(password)
-        guard password.count >= passwordCharactersMin else {
+        // Normalisation can expand one character to eighteen.
+        let typedCount = password.count
+        let password = Normalization.nfkc(password)
+        guard min(typedCount, password.count) >= passwordCharactersMin else {
             throw MatrixError(
                 .weakPassword,
                 "The password must be at least \(passwordCharactersMin) characters long"
@@ -73,7 +78,9 @@ extension AccountCall {
         try gateway.take(guess)
         // An invalid hash would fail immediately. Pass nil instead, so that an account without a
         // local password takes as long as one that does not exist.
-        let stored = try account.flatMap { try $0.hasPassword ? $0.passwordHash() : nil }
+        let stored = try account.flatMap {
+            try gateway.hasLocalPassword($0) ? $0.passwordHash() : nil
+        }
         let result = try await accounts.passwords.check(password, against: stored, from: site)
         // No password matches a deactivated account, because deactivation removed its credentials.
         guard let account, case .correct(let isStale) = result, try suffices(account) else {
@@ -162,14 +169,34 @@ extension AccountCall {
         } catch let refusal as MatrixError where [401, 403, 429].contains(refusal.status) {
             var user = localUser(name)
             if let typed = user, (try? gateway.reading.keyID(of: typed)) == nil { user = nil }
-            let source = FailedLogins.Source(
-                time: time.subtracting(milliseconds: time.milliseconds % CountLoginFailures.minute),
-                user: user,
-                network: request.remoteAddress.site.description
-            )
-            gateway.countFailedLogin(from: source)
+            if refusal == .locked {
+                countDeniedLogin(of: user, reason: "account locked")
+            } else {
+                gateway.count(AuditEvent("login", .failed), of: user, from: request.remoteAddress)
+            }
+            throw refusal
+        } catch let refusal as LDAPLoginError where refusal.reason != .unavailable {
+            countDeniedLogin(of: nil, at: "ldap", because: refusal.reason)
             throw refusal
         }
+    }
+
+    /// Counts a login that was denied for a reason other than wrong credentials.
+    ///
+    /// - Parameter reason: A fixed text that contains no client input.
+    package func countDeniedLogin(of user: UserID?, reason: String) {
+        gateway.countDenial("login", reason: reason, of: user, from: request.remoteAddress)
+    }
+
+    /// Counts a login through an identity provider that the provider or this server denied.
+    package func countDeniedLogin(
+        of user: UserID?,
+        at provider: String,
+        because problem: ProviderProblem
+    ) {
+        let details = [AuditDetail("provider", provider), AuditDetail("reason", problem.rawValue)]
+        let event = AuditEvent("login", .refused, details: details)
+        gateway.count(event, of: user, from: request.remoteAddress)
     }
 }
 

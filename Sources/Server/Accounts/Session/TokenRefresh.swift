@@ -1,3 +1,4 @@
+import AuditLog
 import GatewayCore
 import Homeserver
 import Identity
@@ -10,7 +11,7 @@ extension AccountService {
     /// Returns the next tokens for a refresh token. The reuse of a token that was superseded long
     /// ago logs the device out.
     ///
-    /// - Throws: `M_UNKNOWN_TOKEN` only if the device is logged out.
+    /// - Throws: `M_UNKNOWN_TOKEN` only if the device is logged out or its session has expired.
     package func refreshedTokens(_ text: String) async throws -> DeviceTokens {
         guard let token = gateway.parseRefreshableToken(text, .refresh),
             let owner = try await gateway.reading.latestSession(token.mac, in: token.partition)
@@ -25,29 +26,83 @@ extension AccountService {
             <= gateway.time
         let counted = isDue ? "\(owner.userID) \(owner.deviceID)" : owner.userID.raw
         try gateway.limit(.loginPerAccount, ByteString("renewals of \(counted)"))
+        guard !gateway.isExpired(owner) else { throw MatrixError.sessionExpired }
+        let exchange = RefreshExchange(generation: token.generation, parent: token.parent)
+        let reuse = classify(exchange, of: owner)
+        let event = reuse.map {
+            AuditEvent(
+                "token.reuse",
+                $0 == .gracePeriod ? .done : .refused,
+                actor: owner.userID,
+                address: AuditScope.address?.description,
+                device: owner.deviceID,
+                details: [AuditDetail("reason", $0.rawValue)]
+            )
+        }
         // If two clients continue one login, the token was copied. The server cannot identify the
         // legitimate client, so it logs the device out.
-        guard
-            RefreshGeneration.isValid(
-                token.generation,
-                latestUsed: owner.refreshGeneration,
-                confirmedAt: owner.refreshedAt,
-                now: gateway.time
-            )
-        else {
+        guard reuse == nil || reuse == .gracePeriod else {
             let device = try await gateway.account(owner.userID)?.device(owner.deviceID)
             let end = RemoveDevices(userID: owner.userID, deviceIDs: [owner.deviceID])
-            _ = try await gateway.perform(.removeDevices(end), in: token.partition)
+            _ = try await AuditScope.recording(event) {
+                try await self.gateway.perform(.removeDevices(end), in: token.partition)
+            }
             notify(owner.userID, .oldTokenUsed, about: device?.name)
             throw MatrixError.unknownToken()
         }
+        if reuse != nil {
+            // The audit log never shrinks, so its entries count against a daily quota.
+            let device: ByteString = "renewals of \(owner.userID) \(owner.deviceID)"
+            try gateway.limit(.bytesPerDay, device, cost: Double(Command.entryOverheadBytes))
+        }
         try await gateway.confirmRefresh(token.generation, of: token.mac, from: owner)
+        let use = RecordSessionUse(userID: owner.userID, tokenMAC: token.mac, exchange: exchange)
+        _ = try await AuditScope.recording(event) {
+            try await self.gateway.perform(.recordSessionUse(use), in: token.partition)
+        }
         var reader = ByteReader(gateway.node.random(4))
         let next = RefreshGeneration.next(
             after: token.generation,
             latestUsed: owner.refreshGeneration,
             nonce: try reader.u32()
         )
-        return gateway.tokens(token.secret, in: token.partition, refresh: next)
+        return gateway.tokens(
+            token.secret,
+            in: token.partition,
+            refresh: next,
+            parent: token.generation
+        )
+    }
+
+    /// The ways in which a refresh token can be reused. The raw values appear in the audit log.
+    private enum Reuse: String {
+        /// The token is accepted, because an app may be racing with its notification process.
+        case gracePeriod = "grace period"
+        case obsolete = "obsolete token"
+        /// Two clients have taken turns for longer than the grace period.
+        case parallel = "parallel use"
+    }
+
+    /// Returns nil for an ordinary refresh, or for a retry after a lost response.
+    private func classify(_ token: RefreshExchange, of owner: TokenOwner) -> Reuse? {
+        let (now, grace) = (gateway.time, gateway.settings.refreshGraceMilliseconds)
+        let (used, history) = (owner.refreshGeneration, owner.refreshHistory)
+        guard
+            RefreshGeneration.isValid(
+                token.generation,
+                latestUsed: used,
+                confirmedAt: owner.refreshedAt,
+                now: now,
+                grace: grace
+            )
+        else { return .obsolete }
+        if let start = history.parallelSince(token, latestUsed: used) {
+            return now < start.adding(milliseconds: grace) ? .gracePeriod : .parallel
+        }
+        // After a restore, the latest token looks like a switch, although nobody reused it.
+        let isLatest =
+            token.generation == used || RefreshGeneration.isLater(token.generation, than: used)
+        let isSuperseded = RefreshGeneration.isLater(used, than: token.generation)
+        return isSuperseded || history.isSwitch(token) && !isLatest ? .gracePeriod : nil
     }
 }

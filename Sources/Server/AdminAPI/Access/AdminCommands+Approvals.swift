@@ -1,20 +1,95 @@
 import Accounts
 import AdminDefinitions
 import AdminProtocol
+import AuditLog
+import Configuration
+import Encryption
 import Homeserver
 import MatrixModel
 import NodeRuntime
-import Primitives
 import Platform
+import Primitives
 
-/// The commands for erasures that need two-person approval.
+/// The form in which an approval request identifies a command. It consists of the command's audited
+/// arguments, so it contains no secret.
+struct CommandApproval: Sendable {
+    let subject: ByteString
+    let purpose: ApprovalRow.Purpose
+
+    init(_ request: AdminRequest, _ rule: CommandRule, _ event: AuditEvent) {
+        subject = event.subject ?? ByteString(request.arguments["name"]?.string ?? "")
+        // JSON quoting keeps one argument from imitating another.
+        var arguments = rule.auditedArguments.compactMap { name -> String? in
+            guard let value = request.arguments[name], value != .null, value != false else {
+                return nil
+            }
+            return "\(name)=\(value.json())"
+        }
+        // The subject omits the options of a backup target, because they may contain secrets.
+        if let target = request.arguments["target"]?.string, ByteString(target) != subject {
+            arguments.append("target=" + hexadecimal(Cipher.sha256(Array(target.utf8))).prefix(32))
+        }
+        // `media.purge` takes a user or a file, and the subject alone does not show which.
+        let scope = rule.name == "media.purge" && request.arguments["name"]?.string != nil
+        purpose = .command(
+            ([rule.name] + arguments + (scope ? ["(all files)"] : [])).joined(separator: " "),
+            rule.action,
+            assigning: request.assignedRole
+        )
+    }
+}
+
+/// The commands for two-person approval.
 extension AdminCommands {
-    /// Creates an approval request instead of running an erasure command.
+    /// Returns whether `approvals.required_for` covers a command.
+    func needsConfiguredApproval(_ request: AdminRequest) -> Bool {
+        let rule = CommandRule.all[request.command]
+        return configuration.approvals.requiredFor.contains { action in
+            switch action {
+            case .passwordReset: rule?.opens == .existing
+            case .roleChange:
+                request.matches(\.roleAssign) || rule?.opens == .new && request.flag("admin")
+            case .deactivation: request.matches(\.userDeactivate)
+            case .mediaPurge: request.matches(\.mediaPurge)
+            case .backupStop: request.matches(\.backupStop)
+            case .nodeRemoval: request.matches(\.clusterRemove)
+            }
+        }
+    }
+
+    /// Uses up the caller's approval for a command, and adds the approver to the command's audit
+    /// event. Returns false if the command has not been approved.
+    func useApproval(
+        _ command: CommandApproval,
+        of request: AdminRequest,
+        in event: inout AuditEvent
+    ) throws(AdminFailure) -> Bool {
+        let roles = roles(request.remoteUser)
+        let used = try waiting { try await roles.useApproval(command.purpose, of: command.subject) }
+        guard let used else { return false }
+        event.approver = used.row.approver.map { ByteString($0) }
+        event.details.append(AuditDetail("approval", used.id))
+        return true
+    }
+
+    /// Creates an approval request instead of running a command.
+    ///
+    /// - Parameter command: The command to approve, or nil for an erasure.
     func requestApproval(
         _ request: AdminRequest,
-        _ rule: CommandRule
+        _ rule: CommandRule,
+        _ command: CommandApproval?
     ) throws(AdminFailure) -> ApprovalResponse {
         let roles = roles(request.remoteUser)
+        if let command {
+            guard !command.subject.raw.isEmpty else {
+                throw .badArgument("The command does not name its target.")
+            }
+            let pending = try waiting {
+                try await roles.request(command.purpose, of: command.subject)
+            }
+            return try show(pending, roles)
+        }
         if rule.action == .eraseRooms {
             let room = try request.arguments.decode(RoomRequest.self).room()
             return try show(waiting { try await roles.requestErasure(room: room) }, roles)
@@ -25,7 +100,7 @@ extension AdminCommands {
 
     func listApprovals(by caller: AdminCaller) throws(AdminFailure) -> ApprovalListResponse {
         let roles = roles(caller.remoteUser)
-        let all = try waiting { try await roles.erasures() }
+        let all = try waiting { try await roles.approvals() }
         return ApprovalListResponse(approvals: all.map(Self.response))
     }
 
@@ -33,74 +108,101 @@ extension AdminCommands {
         _ request: IDRequest,
         by caller: AdminCaller
     ) throws(AdminFailure) -> ApprovalResponse {
-        try show(erasure(request.id, by: caller), roles(caller.remoteUser))
+        try show(approval(request.id, by: caller), roles(caller.remoteUser))
     }
 
     func cancelApproval(
         _ request: IDRequest,
         by caller: AdminCaller
     ) throws(AdminFailure) -> IDResponse {
-        let (roles, pending) = (roles(caller.remoteUser), try erasure(request.id, by: caller))
+        let (roles, pending) = (roles(caller.remoteUser), try approval(request.id, by: caller))
         try waiting { try await roles.cancel(pending) }
         return IDResponse(id: pending.id, state: "cancelled")
     }
 
-    /// Approves an erasure and performs it. If the command is interrupted, the erasure stays
-    /// listed, and repeating the command completes it.
+    /// Approves a request, and performs it if it is an erasure.
     func approve(
         _ request: ApproveRequest,
         by caller: AdminCaller,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> ApproveResponse {
-        let (roles, pending) = (roles(caller.remoteUser), try erasure(request.id, by: caller))
-        let target = request.target
-        try waiting { try await roles.approve(pending, of: target) }
-        let (_, erasure) = try trackingErasure(progress) { () throws(AdminFailure) in
-            try waiting { try await roles.execute(pending) }
+        let (roles, pending) = (roles(caller.remoteUser), try approval(request.id, by: caller))
+        let approved = try waiting { try await roles.approve(pending, of: request.target) }
+        var response = ApproveResponse(id: pending.id)
+        guard approved.row.isErasure else {
+            response.nextStep = Self.repeatInstruction(approved.row)
+            return response
         }
-        return ApproveResponse(
-            id: pending.id,
-            erased: target,
-            erasure: erasure.state,
-            pendingNodes: erasure.pendingNodes
-        )
-    }
-
-    private func erasure(
-        _ id: String,
-        by caller: AdminCaller
-    ) throws(AdminFailure) -> PendingErasure {
-        let roles = roles(caller.remoteUser)
-        return try waiting { try await roles.erasure(id) }
-    }
-
-    private func show(
-        _ pending: PendingErasure,
-        _ roles: RoleAdministration
-    ) throws(AdminFailure) -> ApprovalResponse {
-        let approvers = try waiting { try await roles.approvers(for: pending.row) }
-        let instruction =
-            approvers.isEmpty
-            ? """
-            There is no eligible approver. After \(utc(pending.row.dueAt)), \
-            \(pending.row.requester) can run
-            """
-            : "One of the approvers must run"
-        var response = Self.response(for: pending)
-        response.approvers = approvers.map(\.raw)
-        response.nextStep =
-            "\(instruction): warbler approval approve \(pending.id) '\(pending.row.subject)'"
+        let (_, erasure) = try trackingErasure(progress) { () throws(AdminFailure) in
+            try waiting { try await roles.execute(approved) }
+        }
+        response.erased = request.target
+        response.erasure = erasure.state
+        response.pendingNodes = erasure.pendingNodes
         return response
     }
 
-    private static func response(for pending: PendingErasure) -> ApprovalResponse {
-        ApprovalResponse(
+    private func approval(
+        _ id: String,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> PendingApproval {
+        let roles = roles(caller.remoteUser)
+        return try waiting { try await roles.approval(id) }
+    }
+
+    private func show(
+        _ pending: PendingApproval,
+        _ roles: RoleAdministration
+    ) throws(AdminFailure) -> ApprovalResponse {
+        let row = pending.row
+        var response = Self.response(for: pending)
+        guard !row.isApproved, let requester = row.requester else {
+            response.nextStep =
+                row.isErasure ? "The server completes the erasure." : Self.repeatInstruction(row)
+            return response
+        }
+        let approvers = try waiting { try await roles.approvers(for: row) }
+        let mayDecide = try waiting {
+            let holder = try await roles.holder(named: requester.raw)
+            return roles.decide(.remoteCLI(holder), .decideApprovals).outcome == .yes
+        }
+        let instruction =
+            if !approvers.isEmpty {
+                "One of the approvers must run"
+            } else if mayDecide {
+                "There is no eligible approver. After \(utc(row.dueAt)), \(requester) can run"
+            } else {
+                "There is no eligible approver. Ask root on a node to run"
+            }
+        let target = row.subject.raw.split(separator: "'", omittingEmptySubsequences: false)
+            .joined(separator: "'\\''")
+        response.approvers = approvers.map(\.raw)
+        response.nextStep =
+            "\(instruction): warbler approval approve \(pending.id) '\(target)'"
+            + (row.isErasure ? "" : " (then: \(Self.repeatInstruction(row)))")
+        return response
+    }
+
+    private static func repeatInstruction(_ row: ApprovalRow) -> String {
+        "\(row.requester?.raw ?? "The requester") must run the same command again."
+    }
+
+    private static func response(for pending: PendingApproval) -> ApprovalResponse {
+        let row = pending.row
+        let action =
+            switch row.purpose {
+            case .erasure: "erasure"
+            case .selfErasure: "self-service erasure"
+            case .command(let text, _, _): text
+            }
+        return ApprovalResponse(
             id: pending.id,
-            target: pending.row.subject.raw,
-            state: pending.row.isApproved ? "approved" : "pending",
-            requestedBy: pending.row.requester.raw,
-            requestedAt: Int64(pending.row.requestedAt.milliseconds),
-            expiresAt: Int64(pending.row.expiresAt.milliseconds)
+            action: action,
+            target: row.subject.raw,
+            state: row.isApproved ? "approved" : "pending",
+            requestedBy: row.requester?.raw ?? "server",
+            requestedAt: Int64(row.requestedAt.milliseconds),
+            expiresAt: row.neverExpires ? nil : Int64(row.expiresAt.milliseconds)
         )
     }
 }

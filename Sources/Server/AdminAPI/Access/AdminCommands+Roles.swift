@@ -30,7 +30,7 @@ extension AdminRequest {
     var remoteUser: UserID? { caller?.remoteUser }
 
     /// The role that the request would assign to an account.
-    fileprivate var assignedRole: Role? {
+    var assignedRole: Role? {
         if flag("admin") { return .owner }
         return arguments["role"]?.string.flatMap(Role.highest)
     }
@@ -70,7 +70,8 @@ extension AdminCommands {
                 )
             }
             if rule.action == .eraseUsers, !found.waits, let remoteUser = request.remoteUser {
-                found.waits = try await !gateway.mayEraseItself(remoteUser)
+                let mayErase = try await gateway.mayEraseItself(remoteUser)
+                found.waits = gateway.settings.selfErasureNeedsApproval || !mayErase
             }
             return CommandAuthorization(
                 role: found.holder?.role ?? .user,
@@ -154,9 +155,13 @@ extension AdminCommands {
                 action.grant == .accounts && holder.afterReauthentication.restriction == nil
             let principal: Access.AccessPrincipal =
                 usesChatSession ? .matrixSession : .remoteCLI(holder)
-            return (holder, Access.decide(principal, action, on: subject, giving: given))
+            return (holder, roles.decide(principal, action, on: subject, giving: given))
         }
         var (outcome, reason) = (decision.outcome, decision.reason)
+        if outcome == .yes, needsConfiguredApproval(AdminRequest(command: name)) {
+            outcome = .withApproval
+            reason += " The setting `approvals.required_for` requires a second administrator."
+        }
         if outcome != .no, let address = request.from,
             let list = try list(keeping: holder.role, from: action, at: address)
         {

@@ -34,15 +34,17 @@ extension AdminCommands {
     }
 }
 
-extension LDAPSync {
+extension ProviderSync {
     /// The LDAP field in the results of `status` and `cluster status`.
     var statusText: String { problem?.text ?? "ok" }
 }
 
-extension LDAPSync.Problem {
+extension ProviderSync.Problem {
     var text: String {
         switch self {
         case .failed(let reason): reason
+        case .skipped(let users):
+            "The sync skipped \(users.count) unreadable accounts (E-SSO-ACCOUNT-SKIPPED)."
         case .suspicious(let missing, let total):
             """
             \(missing) of \(total) users are missing from LDAP. These accounts will not be locked \

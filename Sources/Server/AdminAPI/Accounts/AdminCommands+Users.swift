@@ -79,8 +79,12 @@ extension AdminCommands {
         return "https://mobile.element.io/element/?account_provider=\(configuration.server.name)"
     }
 
-    func resetPassword(_ request: PasswordResetRequest) throws(AdminFailure) -> AccountResponse {
+    func resetPassword(
+        _ request: PasswordResetRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> AccountResponse {
         let name = request.name
+        try waiting { [accounts] in try await accounts.checkReset(of: name, by: caller.remoteUser) }
         let password = try password(request.password, generate: request.generatePassword)
         let user = try waiting { [accounts] in
             try await accounts.resetPassword(of: name, to: password)
@@ -123,16 +127,51 @@ extension AdminCommands {
         )
     }
 
+    func listInvitations() throws(AdminFailure) -> InvitationListResponse {
+        let all = try waiting { [accounts] in try await accounts.invitations() }
+        return InvitationListResponse(
+            invitations: all.map {
+                InvitationSummary(
+                    userID: $0.userID.raw,
+                    role: $0.row.isOwner ? Role.owner.name : Role.user.name,
+                    createdBy: $0.row.creator?.raw,
+                    expiresAt: Int64($0.row.expiresAt.milliseconds)
+                )
+            }
+        )
+    }
+
+    func revokeInvitation(_ request: NameRequest) throws(AdminFailure) -> IDResponse {
+        let user = try waiting { [accounts] in try await accounts.revokeInvitation(request.name) }
+        return IDResponse(id: user.raw, state: "revoked")
+    }
+
+    func suspend(
+        _ request: NameRequest,
+        _ isSuspended: Bool
+    ) throws(AdminFailure) -> UserSuspensionResponse {
+        let account = try waiting { [accounts] in
+            try await accounts.suspend(request.name, isSuspended)
+        }
+        return UserSuspensionResponse(userID: account.userID.raw, suspended: account.isSuspended)
+    }
+
     func recoverAccount(
         _ request: NameRequest,
         by caller: AdminCaller
     ) throws(AdminFailure) -> AccountRecoveryResponse {
         let name = request.name
+        try waiting { [accounts] in try await accounts.checkReset(of: name, by: caller.remoteUser) }
         if let link = try waiting({ [accounts] in
             try await accounts.recover(name, by: caller.remoteUser)
         }) {
             return AccountRecoveryResponse(link: link)
         }
+        let ssoUser = try waiting { [accounts] () -> String? in
+            let account = try await accounts.find(name)
+            return try accounts.gateway.mayResetPassword(of: account) ? nil : account.userID.raw
+        }
+        if let ssoUser { return AccountRecoveryResponse(userID: ssoUser) }
         let password = generatedPassword()
         let user = try waiting { [accounts] in
             try await accounts.resetPassword(of: name, to: password)
@@ -146,7 +185,7 @@ extension AdminCommands {
         return UserLockResponse(
             userID: account.userID.raw,
             locked: !account.locks.isEmpty,
-            lockedByLDAP: account.locks.contains(.byLDAP)
+            lockedByProvider: account.locks.contains(.byLDAP) || account.locks.contains(.byOIDC)
         )
     }
 
@@ -201,6 +240,7 @@ extension AdminCommands {
             role: gateway.role(of: account.userID).name,
             deactivated: account.isDeactivated,
             locked: !account.locks.isEmpty,
+            suspended: account.isSuspended,
             mfaEnabled: hasSecondFactor,
             note: account.isServerNoticesUser ? "server notices user" : nil
         )

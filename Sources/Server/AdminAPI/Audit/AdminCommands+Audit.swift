@@ -37,7 +37,7 @@ extension AdminCommands {
     func exportAuditEntries(_ request: AuditPageRequest) throws(AdminFailure) -> AuditPageResponse {
         var page = try page(request) { $0 }
         if request.identities {
-            page.entryKeys = page.items.map { AuditEntry($0)?.entryKeys(by: node.liveKey) ?? [] }
+            page.addEntryKeys(signedBy: audit.signer) { $0.entryKeys(by: node.liveKey) }
         }
         return page.response
     }
@@ -62,8 +62,9 @@ extension AdminCommands {
             }
             var page = AuditPage(checkpoint, by: audit.key)
             var (next, bytes) = (UInt64(clamping: request.from ?? 0), 0)
-            while next < checkpoint.size, bytes < Self.pageBytes {
-                let end = Tiles.range(around: next, in: checkpoint.size).upperBound
+            let size = min(checkpoint.size, UInt64(clamping: request.size ?? .max))
+            while next < size, bytes < Self.pageBytes {
+                let end = Tiles.range(around: next, in: size).upperBound
                 let items = try rows.auditEntries(next..<end).map(item)
                 page.items += items
                 bytes += items.reduce(0) { $0 + $1.count }

@@ -11,8 +11,10 @@ extension AuditEvent {
     /// Whether the action consists only of commands, each of which is committed in one log entry
     /// together with its audit entry.
     fileprivate var isAuditedAtomically: Bool {
-        let nouns: [Substring] = ["user", "role", "approval", "access", "report", "media"]
-        return nouns.contains(noun) && action != "user.invite"
+        let nouns: [Substring] = [
+            "user", "invitation", "role", "approval", "access", "report", "media",
+        ]
+        return nouns.contains(noun)
     }
 }
 
@@ -50,6 +52,10 @@ extension AdminCommands {
     /// Records an attempt that had no effect. The entry is skipped without a quorum, so that the
     /// caller does not wait for one a second time.
     private func recordAttempt(_ event: AuditEvent) {
+        // A caller without permission must not be able to add many entries with one request.
+        var event = event
+        event.details.removeAll(where: \.isContinuation)
+        event.personal.removeAll(where: \.isContinuation)
         if !health.lacksQuorum { try? record(event) }
     }
 

@@ -28,7 +28,7 @@ package struct NodeStatusReporter: Sendable {
     let health: Health
     let keyRings: ClusterKeyRingService
     let blobReplicator: BlobReplicator
-    let ldapSync: LDAPSync?
+    let ldapSync: ProviderSync?
     private let started = WallTime.now
 
     package init(
@@ -44,7 +44,7 @@ package struct NodeStatusReporter: Sendable {
         health: Health,
         keyRings: ClusterKeyRingService,
         blobReplicator: BlobReplicator,
-        ldapSync: LDAPSync?
+        ldapSync: ProviderSync?
     ) {
         self.configuration = configuration
         self.node = node

@@ -27,10 +27,6 @@ package final class RemoteAdminAPI: Sendable {
     /// The maximum size of a request, which corresponds to one line on the local socket.
     private static let requestBytesMax = 1 << 20
 
-    private static let loggedOut = MatrixError(
-        .unknownToken,
-        "Your login has expired or was revoked. Run `warbler login` again."
-    )
     private static let busy = MatrixError(
         .limitExceeded,
         "Too many remote commands are running on this node. Try again when one has finished."
@@ -56,35 +52,14 @@ package final class RemoteAdminAPI: Sendable {
                     responder,
                     for: ByteString(request.remoteAddress.network.description)
                 ) { [self] in
-                    try start(request, by: try await caller(of: request), responder)
+                    let caller = try await accounts.cliUser(of: request)
+                    try start(request, by: caller.userID, responder)
                     return nil
                 }
             }
         )
         // The route needs only a login, because each command has its own permission.
         router.add(.post, "/_matrix/client/unstable/warbler/command", for: .login, route)
-    }
-
-    private func caller(of request: HTTPRequest) async throws -> UserID {
-        let call = Call(anonymous: request, gateway)
-        // A caller with a known token is not guessing, so it is exempt from the rate limit that
-        // token guessing from the same network triggers.
-        guard let token = request.bearerToken,
-            accounts.deviceGrant.holder(of: token, now: gateway.time) != nil
-        else {
-            try call.admit(nil, at: .admin)
-            try gateway.limit(.unknownToken, ByteString(request.remoteAddress.network.description))
-            throw Self.loggedOut
-        }
-        // Limit by token first, so that a stolen token that has been revoked cannot use up its
-        // user's rate limit.
-        try gateway.limit(.other, ByteString("desk login \(token.prefix(20))"))
-        let holder = try await accounts.cliLoginHolder(of: token)
-        // That read also brought the IP rules up to date.
-        try call.admit(holder?.role, at: .admin)
-        guard let holder, holder.restriction == nil else { throw Self.loggedOut }
-        try gateway.limit(.other, ByteString("desk of \(holder.userID)"))
-        return holder.userID
     }
 
     private func start(_ request: HTTPRequest, by user: UserID, _ responder: Responder) throws {

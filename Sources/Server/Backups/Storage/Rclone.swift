@@ -140,6 +140,7 @@ package final class Rclone: Sendable {
         for name in ["PATH", "HOME", "SSH_AUTH_SOCK"] {
             if let value = getenv(name) { variables.append("\(name)=\(String(cString: value))") }
         }
+        variables += EgressPolicy.childEnvironment
         for (key, value) in settings {
             variables.append("RCLONE_CONFIG_TARGET_\(key.uppercased())=\(value)")
         }

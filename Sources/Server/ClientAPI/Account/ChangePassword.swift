@@ -15,6 +15,9 @@ extension Endpoint {
         "/account/password",
         work: .account { call in
             let body = try call.body()
+            guard try call.gateway.maySetOwnPassword(await call.ownAccount()) else {
+                throw MatrixError.passwordManagedByProvider
+            }
             let password = try body.text("new_password")
             if let password { try call.settings.checkNewPassword(password) }
             let logsOutOthers = try body.flag("logout_devices") ?? true

@@ -17,17 +17,11 @@ extension Endpoint {
         work: .account { call in
             let body = try call.optionalBody()
             let erase = try body.flag("erase") ?? false
-            if erase, try await !call.gateway.mayEraseItself(call.user) {
+            if erase, try await !call.mayAskForErasure(call.user) {
                 throw MatrixError.forbidden(PageLanguage(call).eraseLater)
             }
             let account = try await call.confirm(body)
-            try await call.gateway.keepingAnOwner(without: call.user) {
-                try await call.perform(
-                    .deactivateAccount(DeactivateAccount(userID: call.user, erase: erase)),
-                    confirmedBy: account
-                )
-            }
-            if erase { try await call.gateway.erase(account) }
+            try await call.deactivate(confirmedBy: account, erase: erase)
             return Reply(["id_server_unbind_result": "no-support"])
         }
     )

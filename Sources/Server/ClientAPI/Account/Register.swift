@@ -59,13 +59,16 @@ extension Endpoint {
             guard try call.isAuthenticated(challenge, body) else {
                 throw challenge.authenticationRequired()
             }
-            if account == nil {
+            let id = CommandID(of: Array("register \(user) \(session)".utf8))
+            if let account {
+                try await call.checkRepeatedRegistration(id, of: account, password: password)
+            } else {
                 guard registration.passwordHash != nil else {
                     throw MatrixError.missingParam("password")
                 }
                 try call.gateway.limit(.registration, network)
             }
-            return try await call.createAccount(user, as: registration, in: session)
+            return try await call.createAccount(user, as: registration, in: session, id: id)
         }
     )
 }
@@ -101,7 +104,8 @@ extension AccountCall {
     fileprivate func createAccount(
         _ user: UserID,
         as registration: Registration,
-        in session: String
+        in session: String,
+        id: CommandID
     ) async throws -> Reply {
         func tokens(_ device: NewDevice) -> DeviceTokens {
             gateway.tokens(
@@ -119,9 +123,11 @@ extension AccountCall {
             name: registration.deviceName,
             usesRefreshTokens: registration.renewsTokens ?? false
         )
-        let isLoginInhibited = registration.isLoginInhibited ?? false
+        // A user who needs a second factor must first enrol on the login page.
+        let isLoginInhibited =
+            registration.isLoginInhibited == true || gateway.needsSecondFactor(userID: user)
         let command = Command(
-            id: CommandID(of: Array("register \(user) \(session)".utf8)),
+            id: id,
             resultLifetime: InteractiveSessions.lifetime,
             action: .createAccount(
                 CreateAccount(

@@ -22,6 +22,9 @@ extension Endpoint {
         var signatureCount = 0
         for user in body.members {
             users.append((try UserID.parse(user.key, in: "The request body"), user.value))
+            guard user.value.isObject else {
+                throw MatrixError.badJSON("The request body must map each user ID to an object")
+            }
             for object in user.value.members {
                 try MatrixError.checkKey(object.key, "A key ID")
                 signatureCount += object.value["signatures"]?[call.user.raw]?.count ?? 0

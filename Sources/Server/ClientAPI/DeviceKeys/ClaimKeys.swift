@@ -4,6 +4,7 @@ import Homeserver
 import MatrixModel
 import Platform
 import Primitives
+import Queries
 
 /// `POST /_matrix/client/v3/keys/claim`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3keysclaim>
@@ -24,8 +25,7 @@ extension Endpoint {
                     writer.raw(Array(keys.utf8))
                 }
             }
-            writer.key("failures")
-            writer.object { _ in }
+            call.writeFailures(omitsUsers: claimed.count < outcomes.count, into: &writer)
         }
     }
 }
@@ -37,6 +37,9 @@ extension Call {
         var count = 0
         for user in wanted.members {
             let owner = try UserID.parse(user.key, in: "one_time_keys")
+            guard user.value.isObject else {
+                throw .badJSON("one_time_keys must map each user ID to an object")
+            }
             var requests: [ClaimKeys.DeviceKeyRequest] = []
             for device in user.value.members {
                 guard let algorithm = device.value.string else {
@@ -58,10 +61,27 @@ extension Call {
         return commands
     }
 
-    fileprivate func claim(_ command: ClaimKeys) async throws -> String {
+    /// Claims the keys of one user, and returns them as JSON.
+    ///
+    /// Above the rate limit for this pair of users, the caller receives only fallback keys. The
+    /// caller can then still encrypt, but cannot use up the one-time keys that other users need.
+    fileprivate func claim(_ requested: ClaimKeys) async throws -> String {
+        var command = requested
+        var wait: UInt64?
+        // Clients keep asking for devices that have no keys, so those requests do not count.
+        if try await latest(command.userID).hasOneTimeKey(for: command) {
+            let pair: ByteString = "\(user) \(command.userID)"
+            wait = gateway.limiter.take(.keyClaim, pair, now: .now)
+            command.isFallbackOnly = wait != nil
+        } else {
+            command.isFallbackOnly = true
+        }
         let partition = partition(of: command.userID)
         guard case .text(let keys) = try await perform(.claimKeys(command), in: partition) else {
             return "{}"
+        }
+        if keys == "{}", let wait {
+            throw MatrixError.limitExceeded(retryAfterMilliseconds: Int64(clamping: wait))
         }
         // The result is also stored in the log, and its size is known only now.
         gateway.limiter.charge(
@@ -71,5 +91,22 @@ extension Call {
             now: .now
         )
         return keys
+    }
+}
+
+extension Call {
+    /// Writes the `failures` of a key query or claim. The specification lists failures by server,
+    /// so this server's name shows that the response is incomplete.
+    func writeFailures(omitsUsers: Bool, into writer: inout JSONWriter) {
+        writer.key("failures")
+        writer.object { writer in
+            guard omitsUsers else { return }
+            let failure: JSONValue = [
+                "status": 503, "errcode": "M_UNKNOWN",
+                "error": "The keys of some users are temporarily unavailable. Try again later.",
+            ]
+            writer.key(settings.serverName)
+            writer.value(failure)
+        }
     }
 }

@@ -29,16 +29,20 @@ extension Endpoint {
         }
         let reading = call.gateway.reading
         var found: [(id: UserID, keys: ReadView.PublicKeys)] = []
+        var omitsUsers = false
         if let view = try? await reading.latest(users.map(\.id) + [call.user]) {
             found = try users.compactMap { try call.keys(of: $0, in: view) }
         } else {
             // On a node that is cut off, an empty result would make the client encrypt for nobody.
-            if reading.readsLocally { _ = try await reading.latest([call.user]) }
+            _ = try await reading.latest([call.user])
             // Some partition is unavailable. Return the keys from the others, so that their users
             // can receive messages.
             for some in Dictionary(grouping: users, by: { call.partition(of: $0.id) }).values {
                 let view = try? await reading.latest(some.map(\.id) + [call.user])
-                guard let view else { continue }
+                guard let view else {
+                    omitsUsers = true
+                    continue
+                }
                 found += try some.compactMap { try call.keys(of: $0, in: view) }
             }
         }
@@ -58,8 +62,7 @@ extension Endpoint {
             writer.keys("master_keys", found) { $0.master }
             writer.keys("self_signing_keys", found) { $0.selfSigning }
             writer.keys("user_signing_keys", found) { $0.userSigning }
-            writer.key("failures")
-            writer.object { _ in }
+            call.writeFailures(omitsUsers: omitsUsers, into: &writer)
         }
     }
 }

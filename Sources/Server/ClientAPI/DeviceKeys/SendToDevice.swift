@@ -41,6 +41,9 @@ extension Call {
         var count = 0
         for target in wanted.members {
             let recipient = try UserID.parse(target.key, in: "messages")
+            guard target.value.isObject else {
+                throw .badJSON("messages must map each user ID to an object")
+            }
             var messages: [SendToDevice.Message] = []
             for device in target.value.members {
                 guard device.value.isObject else {

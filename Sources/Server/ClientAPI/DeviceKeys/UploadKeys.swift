@@ -43,7 +43,7 @@ extension Endpoint {
 }
 
 extension Call {
-    /// Charges the rate limits for a key change, which is announced in every encrypted room and
+    /// Charges the rate limits for a key change, which is announced in every room and
     /// causes all members to fetch the keys.
     func chargeKeyChange() async throws {
         try gateway.limit(.deviceKeys, user)

@@ -24,6 +24,11 @@ extension Endpoint {
                 "A device display name must not be longer than \(NewDevice.nameBytesMax) bytes"
             )
         }
+        if try await call.latest(call.user).deviceKeys(of: call.user, device)?.isEmpty == false {
+            // Other users fetch the device's keys again, because the keys include the name.
+            guard try await call.ownAccount().device(device)?.name != name else { return .empty }
+            try await call.chargeKeyChange()
+        }
         try await call.perform(
             .renameDevice(RenameDevice(userID: call.user, deviceID: device, name: name)),
             in: call.session.partition

@@ -1,15 +1,23 @@
 import GatewayCore
 import HTTPService
 import MatrixModel
+import MatrixRules
 import Queries
 
 /// `GET /_matrix/client/v3/directory/room/{roomAlias}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3directoryroomroomalias>
+///
+/// Some clients send no access token here. Without a token, the alias of a private room gets the
+/// same response as an unknown alias, unless the room directory is configured to be public.
 extension Endpoint {
-    static let getAlias = Endpoint(.get, "/directory/room/{roomAlias}", by: .anyone) { call in
+    static let getAlias = Endpoint(.get, "/directory/room/{roomAlias}", by: .anyoneOrUser) { call in
         let alias = try call.alias()
-        guard let roomID = try await call.latest(alias).alias(alias)?.roomID else {
-            throw MatrixError.notFound("Room alias not found")
+        let unknown = MatrixError.notFound("Room alias not found")
+        guard let roomID = try await call.latest(alias).alias(alias)?.roomID else { throw unknown }
+        if call.authenticated == nil, !call.settings.isDirectoryOpen {
+            guard let room = try await call.latest(roomID).room(roomID),
+                try room.joinRules().rule == .public || room.isPublished()
+            else { throw unknown }
         }
         return Reply([
             "room_id": .string(roomID.raw), "servers": [.string(call.settings.serverName)],

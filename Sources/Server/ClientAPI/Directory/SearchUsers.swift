@@ -15,7 +15,7 @@ extension Endpoint {
         }
         return Reply(
             try await call.latestOfAll()
-                .users(named: term, limit: limit.map { Int(clamping: $0) }, by: call.requester)
+                .users(named: term, limit: limit.map { Int(clamping: $0) })
         )
     }
 }

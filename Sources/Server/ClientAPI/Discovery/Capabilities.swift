@@ -1,3 +1,4 @@
+import Accounts
 import GatewayCore
 import HTTPService
 import MatrixModel
@@ -6,9 +7,13 @@ import MatrixModel
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3capabilities>
 extension Endpoint {
     static let capabilities = Endpoint(.get, "/capabilities") { call in
-        Reply([
+        var maySetPassword = true
+        if call.settings.ldap != nil || !call.settings.openIDProviders.isEmpty {
+            maySetPassword = try call.gateway.maySetOwnPassword(await call.ownAccount())
+        }
+        return Reply([
             "capabilities": [
-                "m.change_password": ["enabled": true],
+                "m.change_password": ["enabled": .bool(maySetPassword)],
                 "m.room_versions": [
                     "default": .string(call.settings.defaultRoomVersion.identifier),
                     "available": .object(

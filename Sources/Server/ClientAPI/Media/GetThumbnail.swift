@@ -57,6 +57,10 @@ extension Call {
                     "Cannot create a thumbnail: the image has too many pixels or is too complex."
                 )
             case .overloaded: throw MatrixError.overloaded
+            case .storage(let cause):
+                gateway.reportError(cause, request.template)
+                if cause.cause == .corrupt { files.media.repair(view.media.blob) }
+                throw MatrixError.unavailable("Cannot create a thumbnail now. Try again later.")
             case .noSandbox:
                 throw MatrixError.notFound(
                     "Thumbnails are disabled on this server. Download the original file instead."

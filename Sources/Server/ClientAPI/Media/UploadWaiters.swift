@@ -35,6 +35,8 @@ final class UploadWaiters: Sendable {
             state.withLock { $0.hasTimedOut = false }
             let cancel = timers.schedule(afterMilliseconds: milliseconds) { [self] in
                 end(with: false)
+            } ifStopped: { [self] in
+                end(with: false)
             }
             defer { cancel() }
             return await withCheckedContinuation { continuation in

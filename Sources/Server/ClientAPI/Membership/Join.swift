@@ -38,6 +38,7 @@ extension Call {
 
     fileprivate func join(_ roomID: RoomID, _ reason: String?) async throws -> Reply {
         let (room, member) = try await roomAndOwnMember(roomID)
+        try await inheritPersonalSettings(in: room, roomID)
         let content = MemberContents(.join, of: member, reason: reason)
         var join = MembershipChange(roomID: roomID, target: user, content: content)
         let allowedRooms = try room.roomsThatAdmit(user)

@@ -4,7 +4,9 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import MatrixRules
 import Primitives
+import Queries
 
 /// `PUT /_matrix/client/v3/rooms/{roomId}/send/{eventType}/{txnId}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#put_matrixclientv3roomsroomidsendeventtypetxnid>
@@ -14,19 +16,24 @@ extension Endpoint {
         "/rooms/{roomId}/send/{eventType}/{txnId}",
         rate: .message,
         work: .start { call, responder in
-            do throws(MatrixError) {
-                call.sendMessage(try call.content(), responder)
-            } catch {
-                guard error.code == .badJSON else {
-                    return responder.respond(call.gateway.response(to: error))
+            let type = ByteString(call.path("eventType"))
+            if !call.mayRequireEncryption(of: type) {
+                do throws(MatrixError) {
+                    return call.sendMessage(try call.content(), responder)
+                } catch {
+                    // Older room versions accept some content that is not canonical JSON.
+                    guard error.code == .badJSON else {
+                        return responder.respond(call.gateway.response(to: error))
+                    }
                 }
-                // Older room versions accept some such content. The room version must not be read
-                // on an event loop.
-                call.gateway.run(call.request.template, responder) {
-                    let content = try await call.content(in: try call.roomID())
-                    call.sendMessage(content, responder)
-                    return nil
-                }
+            }
+            // The room's state must not be read on an event loop.
+            call.gateway.run(call.request.template, responder) {
+                let roomID = try call.roomID()
+                let content = try await call.content(in: roomID)
+                try await call.checkEncryption(of: type, in: roomID)
+                call.sendMessage(content, responder)
+                return nil
             }
         }
     )
@@ -46,6 +53,7 @@ extension Call {
                 let target = try content.view.requiredText("redacts")
                 draft.redacts = try EventID.parse(target, in: "redacts")
             }
+            try EventContent.check(content.view, of: draft.type)
             return (draft, "send/" + type)
         }
     }
@@ -62,7 +70,13 @@ extension Call {
         do throws(MatrixError) {
             let roomID = try roomID()
             let transactionID = try transactionID()
-            let (draft, route) = try make()
+            var (draft, route) = try make()
+            if session.isSuspended, let target = draft.redacts {
+                // A reason, a mention or a relation would let the user post through the redaction.
+                let content: JSONValue = ["redacts": .string(target.raw)]
+                draft = EventIntent(type: draft.type, content: content.serialized())
+                draft.redacts = target
+            }
             let command = Command(
                 id: commandID(route, roomID, transactionID),
                 resultLifetime: Command.clientLifetime,
@@ -77,7 +91,19 @@ extension Call {
                     )
                 )
             )
-            gateway.submit(command, to: partition(of: roomID), self, responder, \.eventReply)
+            guard session.isSuspended else {
+                gateway.submit(command, to: partition(of: roomID), self, responder, \.eventReply)
+                return
+            }
+            // A suspended user may only redact their own events.
+            guard let target = draft.redacts else { throw MatrixError.suspended }
+            gateway.run(request.template, responder) {
+                guard try await latest(roomID).room(roomID)?.sender(of: target) == user else {
+                    throw MatrixError.suspended
+                }
+                gateway.submit(command, to: partition(of: roomID), self, responder, \.eventReply)
+                return nil
+            }
         } catch {
             responder.respond(gateway.response(to: error))
         }

@@ -63,6 +63,8 @@ extension Call {
         try MatrixError.checkKey(type.raw, "The event type")
         try MatrixError.checkKey(stateKey.raw, "The state key")
         let (view, content) = try await content(in: roomID)
+        try EventContent.check(view, of: type)
+        try await checkEncryption(of: type, in: roomID)
         var draft = EventIntent(
             type: type,
             stateKey: stateKey,
@@ -80,6 +82,15 @@ extension Call {
             draft.subject = try await subject(target, view)
             draft.content = try await authorised(view, content, target, in: roomID)
             isDirect = try view.flag("is_direct") ?? false
+            if target == user, view["membership"]?.isString("join") == true {
+                let room = try await locally { try await $0.room(roomID) }
+                try await inheritPersonalSettings(in: room, roomID)
+            }
+        case "m.room.encryption": try settings.newRoomEncryption.checkAlgorithm(in: view)
+        case "m.room.tombstone":
+            guard view["replacement_room"]?.string.flatMap({ RoomID($0) }) != roomID else {
+                throw MatrixError.badJSON("replacement_room must not be the room itself")
+            }
         case "m.room.canonical_alias" where stateKey.isEmpty:
             try await checkAliases(view, of: roomID)
         case "m.room.power_levels":
@@ -168,14 +179,26 @@ extension Call {
         return try changed.canonicalContent()
     }
 
-    /// Throws unless every alias in an `m.room.canonical_alias` event points to the room.
+    /// Throws unless every alias that an `m.room.canonical_alias` event adds points to the room.
     private func checkAliases(_ content: JSONView, of roomID: RoomID) async throws {
         var aliases = try content.texts("alt_aliases") ?? []
         if let alias = try content.text("alias"), !alias.isEmpty { aliases.append(alias) }
         guard aliases.count <= 100 else {
             throw MatrixError.invalidParam("The event may list at most 100 room aliases")
         }
-        var seen: Set<RoomAlias> = []
+        guard !aliases.isEmpty else { return }
+        // The read fails if there is no such event, or if the caller may not see it.
+        let current = try? await JSONValue(
+            parsing: latest(roomID).stateEvent(
+                roomID: roomID,
+                type: "m.room.canonical_alias",
+                stateKey: "",
+                format: nil,
+                by: requester
+            )
+        )
+        let present = (current?["alt_aliases"]?.elements ?? []) + [current?["alias"] ?? .null]
+        var seen = Set(present.compactMap { $0.string.flatMap { RoomAlias($0) } })
         for text in aliases {
             guard let alias = RoomAlias(text) else {
                 throw MatrixError.invalidParam("Invalid room alias")

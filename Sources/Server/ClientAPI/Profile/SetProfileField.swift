@@ -14,6 +14,11 @@ extension Endpoint {
     ) { call in
         let name = try call.profileField()
         guard let value = try call.body()[name] else { throw MatrixError.missingParam(name) }
+        // A percent-encoded name of one of the two standard fields also reaches this route.
+        guard name != "displayname", name != "avatar_url" else {
+            throw MatrixError.invalidParam("Write \(name) in the path without percent-encoding")
+        }
+        if name == "m.tz" { _ = try call.body().text("m.tz") }
         let field = JSONValue.Member(name, JSONValue(value))
         try await call.editProfile { profile in
             if let index = profile.customFields.firstIndex(where: { $0.key == name }) {

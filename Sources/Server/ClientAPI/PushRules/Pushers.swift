@@ -77,6 +77,12 @@ extension Call {
                 "data.url must be an HTTPS URL with the path /_matrix/push/v1/notify"
             )
         }
+        guard settings.outbound.allows(url.host) else {
+            throw .forbidden(
+                "This server does not allow the push gateway \(url.host). Ask the administrator to "
+                    + "add it to outbound.allowed_hosts."
+            )
+        }
         var target = JSONValue(data)
         if try data.text("format") == nil { target["format"] = nil }
         var kept: JSONValue = ["kind": "http", "data": target]

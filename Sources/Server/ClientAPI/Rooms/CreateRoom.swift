@@ -19,7 +19,7 @@ extension Endpoint {
             server: call.settings.serverName,
             limits: call.settings.limits
         )
-        request.encrypt(by: call.settings.newRoomEncryption)
+        try request.encrypt(by: call.settings.newRoomEncryption)
         let partitions = try call.roomPartitions(in: try body.text(regionField))
         return try await call.makeRoom(request, in: partitions).roomReply
     }
@@ -48,13 +48,10 @@ extension Call {
 
     /// Creates a room.
     ///
-    /// - Parameters:
-    ///   - partitions: The partitions that may store the room. There must be at least one.
-    ///   - last: Events to append after the requested ones.
-    func makeRoom(
+    /// - Parameter partitions: The partitions that may store the room. There must be at least one.
+    fileprivate func makeRoom(
         _ request: NewRoomRequest,
-        in partitions: [PartitionID],
-        last: [EventIntent] = []
+        in partitions: [PartitionID]
     ) async throws -> CommandResult {
         try countRoom(inviting: request.invitees.count)
         // An account's leader undoes the membership if the account was just deactivated.
@@ -69,7 +66,7 @@ extension Call {
             return members
         }
         let (creator, invitees) = (members[0], Array(members.dropFirst()))
-        let events = try RoomDraft(request, creator: creator, invitees: invitees).events() + last
+        let events = try RoomDraft(request, creator: creator, invitees: invitees).events()
         // Up to room version 11, the server chooses the room ID. From version 12 it is the hash of
         // the create event, and the partition's leader finds an ID that maps to its partition.
         let minted = request.version.roomIDIsCreateHash ? nil : mintRoomID(in: partitions)
@@ -119,7 +116,7 @@ extension Call {
     }
 
     /// Generates random room IDs until one maps to any of `partitions`.
-    private func mintRoomID(in partitions: [PartitionID]) -> RoomID {
+    func mintRoomID(in partitions: [PartitionID]) -> RoomID {
         let letters = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz".utf8)
         while true {
             let local = gateway.node.random(15).map { letters[Int($0) % letters.count] }
@@ -132,7 +129,7 @@ extension Call {
 
 extension Call {
     /// Charges a new room and its invitations to the user's daily limits.
-    fileprivate func countRoom(inviting count: Int) throws(MatrixError) {
+    func countRoom(inviting count: Int) throws(MatrixError) {
         try countInvitations(count)
         let now = MonotonicTime.now
         guard gateway.limiter.take(.roomsPerDay, user, now: now) == nil else {

@@ -10,8 +10,8 @@ import Queries
 /// `POST /_matrix/client/v3/rooms/{roomId}/upgrade`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3roomsroomidupgrade>
 ///
-/// The new room is complete before the old room points to it. A retry after a lost response or a
-/// node failure returns the same room and completes the transfer.
+/// The new room and the tombstone are created atomically. A retry after a lost response or a node
+/// failure returns the same room and completes the steps that involve other partitions.
 extension Endpoint {
     static let upgradeRoom = Endpoint(
         .post,
@@ -26,140 +26,222 @@ extension Endpoint {
                 "This server does not support the requested room version"
             )
         }
-        let creators = try NewRoomRequest.additionalCreators(in: body)
-        let power = try await call.room(roomID).power()
-        guard
-            power?.permits(call.user, sending: RoomUpgradePlan.tombstone.raw, isState: true) == true
-        else { throw MatrixError.forbidden("You do not have permission to upgrade this room") }
-        let transferable = try await call.latest(roomID)
-            .transferableState(of: roomID, types: RoomUpgradePlan.types, by: call.requester)
-        let replacement: RoomID
-        if let known = try await call.replacement(of: roomID, transferable, version) {
-            replacement = known
-        } else {
-            let plan = RoomUpgradePlan(of: roomID, transferable, to: version, by: call.user)
-            // The new room stays in the partition, and thus in the region, of the old room.
-            let partition = call.partition(of: roomID)
-            replacement = try await call.createReplacement(plan, creators, in: partition)
-            try await call.sendStateEvent(
-                RoomUpgradePlan.tombstone,
-                JSONValue.object([
-                    .init("body", "This room has been replaced"),
-                    .init("replacement_room", .string(replacement.raw)),
-                ]).canonicalContent(),
-                in: roomID
-            )
+        var creators: [UserID] = []
+        if version.creatorsAreAboveLevels {
+            creators = try NewRoomRequest.additionalCreators(in: body)
         }
-        try await call.transfer(transferable, from: roomID, to: replacement)
+        let replacement: RoomID
+        do {
+            replacement = try await call.upgrade(roomID, to: version, creators)
+        } catch let error as MatrixError where error == .changedMeanwhile {
+            // A concurrent request has upgraded the room, so this request is now a retry.
+            replacement = try await call.upgrade(roomID, to: version, creators)
+        }
         return Reply { $0.member("replacement_room", replacement) }
     }
 }
 
 extension Call {
-    /// Returns the room with which the caller has already replaced this room, if any.
-    fileprivate func replacement(
-        of roomID: RoomID,
-        _ transferable: TransferableState,
-        _ version: RoomVersion
-    ) async throws -> RoomID? {
-        guard let text = transferable.state(RoomUpgradePlan.tombstone)?["replacement_room"]?.string,
-            let replacement = RoomID(text),
-            let room = try await latest(replacement).room(replacement), room.version == version,
-            try room.membership(of: user) == .join, try room.power()?.create.creator == user
-        else { return nil }
-        let creation = try await latest(replacement).transferableState(
-            of: replacement,
-            types: [],
+    fileprivate func upgrade(
+        _ roomID: RoomID,
+        to version: RoomVersion,
+        _ creators: [UserID]
+    ) async throws -> RoomID {
+        let view = try await latest(roomID)
+        let room = try view.existingRoom(roomID)
+        let type = RoomUpgradePlan.tombstone
+        guard try room.power()?.permits(user, sending: type.raw, isState: true) == true
+        else { throw MatrixError.forbidden("You do not have permission to upgrade this room") }
+        let old = try view.transferableState(
+            of: roomID,
+            types: RoomUpgradePlan.types,
             by: requester
-        ).creation
-        return creation["predecessor"]?["room_id"]?.string.flatMap { RoomID($0) } == roomID
-            ? replacement : nil
+        )
+        let plan = try RoomUpgradePlan(
+            of: roomID,
+            old,
+            to: version,
+            creators: creators,
+            by: user,
+            encryption: settings.newRoomEncryption
+        )
+        let member = try await locally { try await $0.ownAccount().member() }
+        let replacement: RoomID
+        if let known = try await earlierReplacement(of: roomID, room, version, creators) {
+            replacement = known
+        } else {
+            let creation = try creation(plan, version, creators, by: member, replacing: roomID)
+            let step = UpgradeRoom.Step.replace(
+                with: creation,
+                tombstone: try room.stateEventID(type)
+            )
+            let result = try await perform(
+                .upgradeRoom(UpgradeRoom(roomID: roomID, step: step)),
+                in: partition(of: roomID)
+            )
+            guard case .room(let created) = result else { throw MatrixError.internalError }
+            replacement = created
+        }
+        try await complete(replacement, plan, by: member)
+        try await copyBans(since: old, from: roomID, to: replacement)
+        try await moveAliases(old, from: roomID, to: replacement)
+        try await copyPersonalSettings(from: roomID, to: replacement)
+        try await linkSpaces(of: roomID, to: replacement)
+        if let levels = RoomUpgradePlan.muted(old.state("m.room.power_levels")) {
+            try await setStateIfAllowed("m.room.power_levels", levels, in: roomID)
+        }
+        return replacement
     }
 
-    fileprivate func createReplacement(
-        _ plan: RoomUpgradePlan,
-        _ creators: [UserID],
-        in partition: PartitionID
-    ) async throws -> RoomID {
-        var request = try NewRoomRequest(
-            .emptyObject,
-            defaultVersion: plan.version,
-            server: settings.serverName,
-            limits: settings.limits
-        )
-        request.creationContent = plan.creation
-        if plan.version.creatorsAreAboveLevels { request.additionalCreators = creators }
-        let states = plan.states
-        request.initialState = Array(states.prefix(RoomUpgradePlan.initialStatesMax))
-        request.powerLevels = plan.levels?.first.serialized()
-        var last: [EventIntent] = []
-        if let levels = plan.levels, levels.first != levels.lasting {
-            last.append(
-                EventIntent(
-                    type: "m.room.power_levels",
-                    stateKey: "",
-                    content: try levels.lasting.canonicalContent()
-                )
-            )
-        }
-        let result = try await makeRoom(request, in: [partition], last: last)
-        guard case .room(let replacement) = result else { throw MatrixError.internalError }
-        for state in states.dropFirst(RoomUpgradePlan.initialStatesMax) {
-            try await sendStateEvent(
-                state.type,
-                state.content,
-                for: state.stateKey,
-                in: replacement
-            )
-        }
-        for user in plan.banned {
-            try await change(
-                MembershipChange(roomID: replacement, target: user, content: MemberContents(.ban))
+    /// Returns the room that the same request created earlier, if any.
+    ///
+    /// - Throws: A 400 error if another upgrade has replaced the room. A second replacement would
+    ///   divide the members.
+    private func earlierReplacement(
+        of roomID: RoomID,
+        _ old: RoomView,
+        _ version: RoomVersion,
+        _ creators: [UserID]
+    ) async throws -> RoomID? {
+        guard let replacement = try old.replacement(),
+            let room = try await latest(replacement).room(replacement),
+            let create = try room.power()?.create, create.predecessor == roomID,
+            try room.firstJoined(where: { _ in true }) != nil
+        else { return nil }
+        guard create.version == version, create.sender == user,
+            Set(create.additionalCreators) == Set(creators).subtracting([user]),
+            try room.membership(of: user) == .join
+        else {
+            throw MatrixError(
+                .badState,
+                "This room has already been replaced by \(replacement). Upgrade that room instead.",
+                status: 400
             )
         }
         return replacement
     }
 
-    /// Moves the aliases and the directory listing to the new room, and mutes the old room. Steps
-    /// that the old room does not permit the caller are skipped.
-    fileprivate func transfer(
-        _ transferable: TransferableState,
+    private func creation(
+        _ plan: RoomUpgradePlan,
+        _ version: RoomVersion,
+        _ creators: [UserID],
+        by member: Member,
+        replacing roomID: RoomID
+    ) throws -> CreateRoom {
+        try countRoom(inviting: 0)
+        var request = try NewRoomRequest(
+            .emptyObject,
+            defaultVersion: version,
+            server: settings.serverName,
+            limits: settings.limits
+        )
+        request.creationContent = plan.creation
+        request.additionalCreators = creators
+        request.powerLevels = plan.firstLevels.serialized()
+        let first = try RoomDraft(request, creator: member, invitees: []).firstEvents()
+        // The new room stays in the partition, and thus in the region, of the old room.
+        return CreateRoom(
+            creator: member,
+            version: version,
+            roomID: version.roomIDIsCreateHash ? nil : mintRoomID(in: [partition(of: roomID)]),
+            events: first + plan.batches(skipping: { _ in false })[0],
+            isPublic: false,
+            alias: nil,
+            isDirect: false
+        )
+    }
+
+    /// Sends the events that did not fit into the log entry that created the replacement.
+    private func complete(
+        _ replacement: RoomID,
+        _ plan: RoomUpgradePlan,
+        by member: Member
+    ) async throws {
+        let room = try await room(replacement)
+        guard try room.stateEventID("m.room.join_rules") == nil else { return }
+        let batches = try plan.batches { try room.stateEventID($0.type, $0.stateKey ?? "") != nil }
+        for events in batches {
+            let command = UpgradeRoom(
+                roomID: replacement,
+                step: .complete(by: member, events: events)
+            )
+            try await perform(.upgradeRoom(command), in: partition(of: replacement))
+        }
+    }
+
+    /// Copies the bans that were committed between the read of `state` and the tombstone.
+    private func copyBans(
+        since state: TransferableState,
         from old: RoomID,
         to new: RoomID
     ) async throws {
-        func attempt(_ part: () async throws -> Void) async throws {
-            do { try await part() } catch let error as MatrixError where error.status < 500 {}
-        }
-        for alias in transferable.aliases {
-            try await attempt {
-                try await perform(
-                    .moveAlias(MoveAlias(alias: alias, from: old, to: new)),
-                    in: partition(of: alias)
+        let copied = Set(state.bans.map(\.user))
+        let current = try await latest(old).transferableState(of: old, types: [], by: requester)
+        for ban in current.bans where !copied.contains(ban.user) {
+            let event = try RoomUpgradePlan.ban(of: ban.user, reason: ban.reason)
+            try await ignoringRejection {
+                try await sendStateEvent(
+                    event.type,
+                    event.content,
+                    for: ByteString(ban.user),
+                    in: new
                 )
             }
         }
+    }
+
+    private func moveAliases(
+        _ state: TransferableState,
+        from old: RoomID,
+        to new: RoomID
+    ) async throws {
+        for alias in state.aliases {
+            do throws(MatrixError) {
+                _ = try await gateway.perform(
+                    .moveAlias(MoveAlias(alias: alias, from: old, to: new)),
+                    in: partition(of: alias)
+                )
+            } catch {
+                // The alias may have been deleted since it was read.
+                guard error.code == .notFound else { throw error }
+            }
+        }
         let type: ByteString = "m.room.canonical_alias"
-        if let names = transferable.state(type), names != [:] {
-            try await attempt {
-                try await sendStateEvent(type, try names.canonicalContent(), in: new)
-            }
-            try await attempt { try await sendStateEvent(type, Array("{}".utf8), in: old) }
+        if let names = state.state(type), names != [:] {
+            try await setStateIfAllowed(type, [:], in: old)
         }
-        if try await room(old).isPublished() {
-            for (room, isPublic) in [(new, true), (old, false)] {
-                try await attempt {
-                    try await perform(
-                        .publishRoom(PublishRoom(roomID: room, userID: user, isPublic: isPublic)),
-                        in: partition(of: room)
-                    )
-                }
-            }
+    }
+
+    /// Adds the replacement wherever one of the caller's rooms names the old room as its child, as
+    /// its parent or in its restricted join rule.
+    private func linkSpaces(of old: RoomID, to new: RoomID) async throws {
+        let links = try await locally { call in
+            try await call.latestOfAll().spaceLinks(to: old, copiedFor: new, by: call.requester)
         }
-        guard let levels = RoomUpgradePlan.muted(transferable.state("m.room.power_levels")) else {
-            return
+        for link in links {
+            try await setStateIfAllowed(link.type, link.content, for: link.stateKey, in: link.room)
         }
-        try await attempt {
-            try await sendStateEvent("m.room.power_levels", try levels.canonicalContent(), in: old)
+    }
+
+    /// Sends a state event, and ignores a rejection by the room.
+    private func setStateIfAllowed(
+        _ type: ByteString,
+        _ content: JSONValue,
+        for stateKey: ByteString = "",
+        in roomID: RoomID
+    ) async throws {
+        try await ignoringRejection {
+            try await sendStateEvent(
+                type,
+                try content.canonicalContent(),
+                for: stateKey,
+                in: roomID
+            )
         }
+    }
+
+    /// Runs an optional step. Only a failure of the server is thrown, so that the client retries.
+    func ignoringRejection(_ step: () async throws -> Void) async throws {
+        do { try await step() } catch let error as MatrixError where error.status < 500 {}
     }
 }

@@ -54,7 +54,9 @@ extension Endpoint {
             return try await appPasswordLogin(call, name, password, device)
         }
         let account = try await call.account(named: name, password: password) {
-            try call.acceptsPasswordAlone($0, try $0.factors())
+            let suffices = try call.acceptsPasswordAlone($0, try $0.factors())
+            if !suffices { call.countDeniedLogin(of: $0.userID, reason: "second factor required") }
+            return suffices
         }
         let (tokens, command, isNewDevice) = try call.login(device, to: account)
         guard account.locks.isEmpty else { throw MatrixError.locked }
@@ -73,7 +75,9 @@ extension Endpoint {
         let mac = call.accounts.oauth.generatedSecrets.mac(password)
         guard let user = call.localUser(name), let account = try await call.gateway.account(user),
             !account.isDeactivated,
-            try account.factors().appPasswords.contains(where: { $0.mac == mac })
+            try account.factors().appPasswords.contains(where: {
+                $0.mac == mac && call.gateway.allows($0, of: user)
+            })
         else { throw MatrixError.wrongPassword }
         let (tokens, command, isNewDevice) = try call.login(device, to: account)
         guard account.locks.isEmpty else { throw MatrixError.locked }

@@ -1,3 +1,4 @@
+import Accounts
 import GatewayCore
 import HTTPService
 import MatrixModel
@@ -10,10 +11,14 @@ extension Endpoint {
             ["type": "m.login.password"], ["type": "m.login.token", "get_login_token": true],
         ]
         if call.settings.oauth != nil {
+            let providers = call.settings.ssoButtons.map { button -> JSONValue in
+                ["id": .string(button.id), "name": .string(button.name)]
+            }
             // Clients that also support OAuth prefer it.
             flows.append([
                 "type": "m.login.sso", "oauth_aware_preferred": true,
                 "org.matrix.msc3824.delegated_oidc_compatibility": true,
+                "identity_providers": .array(providers),
             ])
         }
         return Reply(["flows": .array(flows)])

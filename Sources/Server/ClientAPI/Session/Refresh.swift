@@ -10,7 +10,7 @@ import Queries
 /// `POST /_matrix/client/v3/refresh`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3refresh>
 extension Endpoint {
-    /// Records only the first use of the refresh token. New tokens are recognised when they are
+    /// The new tokens are not stored. They are recognised when they are
     /// used, so a client that missed the response can retry on any node.
     static let refresh = Endpoint(
         .post,

@@ -12,6 +12,14 @@ extension Endpoint {
         "/org.matrix.simplified_msc3575/sync",
         prefixes: ["/_matrix/client/unstable"],
         work: .startWithServices { call, responder, services in
+            // Parsing a large body on the event loop would delay the other clients of that loop.
+            guard call.request.body.count <= SlidingRequest.smallBodyBytesMax else {
+                let executor = call.gateway.userExecutor(for: call.user)
+                return call.gateway.run(call.request.template, responder, on: executor) {
+                    call.wait(try call.slidingRequest(), responder, in: services.syncs)
+                    return nil
+                }
+            }
             do throws(MatrixError) {
                 call.wait(try call.slidingRequest(), responder, in: services.syncs)
             } catch {

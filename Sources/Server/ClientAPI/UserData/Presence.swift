@@ -4,6 +4,8 @@ import HTTPService
 import Identity
 import MatrixModel
 import MultiRaft
+import Platform
+import Primitives
 import Queries
 
 /// `GET /_matrix/client/v3/presence/{userId}/status`
@@ -46,12 +48,14 @@ extension Endpoint {
                 "status_msg must not be longer than \(statusBytesMax) bytes"
             )
         }
-        call.gateway.reading.presence?.set(
-            presence,
-            status: status,
-            of: user,
-            call.session.deviceID
-        )
+        guard let tracker = call.gateway.reading.presence else { return .empty }
+        tracker.set(presence, status: status, of: user, call.session.deviceID)
+        // The client may read its presence from another node next. Such broadcasts have the rate
+        // of typing notifications, and further changes wait for the regular update.
+        let principal: ByteString = "presence \(user)"
+        if call.gateway.limiter.take(.typing, principal, now: .now) == nil {
+            tracker.broadcast(user)
+        }
         return .empty
     }
 }

@@ -30,7 +30,8 @@ extension Gateway {
     }
 
     /// Rejects a request that an IP rule blocks, for routes that are not gateway endpoints.
-    package func rejectBlockedAddress(_ responder: Responder) {
+    package func rejectBlockedAddress(_ address: IPAddress, _ responder: Responder) {
+        countBlockedRequest(from: address)
         responder.respond(response(to: .addressNotAllowed), after: Self.refusalMilliseconds)
     }
 
@@ -44,6 +45,10 @@ extension Gateway {
         _ call: Call,
         _ responder: Responder
     ) {
+        if error == .addressNotAllowed {
+            let user = call.authenticated?.session.userID
+            countBlockedRequest(of: user, from: call.request.remoteAddress)
+        }
         let requestedTimeout =
             endpoint.descriptor.isSync ? call.request.query("timeout").flatMap { Int($0) } ?? 0 : 0
         let timeoutMax = Int(settings.limits.longPollMilliseconds)
@@ -66,8 +71,15 @@ extension Responder {
 extension Call {
     /// Checks the IP rules again, once the handler knows the caller's role or the listener that the
     /// request is for.
-    package func admit(_ role: Role?, at listener: Listener = .client) throws(MatrixError) {
+    ///
+    /// - Parameter user: The account that the audit log names if the request is blocked.
+    package func admit(
+        _ role: Role?,
+        of user: UserID? = nil,
+        at listener: Listener = .client
+    ) throws(MatrixError) {
         guard gateway.admits(request.remoteAddress, as: role, at: listener) else {
+            gateway.countBlockedRequest(of: user, from: request.remoteAddress)
             throw .addressNotAllowed
         }
     }
@@ -90,7 +102,8 @@ extension EndpointDescriptor {
         case "/warbler/device": [.admin]
         // The login in the request determines which listener applies.
         case "/warbler/login", "/warbler/provider/{provider}", "/warbler/callback/{provider}",
-            "/warbler/continue":
+            "/warbler/continue", "/admin/lock/{userId}", "/admin/suspend/{userId}",
+            "/admin/whois/{userId}":
             [.client, .admin]
         default: [.client]
         }

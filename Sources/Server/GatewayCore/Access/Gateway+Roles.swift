@@ -24,6 +24,8 @@ extension Gateway {
                 .deactivated
             } else if !account.locks.isEmpty {
                 .locked
+            } else if account.isSuspended {
+                .suspended
             } else if hasLapsed(row) {
                 .expired
             } else {
@@ -69,7 +71,7 @@ extension Gateway {
     package func mayEraseItself(_ user: UserID) async throws -> Bool {
         let row = try await reading.latestAccess().roleRow(of: user)
         return row.provisioners.isEmpty
-            || row.provisionedAt.adding(milliseconds: ErasureRow.waitMilliseconds) <= time
+            || row.provisionedAt.adding(milliseconds: ApprovalRow.waitMilliseconds) <= time
     }
 
     // MARK: The last owner

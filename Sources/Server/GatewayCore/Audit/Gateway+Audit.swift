@@ -3,7 +3,7 @@ import HTTPService
 package import Homeserver
 import Identity
 package import MatrixModel
-import Primitives
+package import Primitives
 import Queries
 import Synchronization
 
@@ -72,33 +72,58 @@ extension Gateway {
         return keys
     }
 
-    /// Counts a failed login, for `reportFailedLogins` to write to the audit log.
-    package func countFailedLogin(from source: FailedLogins.Source) {
-        failedLogins.withLock { $0.add(1, source) }
+    /// Counts an event that a client can cause many times. The audit log receives one entry for
+    /// each kind of event, account, network and minute. The call does not block.
+    ///
+    /// - Parameter event: An event without personal data, from a small fixed set.
+    package func count(_ event: AuditEvent, of user: UserID?, from address: IPAddress) {
+        let now = time
+        let source = AuditCounters.Source(
+            time: now.subtracting(milliseconds: now.milliseconds % CountAuditEvents.minute),
+            user: user,
+            network: address.site.description,
+            event: event
+        )
+        auditCounters.withLock { $0.add(1, source) }
     }
 
-    /// Writes the failed logins of completed minutes to the audit log. Pass `all` to include the
-    /// current minute when the node is about to stop.
-    package func reportFailedLogins(all: Bool = false) async throws(MatrixError) {
+    /// Counts a denied action for the audit log.
+    ///
+    /// - Parameter reason: A fixed text that contains no client input.
+    package func countDenial(
+        _ action: String,
+        reason: String,
+        of user: UserID?,
+        from address: IPAddress
+    ) {
+        let event = AuditEvent(action, .refused, details: [AuditDetail("reason", reason)])
+        count(event, of: user, from: address)
+    }
+
+    /// Counts a request that an IP rule blocked.
+    package func countBlockedRequest(of user: UserID? = nil, from address: IPAddress) {
+        count(AuditEvent("access.block", .refused), of: user, from: address)
+    }
+
+    /// Sends the counts that are due to the audit log. Pass `all` to include the current minute
+    /// when the node is about to stop.
+    package func reportCountedEvents(all: Bool = false) async throws(MatrixError) {
         let now = time
-        let counted = failedLogins.withLock { $0.take(at: all ? .distantFuture : now) }
+        let counted = auditCounters.withLock { $0.take(at: all ? .distantFuture : now) }
         guard !counted.isEmpty else { return }
         do throws(MatrixError) {
-            var counts: [CountLoginFailures.LoginFailureCount] = []
+            var counts: [CountAuditEvents.EventCount] = []
             for (source, count) in counted {
-                let event = AuditEvent(
-                    "login",
-                    .failed,
-                    address: source.network,
-                    subject: source.user.map { ByteString($0) }
-                )
+                var event = source.event
+                event.address = source.network
+                event.subject = source.user.map { ByteString($0) }
                 counts.append(
                     .init(time: source.time, count: count, draft: try await draft(of: event))
                 )
             }
-            _ = try await perform(.countLoginFailures(CountLoginFailures(counts)), in: .audit)
+            _ = try await perform(.countAuditEvents(CountAuditEvents(counts)), in: .audit)
         } catch {
-            failedLogins.withLock { for (source, count) in counted { $0.add(count, source) } }
+            auditCounters.withLock { for (source, count) in counted { $0.add(count, source) } }
             throw error
         }
     }

@@ -6,6 +6,7 @@ package enum RateKind: String, Sendable, CaseIterable {
     case message, join, invite, profile, report, registration, typing, upload, download, other
     case createRoom = "create_room"
     case deviceKeys = "device_keys"
+    case keyClaim = "key_claim"
     case loginPerAddress = "login_per_address"
     case loginPerAccount = "login_per_account"
     case failedLogin = "failed_login"
@@ -28,7 +29,8 @@ package enum RateKind: String, Sendable, CaseIterable {
     var broadcastThreshold: Double? {
         switch self {
         case .registration, .loginPerAddress, .loginPerAccount, .failedLogin, .unknownNetworkLogin,
-            .createRoom, .report, .roomsPerDay, .invitesPerDay, .unknownNetworkLoginsPerDay:
+            .createRoom, .report, .keyClaim, .roomsPerDay, .invitesPerDay,
+            .unknownNetworkLoginsPerDay:
             1
         case .bytesPerDay: 1_048_576
         case .message, .join, .invite, .profile, .deviceKeys, .typing, .upload, .download,

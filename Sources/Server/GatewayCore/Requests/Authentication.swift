@@ -35,10 +35,20 @@ extension Gateway {
     /// Returns the error for a missing token, with a specific message if the client sent the token
     /// in the URL.
     func missingToken(in request: HTTPRequest) -> MatrixError {
-        guard request.query("access_token") != nil else { return .missingToken }
+        guard request.query("access_token") != nil else {
+            // These paths take no token in the specification. A server that serves no anonymous
+            // downloads must report the file as not found.
+            let isLegacyDownload = APIPrefixes.mediaReleases.contains {
+                request.template.hasPrefix($0 + "/download/")
+                    || request.template.hasPrefix($0 + "/thumbnail/")
+            }
+            guard isLegacyDownload else { return .missingToken }
+            return .notFound("Downloads require an access token. Use /_matrix/client/v1/media.")
+        }
         return MatrixError(
             .missingToken,
-            "This server does not accept access tokens in the URL. Use the Authorization header."
+            "This server does not accept access tokens in the URL. Use the Authorization header, "
+                + "or ask the server administrator to enable network.token_in_query."
         )
     }
 
@@ -77,16 +87,22 @@ extension Gateway {
             tokenFreshness.confirm(mac.partition) { continuation.resume(returning: $0) }
         }
         guard isConfirmed else { throw MatrixError.cannotVerifySession }
-        if let session = sessions.session(of: mac.digest) { return session }
+        if let session = sessions.session(of: mac.digest), session.recheckAt > time {
+            return session
+        }
         return try await lookUp(mac)
     }
 
     /// Reads a token's session from the state store and caches it.
     func lookUp(_ mac: TokenMAC) async throws -> Session {
         let generation = sessions.generation
-        guard let owner = try await reading.session(mac.bytes, in: mac.partition) else {
-            throw MatrixError.unknownToken()
+        var found = try await reading.session(mac.bytes, in: mac.partition)
+        if let local = found, isExpired(local) {
+            // Another node may have just recorded a use.
+            found = try await reading.latestSession(mac.bytes, in: mac.partition)
         }
+        guard let owner = found else { throw MatrixError.unknownToken() }
+        guard !isExpired(owner) else { throw MatrixError.sessionExpired }
         if let lease = mac.lease {
             try await confirmRefresh(lease.refreshGeneration, of: mac.bytes, from: owner)
         }
@@ -95,7 +111,9 @@ extension Gateway {
             deviceID: owner.deviceID,
             keyID: owner.keyID,
             partition: mac.partition,
-            isLocked: owner.isLocked
+            recheckAt: recordUse(of: mac, by: owner),
+            isLocked: owner.isLocked,
+            isSuspended: owner.isSuspended
         )
         sessions.insert(session, for: mac.digest, generation: generation)
         return session
@@ -130,7 +148,8 @@ extension Gateway {
             let now = try await lookUp(mac)
             return now.userID == session.userID && now.deviceID == session.deviceID ? now : nil
         } catch let error as MatrixError where error.code == .unknownToken {
-            return nil
+            // A request that began before the session expired may finish.
+            return error == .sessionExpired ? session : nil
         }
     }
 }

@@ -139,6 +139,8 @@ extension Gateway {
         case .sendAgain(let pause):
             timers.schedule(afterMilliseconds: pause) { [self, retry] in
                 submit { [self] in proceed(after: $0, retry, submit, done) }
+            } ifStopped: {
+                done(.failure(.unavailable("The server is stopping. Try again later.")))
             }
         }
     }
@@ -281,7 +283,7 @@ extension Command.Action {
         switch self {
         case .changeFactors(let change) where change.device != nil: "app passwords of \(user)"
         case .addDevice, .changePassword, .revokeCredentials, .changeFactors, .removeDevices,
-            .deactivateAccount:
+            .deactivateAccount, .spendOnce:
             "access of \(user)"
         default: ByteString(user)
         }

@@ -7,6 +7,8 @@ package struct EndpointDescriptor: Sendable {
     package enum Caller: Sendable {
         /// No authentication is required, and any token is ignored.
         case anyone
+        /// An access token is optional, and is verified if the request has one.
+        case anyoneOrUser
         /// An access token is required.
         case user
         /// An access token is required unless the room directory is configured to be public.

@@ -44,7 +44,7 @@ extension MatrixError {
     /// The account is locked. This is a soft logout, so the device keeps its session and keys.
     package static let locked = MatrixError(
         .userLocked,
-        "This account is locked. Contact your server administrator.",
+        "This account is locked. If you use single sign-on, sign in again. Otherwise, contact your server administrator.",
         fields: [JSONValue.Member("soft_logout", true)]
     )
 

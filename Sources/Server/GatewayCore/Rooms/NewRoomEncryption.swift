@@ -7,6 +7,20 @@ import Primitives
 package enum NewRoomEncryption: String, Sendable, CaseIterable {
     case off, dm, `private`, all
 
+    /// The content of the `m.room.encryption` event that the server adds.
+    package static let content = Array(#"{"algorithm":"m.megolm.v1.aes-sha2"}"#.utf8)
+
+    /// Throws if the policy is in effect and `content`, of an `m.room.encryption` event, names an
+    /// algorithm that clients do not implement.
+    package func checkAlgorithm(in content: JSONView?) throws(MatrixError) {
+        guard self == .off || content?["algorithm"]?.isString("m.megolm.v1.aes-sha2") == true else {
+            throw .badJSON(
+                "algorithm must be m.megolm.v1.aes-sha2 on this server (server.encrypt_new_rooms)"
+            )
+        }
+    }
+
+    /// Returns whether the policy encrypts a room with this preset.
     package func includes(_ preset: RoomPreset) -> Bool {
         switch preset {
         // Clients use this preset for direct messages.
@@ -29,17 +43,33 @@ package enum NewRoomEncryption: String, Sendable, CaseIterable {
 }
 
 extension NewRoomRequest {
-    /// Enables encryption if `policy` requires it and the client did not enable it. Rooms with a
-    /// type, such as spaces, are not chat rooms and are left unchanged.
-    package mutating func encrypt(by policy: NewRoomEncryption) {
+    /// Enables encryption if `policy` requires it and the client did not enable it. A space is not
+    /// a chat room and is left unchanged.
+    package mutating func encrypt(by policy: NewRoomEncryption) throws(MatrixError) {
+        func contents(_ type: ByteString) -> [JSONView?] {
+            initialState.filter { $0.type == type && $0.stateKey.isEmpty }
+                .map { try? JSONDocument(parsing: $0.content).root }
+        }
+        let hasMessage = initialState.contains {
+            $0.type == "m.room.message" || $0.type == "m.sticker"
+        }
+        guard policy == .off || !hasMessage else {
+            throw .forbidden(
+                "initial_state must not contain unencrypted messages on this server (server.encrypt_new_rooms)"
+            )
+        }
         let type: ByteString = "m.room.encryption"
-        guard policy.includes(preset) || isDirect && policy != .off,
-            !creationContent.contains(where: { $0.key == "type" }),
-            !initialState.contains(where: { $0.type == type && $0.stateKey.isEmpty })
+        let given = contents(type)
+        for content in given { try policy.checkAlgorithm(in: content) }
+        // Join rules in the initial state can make a room with the public preset private.
+        let isClosed = contents("m.room.join_rules").last.map { JoinRules($0).rule != .public }
+        let isForced =
+            policy.includes(preset) || isDirect && policy != .off
+            || isClosed == true && policy.includes(.privateChat)
+        guard isForced, given.isEmpty, !creationContent.contains(.init("type", "m.space"))
         else { return }
-        let content = #"{"algorithm":"m.megolm.v1.aes-sha2"}"#
         initialState.append(
-            InitialState(type: type, stateKey: "", content: Array(content.utf8))
+            InitialState(type: type, stateKey: "", content: NewRoomEncryption.content)
         )
     }
 }

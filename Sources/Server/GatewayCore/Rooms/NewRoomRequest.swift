@@ -72,6 +72,7 @@ package struct NewRoomRequest: Sendable {
         creationContent = []
         additionalCreators = []
         guard let creation = try body.object("creation_content") else { return }
+        try EventContent.check(creation, of: "m.room.create")
         try MatrixError.checkKey(creation["type"]?.string ?? "", "The room type")
         for member in creation.members {
             switch member.key {
@@ -182,6 +183,7 @@ package struct NewRoomRequest: Sendable {
                 try checkAliases(content, alias)
             default: break
             }
+            try EventContent.check(content, of: type)
             states.append(
                 InitialState(
                     type: type,

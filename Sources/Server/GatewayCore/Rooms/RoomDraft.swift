@@ -17,8 +17,9 @@ package struct RoomDraft: Sendable {
         self.invitees = invitees
     }
 
-    package func events() throws(MatrixError) -> [EventIntent] {
-        var events = [
+    /// Returns the create event, the creator's join and the power levels.
+    package func firstEvents() throws(MatrixError) -> [EventIntent] {
+        [
             EventIntent(type: "m.room.create", stateKey: "", content: try createContent()),
             EventIntent(
                 type: "m.room.member",
@@ -31,6 +32,11 @@ package struct RoomDraft: Sendable {
                 content: try powerLevelsContent()
             ),
         ]
+    }
+
+    /// Returns all events of the new room.
+    package func events() throws(MatrixError) -> [EventIntent] {
+        var events = try firstEvents()
         if let alias = request.alias {
             events.append(state("m.room.canonical_alias", ["alias": .string(alias.raw)]))
         }

@@ -55,11 +55,26 @@ package struct PageLogin: Sendable, Hashable {
         didSet {
             // The TOTP secret was displayed to a different user.
             if user?.userID != oldValue?.userID { newSecret = [] }
+            if user?.authenticatedAt != oldValue?.authenticatedAt { ticket = nil }
         }
     }
     /// The TOTP secret of an authenticator app that is being enrolled during the login. It takes
     /// effect after the user enters a correct code.
     package var newSecret: [UInt8] = []
+    /// The ticket that all forms share after the user has authenticated. Finishing or cancelling
+    /// the login spends the ticket, so that none of these forms can be replayed.
+    package var ticket: Ticket?
+
+    /// A random single-use identifier with an expiry time.
+    package struct Ticket: Sendable, Hashable {
+        package static let idCount = 16
+        package let id: [UInt8]
+        package let expiresAt: WallTime
+        package init(id: [UInt8], expiresAt: WallTime) {
+            self.id = id
+            self.expiresAt = expiresAt
+        }
+    }
 
     package init(in browser: Digest, language: String, for purpose: Purpose) {
         self.browser = browser
@@ -75,6 +90,11 @@ package struct PageLogin: Sendable, Hashable {
         writer.bool(user != nil)
         user?.encode(into: &writer)
         writer.blob(newSecret)
+        writer.bool(ticket != nil)
+        if let ticket {
+            writer.blob(ticket.id)
+            writer.varint(ticket.expiresAt)
+        }
         return codec.seal(
             writer.bytes,
             until: now.adding(milliseconds: Self.lifetime),
@@ -103,6 +123,9 @@ package struct PageLogin: Sendable, Hashable {
         purpose = try Purpose(from: &reader)
         user = try reader.bool() ? try AuthenticatedUser(from: &reader) : nil
         newSecret = Array(try reader.blob())
+        if try reader.bool() {
+            ticket = Ticket(id: Array(try reader.blob()), expiresAt: try reader.wallTime())
+        }
         try reader.expectEnd()
     }
 }

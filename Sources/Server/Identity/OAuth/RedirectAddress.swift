@@ -116,6 +116,15 @@ package struct RedirectAddress: Sendable, Hashable {
         }
     }
 
+    /// The recipient, in the form that the setting `login.allowed_redirects` uses.
+    package var origin: String {
+        switch target {
+        case .site(let authority): "https://" + authority
+        case .loopback: "http://localhost"
+        case .app(let scheme): scheme + ":"
+        }
+    }
+
     /// Returns whether this URI matches a registered URI. Loopback ports are ignored, because a
     /// program listens on whichever port is free.
     package func isSame(as registered: RedirectAddress) -> Bool {

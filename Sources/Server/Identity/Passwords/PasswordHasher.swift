@@ -3,6 +3,7 @@ import MatrixModel
 import Primitives
 import Synchronization
 import Platform
+import UnicodeText
 
 /// A service that hashes and verifies passwords on a few dedicated threads with a bounded queue.
 ///
@@ -75,7 +76,7 @@ package final class PasswordHasher: Sendable {
     package func hash(_ password: String, from source: String) async throws -> String {
         let salt = random(PasswordHash.saltCount)
         let encoded = try await run(for: source) { [cost, pepper] in
-            PasswordHash.hash(Array(password.utf8), salt: salt, cost: cost, pepper: pepper)
+            PasswordHash.hash(Self.bytes(of: password), salt: salt, cost: cost, pepper: pepper)
         }
         guard let encoded else { throw Failed() }
         return encoded
@@ -91,7 +92,7 @@ package final class PasswordHasher: Sendable {
         let text = stored ?? decoy
         let result = try await run(for: source) { [cost, pepper] in
             PasswordHash.verify(
-                Array(password.utf8),
+                Self.bytes(of: password),
                 against: text,
                 cost: cost,
                 peppers: [pepper]
@@ -107,6 +108,12 @@ package final class PasswordHasher: Sendable {
     package func stop() {
         limiter.withLock { $0.close() }
         pool.stop()
+    }
+
+    /// Returns the bytes to hash. Keyboards and operating systems encode the same password in
+    /// different ways, so it is normalised with NFKC (NIST SP 800-63B).
+    private static func bytes(of password: String) -> [UInt8] {
+        Array(Normalization.nfkc(password).utf8)
     }
 
     private func run<Value: Sendable>(

@@ -21,6 +21,8 @@ package struct RefreshTokens: Sendable {
         package let generation: UInt64
         /// `.zero` if the token never expires.
         package let expiresAt: WallTime
+        /// For a refresh token, the generation of the token that was exchanged for it.
+        package let parent: UInt64
         /// The MAC of the secret, which the server stores.
         package let mac: [UInt8]
         /// Uniquely identifies this token.
@@ -44,18 +46,20 @@ package struct RefreshTokens: Sendable {
     /// Issues a token.
     ///
     /// - Parameter secret: The 32-byte secret of the login.
+    /// - Parameter parent: The value that a refresh token contains instead of `expiresAt`.
     package func mint(
         _ kind: AccessToken.Kind,
         _ partition: PartitionID,
         secret: [UInt8],
         generation: UInt64,
-        expiresAt: WallTime
+        expiresAt: WallTime,
+        parent: UInt64 = 0
     ) -> String {
         precondition(secret.count == AccessToken.secretCount, "the secret of a login has 32 bytes")
         var writer = ByteWriter(reserving: kind.bytesCount)
         writer.raw(secret)
         writer.u64(generation)
-        writer.u64(expiresAt.milliseconds)
+        writer.u64(kind == .refresh ? parent : expiresAt.milliseconds)
         writer.raw(tag(writer.bytes, kind, partition).prefix(Self.tagCount))
         return AccessToken.mint(kind, partition, secret: writer.bytes)
     }
@@ -75,13 +79,14 @@ package struct RefreshTokens: Sendable {
         else { return nil }
         var reader = ByteReader(content)
         guard let secret = try? reader.raw(AccessToken.secretCount),
-            let generation = try? reader.u64(), let expiresAt = try? reader.u64()
+            let generation = try? reader.u64(), let last = try? reader.u64()
         else { return nil }
         return Token(
             partition: partition,
             secret: Array(secret),
             generation: generation,
-            expiresAt: WallTime(milliseconds: expiresAt),
+            expiresAt: kind == .refresh ? .zero : WallTime(milliseconds: last),
+            parent: kind == .refresh ? last : 0,
             mac: mac(of: Array(secret)),
             digest: Digest(tag)
         )

@@ -11,21 +11,29 @@ package struct Session: Sendable, Hashable {
     package let keyID: UInt64
     /// The account's partition.
     package let partition: PartitionID
+    /// The time from which a cached copy must be read again, because the session may have expired.
+    package let recheckAt: WallTime
     /// Whether the account is locked. The device stays logged in but may perform no actions.
     package let isLocked: Bool
+    /// Whether the account is suspended. The device may read but not send.
+    package let isSuspended: Bool
 
     package init(
         userID: UserID,
         deviceID: DeviceID,
         keyID: UInt64,
         partition: PartitionID,
-        isLocked: Bool = false
+        recheckAt: WallTime = .distantFuture,
+        isLocked: Bool = false,
+        isSuspended: Bool = false
     ) {
         self.userID = userID
         self.deviceID = deviceID
         self.keyID = keyID
         self.partition = partition
+        self.recheckAt = recheckAt
         self.isLocked = isLocked
+        self.isSuspended = isSuspended
     }
 }
 

@@ -13,14 +13,18 @@ extension AuditEvent {
     /// present is used.
     private static let subjects: [Substring: [String]] = [
         "user": ["name"], "role": ["name"], "cluster": ["name"], "keys": ["room_id"],
-        "media": ["uri", "name"], "room": ["room_id"],
+        "media": ["uri", "name"], "room": ["room_id"], "invitation": ["name"],
         "report": ["id"], "approval": ["id"], "audit": ["user"], "backup": ["target"],
         "snapshot": ["file"],
     ]
     /// The maximum length of a recorded argument.
     private static let argumentByteLimit = 16 << 10
+    /// The arguments that are recorded completely, and the maximum length of each.
+    private static let listByteLimits = [
+        "networks": 1 << 20, "addresses": argumentByteLimit, "loss_ids": argumentByteLimit,
+    ]
     /// The arguments that contain personal data, which is stored encrypted.
-    private static let personalArguments = ["subject", "address", "addresses", "networks"]
+    private static let personalArguments = ["subject", "address", "networks"]
 
     /// Creates the audit event for a `warbler` CLI command.
     package init(_ request: AdminRequest, on server: String, role: String) {
@@ -30,7 +34,8 @@ extension AuditEvent {
             }
             // Refused commands are recorded too, so the length is limited before any validation.
             let text = value.string ?? value.json()
-            return String(decoding: text.utf8.prefix(Self.argumentByteLimit), as: UTF8.self)
+            let limit = Self.listByteLimits[name] ?? Self.argumentByteLimit
+            return String(decoding: text.utf8.prefix(limit), as: UTF8.self)
         }
         self.init(request.command, role: role)
         switch request.caller {
@@ -41,11 +46,13 @@ extension AuditEvent {
         let audited = CommandRule.all[request.command]?.auditedArguments
         for name in audited ?? Self.otherArguments[request.command] ?? [] {
             guard let text = argumentText(name) else { continue }
-            let detail = AuditDetail("arg_\(name)", text)
+            let recorded =
+                Self.listByteLimits[name] == nil
+                ? [AuditDetail("arg_\(name)", text)] : AuditDetail.split("arg_\(name)", text)
             if Self.personalArguments.contains(name) {
-                personal.append(detail)
+                personal += recorded
             } else {
-                details.append(detail)
+                details += recorded
             }
         }
         var kinds = Self.subjects[noun] ?? []

@@ -5,6 +5,7 @@ package import Configuration
 package import GatewayCore
 package import Homeserver
 package import Logging
+import Encryption
 import MatrixModel
 import MultiRaft
 import Observability
@@ -15,7 +16,7 @@ import Platform
 
 /// The background service that maintains the audit log.
 ///
-/// Every node records its start, its configuration changes, failed logins and spooled events. The
+/// Every node records its start, its configuration changes, counted events and spooled events. The
 /// leader of the audit partition also signs checkpoints and destroys expired monthly keys.
 ///
 /// `@unchecked Sendable`: after `start`, mutable state is accessed only on the timer's queue.
@@ -24,8 +25,11 @@ package final class AuditService: @unchecked Sendable {
         SignCheckpoint(seed: ServerSecret.signingSeed.rawValue)
     )
     private static let checkpointMilliseconds: UInt64 = 60_000
+    /// The text that an audit entry contains in place of a secret.
+    private static let hidden = "[hidden]"
 
-    package let key: CheckpointKey
+    package let signer: CheckpointSigner
+    package var key: CheckpointKey { signer.key }
     private let node: RocksNode
     private let gateway: Gateway
     private let configuration: Configuration
@@ -36,6 +40,7 @@ package final class AuditService: @unchecked Sendable {
     private var hasRecordedStart = false
     private var nextCheckpoint = MonotonicTime.zero
     private var isFailing = false
+    private var uptime = UptimeMeter()
 
     package init(
         _ node: RocksNode,
@@ -48,7 +53,7 @@ package final class AuditService: @unchecked Sendable {
         self.gateway = gateway
         self.configuration = configuration
         self.logger = logger
-        key = CheckpointSigner(of: node.serverName, seed: node.serverSecret(.signingSeed)).key
+        signer = CheckpointSigner(of: node.serverName, seed: node.serverSecret(.signingSeed))
         leads = { maintenance.partitions.contains { $0.partition == .audit && $0.isLeader } }
         syslog = SyslogShipper(configuration.audit, node, gateway, leads: leads, logger)
     }
@@ -64,7 +69,7 @@ package final class AuditService: @unchecked Sendable {
     package func stop() {
         syslog?.stop()
         timer.stop { [gateway] in
-            try? gateway.waiting { try await gateway.reportFailedLogins(all: true) }
+            try? gateway.waiting { try await gateway.reportCountedEvents(all: true) }
         }
     }
 
@@ -85,16 +90,21 @@ package final class AuditService: @unchecked Sendable {
             if !hasRecordedStart { try recordStart() }
             guard !timer.isStopped else { return }
             let leads = leads()
-            let hasPendingFailures =
-                try leads && node.view().reader(.audit).hasPendingLoginFailures()
+            let hasPendingCounts =
+                try leads && node.view().reader(.audit).hasPendingEventCounts()
             if leads, MonotonicTime.now >= nextCheckpoint {
                 try destroyExpiredMonthKeys()
                 try perform(Self.signing)
                 nextCheckpoint = MonotonicTime.now.adding(milliseconds: Self.checkpointMilliseconds)
             }
-            // This step comes last because it fails when the disk is nearly full.
-            try gateway.waiting { [gateway] in try await gateway.reportFailedLogins() }
-            if hasPendingFailures { try perform(.countLoginFailures(CountLoginFailures([]))) }
+            // These steps come last because they fail when the disk is nearly full.
+            let latest = try node.view().reader(.audit).uptimeSample()
+            if let sample = uptime.sample(after: latest, at: gateway.time), leads {
+                try perform(sample.command)
+                try destroyExpiredMonthKeys()
+            }
+            try gateway.waiting { [gateway] in try await gateway.reportCountedEvents() }
+            if hasPendingCounts { try perform(.countAuditEvents(CountAuditEvents([]))) }
             isFailing = false
         } catch {
             defer { isFailing = true }
@@ -121,6 +131,7 @@ package final class AuditService: @unchecked Sendable {
         let name = "settings/\(node.number)"
         let defaults = Configuration().auditedSettings
         let now = configuration.auditedSettings.filter { defaults[$0.key] != $0.value }
+            .merging(secretFingerprints()) { $1 }
         var before: [ByteString: String] = [:]
         let metadata = try node.view().reader(.audit).auditMetadata(name)
         for one in try AdminValue(parsing: metadata ?? "{}").object ?? [] {
@@ -131,9 +142,12 @@ package final class AuditService: @unchecked Sendable {
         }
         let changes = changed.sorted().map { setting in
             let unset = defaults[setting] ?? "null"
+            func shown(_ value: String?) -> String {
+                value?.hasPrefix(Self.hidden) == true ? Self.hidden : value ?? unset
+            }
             let change = AuditDetail.change(
-                from: before[ByteString(setting)] ?? unset,
-                to: now[setting] ?? unset
+                from: shown(before[ByteString(setting)]),
+                to: shown(now[setting])
             )
             return AuditEvent("config.change", details: [AuditDetail("setting", setting)] + change)
         }
@@ -147,10 +161,21 @@ package final class AuditService: @unchecked Sendable {
         hasRecordedStart = true
     }
 
+    /// Returns a keyed fingerprint of each configured secret, so that a change can be detected. The
+    /// fingerprints are stored as metadata and never appear in an audit entry.
+    private func secretFingerprints() -> [String: String] {
+        let key = Cipher.derive(from: node.serverSecret(.pepper), for: .auditFingerprint)
+        return configuration.secretSettings.mapValues {
+            Self.hidden + hexadecimal(Cipher.hmacSHA256(key: key, Array($0.revealed.utf8)))
+        }
+    }
+
     private func destroyExpiredMonthKeys() throws {
         let (now, days) = (gateway.time, UInt64(configuration.audit.identityRetentionDays))
-        let expired = try node.view().reader(.audit).monthKeys()
-            .flatMap { $0.expired(at: now, namesDays: days) }.filter { node.liveKey($0) != nil }
+        let rows = node.view().reader(.audit)
+        let expired = try rows.monthKeys().flatMap { month in
+            try month.expired(namesDays: days) { try rows.retentionCutoff(days: $0, now: now) }
+        }.filter { node.liveKey($0) != nil }
         guard !expired.isEmpty else { return }
         try AuditScope.recording(AuditEvent("audit.expire")) {
             try perform(.destroyKeys(DestroyKeys(expired)), in: .keys)

@@ -100,8 +100,9 @@ package final class ClusterLinks: Sendable {
         NodeKey(Cipher.derive(from: ring.current(.node).secret, for: .peerKey))
     }
 
-    /// Sets this node's ID and its peers in `settings`.
+    /// Sets this node's ID, its peers and the conditions for new voters in `settings`.
     package func fill(_ settings: inout NodeSettings) {
+        settings.scheduler.requiresFilesToVote = true
         guard let file = state.withLock({ $0.file }) else { return }
         settings.node = file.own
         settings.peers = file.others.map(\.peer.node)

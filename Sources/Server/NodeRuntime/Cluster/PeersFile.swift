@@ -25,7 +25,7 @@ package struct PeersFile: Equatable {
     /// Reads the file, or returns nil on a single-node server that has never added a node.
     package static func read(in directory: String) throws -> PeersFile? {
         let path = path(in: directory)
-        guard let text = TextFile.read(path) else { return nil }
+        guard let text = try TextFile.read(path) else { return nil }
         guard let file = PeersFile(text) else {
             throw StartFailure(
                 "E-NODE-PEERS",

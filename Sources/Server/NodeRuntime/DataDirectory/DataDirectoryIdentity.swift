@@ -4,7 +4,7 @@ import Configuration
 /// first start or when joining a cluster.
 package struct DataDirectoryIdentity {
     /// The format version of the data directory. Increase it when existing data becomes unreadable.
-    private static let title = "warbler 5"
+    private static let title = "warbler 6"
 
     package var serverName: String
     package var partitions: Int
@@ -30,7 +30,7 @@ package struct DataDirectoryIdentity {
 
     /// Throws `E-NODE-VERSION` if the directory has an identity file of another format version.
     static func checkVersion(in directory: String) throws {
-        guard let found = TextFile.read(path(in: directory))?.prefix(while: { $0 != "\n" }),
+        guard let found = try TextFile.read(path(in: directory))?.prefix(while: { $0 != "\n" }),
             found != title
         else { return }
         throw StartFailure(
@@ -44,7 +44,7 @@ package struct DataDirectoryIdentity {
 
     /// Reads the identity file of a data directory.
     package static func read(in directory: String) throws -> DataDirectoryIdentity {
-        let lines = (TextFile.read(path(in: directory)) ?? "").split(separator: "\n")
+        let lines = (try TextFile.read(path(in: directory)) ?? "").split(separator: "\n")
         let words = lines.map { $0.split(separator: " ", maxSplits: 1).last.map(String.init) ?? "" }
         guard lines.count == 4, lines[0] == title, let partitions = Int(words[2]) else {
             throw StartFailure(
@@ -59,7 +59,7 @@ package struct DataDirectoryIdentity {
     /// Writes this identity to a new directory, or verifies that an existing directory has it.
     package func check(in directory: String, willBegin: (String) throws -> Void) throws {
         let path = Self.path(in: directory)
-        guard let found = TextFile.read(path) else {
+        guard let found = try TextFile.read(path) else {
             guard !NodeFiles.hasLog(directory) else {
                 throw StartFailure(
                     "E-NODE-NAME",

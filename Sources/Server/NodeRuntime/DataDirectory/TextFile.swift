@@ -4,9 +4,23 @@ import Glibc
 package enum TextFile {
     private static let bytesMax = 1 << 20
 
-    /// Returns the contents of the file, or nil if it cannot be opened.
-    package static func read(_ path: String) -> String? {
-        guard let file = fopen(path, "r") else { return nil }
+    /// Returns the contents of the file, or nil if it does not exist.
+    ///
+    /// - Throws: `E-DISK-IO` if the file is unreadable. Callers treat a missing file as the sign of
+    ///   a new node, so the two cases must not be confused.
+    package static func read(_ path: String) throws -> String? {
+        func failure() -> StartFailure {
+            let why = String(cString: strerror(errno))
+            return StartFailure(
+                "E-DISK-IO",
+                "Cannot read \(path): \(why). Check the disk and the permissions of the file.",
+                exitStatus: 74
+            )
+        }
+        guard let file = fopen(path, "r") else {
+            guard errno == ENOENT || errno == ENOTDIR else { throw failure() }
+            return nil
+        }
         defer { fclose(file) }
         var text: [UInt8] = []
         var buffer = [UInt8](repeating: 0, count: 4_096)
@@ -15,6 +29,7 @@ package enum TextFile {
             guard count > 0 else { break }
             text += buffer[..<count]
         }
+        guard ferror(file) == 0 else { throw failure() }
         return String(decoding: text, as: UTF8.self)
     }
 

@@ -64,7 +64,7 @@ package struct Probes: Sendable {
                     return
                 }
                 if let gateway, !gateway.admits(request.remoteAddress, as: nil, at: .metrics) {
-                    return gateway.rejectBlockedAddress(responder)
+                    return gateway.rejectBlockedAddress(request.remoteAddress, responder)
                 }
                 var response = HTTPResponse(
                     status: 200,

@@ -3,6 +3,7 @@ package import Configuration
 package import Logging
 package import Media
 import Observability
+import Platform
 import Primitives
 
 /// The security policy that a node actually enforces, for `warbler status` and the startup log.
@@ -58,9 +59,21 @@ package struct SecurityStatus {
         }
     }
 
+    /// Throws `E-TLS` if other users can access the file of a TLS private key.
+    static func checkPrivateKey(at path: String) throws(StartFailure) {
+        guard let exposure = SecretFile.exposure(of: path) else { return }
+        throw StartFailure(
+            "E-TLS",
+            "The private key \(path) is accessible to other users: \(exposure). "
+                + SecretFile.remedy(for: path) + ".",
+            exitStatus: 78
+        )
+    }
+
     /// Verifies the certificate files that the node would otherwise first open long after startup.
     ///
-    /// - Throws: `E-CONFIG` if a file is unreadable or contains no certificate.
+    /// - Throws: `E-CONFIG` if a file is unreadable or contains no certificate, or `E-TLS` if other
+    ///   users can access a private key.
     package static func checkCertificateFiles(of configuration: Configuration) throws(StartFailure)
     {
         let files = [
@@ -68,8 +81,10 @@ package struct SecurityStatus {
             ("audit.syslog_client_certificate_file", configuration.audit.syslogIdentityFile),
             ("ldap.ca_file", configuration.ldap.authorityFile),
         ]
+        let keys = configuration.listen.map(\.tlsKeyFile) + [configuration.audit.syslogIdentityFile]
+        for case let path? in keys { try checkPrivateKey(at: path) }
         for case (let key, let path?) in files
-        where TextFile.read(path)?.contains("CERTIFICATE-----") != true {
+        where (try? TextFile.read(path))?.contains("CERTIFICATE-----") != true {
             throw StartFailure(
                 "E-CONFIG",
                 "Cannot read a PEM certificate from \(path) (`\(key)`). Check that the file exists "

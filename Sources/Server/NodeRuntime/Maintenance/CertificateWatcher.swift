@@ -64,6 +64,7 @@ package final class CertificateWatcher: Sendable {
 
     private func load(_ version: Version, into server: HTTPServer, _ state: inout State) {
         do {
+            try SecurityStatus.checkPrivateKey(at: paths[1])
             try server.reloadTLS()
             state.loaded = version
             logger.log(.notice, "TLS certificate reloaded")

@@ -13,6 +13,7 @@ import MultiRaft
 import Observability
 import Partitions
 package import Primitives
+import Projections
 import Synchronization
 import Platform
 
@@ -31,6 +32,9 @@ package final class BlobReplicator: @unchecked Sendable {
     /// The minimum age of an orphaned file. A file can arrive before its row during an upload or
     /// while a node lags.
     private static let orphanAgeMilliseconds: UInt64 = 24 * 3_600_000
+
+    /// The maximum lag of the state store at which this node knows which files it needs.
+    private static let lagMillisecondsMax: UInt64 = 5_000
 
     /// The total size of all files at the last measurement.
     private final class DiskUsage: Sendable {
@@ -58,20 +62,23 @@ package final class BlobReplicator: @unchecked Sendable {
     private var timer: (any DispatchSourceTimer)?
     /// The index up to which each partition's blob changes have been processed.
     private var seen: [PartitionID: LogIndex] = [:]
+    /// The partitions whose last blob changes could not be read.
+    private var unread: Set<PartitionID> = []
+    private var hasFiles = false
     private var seconds = 0
     private var round: UInt8 = 0
-    private let keepMilliseconds: UInt64
+    private let keepDays: UInt64
     private let usage: DiskUsage
     private let gateway = Mutex<Gateway?>(nil)
     private let missingBlobs = Mutex<[Digest: MissingBlob]>([:])
-    private let others: @Sendable () -> Set<NodeID>
+    private let others: @Sendable () -> [(node: NodeID, isUp: Bool)]
     private let isStopped = Atomic(false)
 
     package init(
         _ node: RocksNode,
         _ directory: BlobDirectory,
         _ exchange: BlobExchange,
-        others: @escaping @Sendable () -> Set<NodeID>,
+        others: @escaping @Sendable () -> [(node: NodeID, isUp: Bool)],
         _ thumbnails: Thumbnailer,
         _ disk: DiskReserve,
         _ settings: Configuration.Media,
@@ -79,7 +86,7 @@ package final class BlobReplicator: @unchecked Sendable {
     ) {
         let (usage, bytesMax) = (DiskUsage(), UInt64(settings.bytes))
         self.usage = usage
-        keepMilliseconds = UInt64(settings.keepDays) * 24 * 3_600_000
+        keepDays = UInt64(settings.keepDays)
         self.node = node
         self.directory = directory
         self.exchange = exchange
@@ -169,6 +176,7 @@ package final class BlobReplicator: @unchecked Sendable {
         queue.async { [self] in
             _ = processAll()
             updateUsage()
+            reportFiles()
         }
         let timer = DispatchSource.makeTimerSource(queue: queue)
         timer.schedule(
@@ -193,12 +201,38 @@ package final class BlobReplicator: @unchecked Sendable {
 
     // MARK: Replication
 
+    /// Reports periodically whether this node has all files that its reachable peers can supply,
+    /// which is a condition for becoming a voter.
+    private func reportFiles() {
+        guard !isStopped.load(ordering: .relaxed) else { return }
+        let isCurrent = node.map.shared.allSatisfy {
+            node.lagMilliseconds($0) < Self.lagMillisecondsMax
+        }
+        // This block runs after the blob changes that the state store contained above.
+        queue.async { [self] in
+            for partition in unread { process(partition) }
+            let peers = Set(others().filter(\.isUp).map(\.node))
+            let isComplete =
+                isCurrent && unread.isEmpty
+                && missingBlobs.withLock { missingBlobs in
+                    missingBlobs.values.allSatisfy { peers.isSubset(of: $0.lackingNodes) }
+                }
+            if isComplete != hasFiles { node.updateHasFiles(isComplete) }
+            hasFiles = isComplete
+            queue.asyncAfter(deadline: .now() + .milliseconds(isComplete ? 1_000 : 200)) {
+                [weak self] in self?.reportFiles()
+            }
+        }
+    }
+
     /// Processes the new blob changes of all partitions and returns whether it reached the end.
     private func processAll() -> Bool { node.map.shared.reduce(true) { process($1) && $0 } }
 
     /// Processes a partition's new blob changes and returns whether it reached the end.
     @discardableResult
     private func process(_ partition: PartitionID) -> Bool {
+        guard !isStopped.load(ordering: .relaxed) else { return false }
+        let hasFailedBefore = unread.remove(partition) != nil
         do {
             return try node.readBlobChanges(of: partition, after: seen[partition] ?? .zero) {
                 guard !isStopped.load(ordering: .relaxed) else { return false }
@@ -207,6 +241,8 @@ package final class BlobReplicator: @unchecked Sendable {
                 return true
             }
         } catch {
+            unread.insert(partition)
+            guard !hasFailedBefore else { return false }
             // The state store is corrupt or closed, which is reported elsewhere.
             if let error = error as? StoreError, [.closed, .busy, .withheld].contains(error.code) {
                 return false
@@ -248,7 +284,7 @@ package final class BlobReplicator: @unchecked Sendable {
         case .here: missingBlobs.withLock { _ = $0.removeValue(forKey: blob) }
         case .missing(let nodes):
             // A node that is down may still have the file.
-            let isUnrecoverable = others().isSubset(of: nodes)
+            let isUnrecoverable = others().allSatisfy { nodes.contains($0.node) }
             missingBlobs.withLock { missingBlobs in
                 missingBlobs[blob]?.isUnrecoverable = isUnrecoverable
                 missingBlobs[blob]?.isFetching = false
@@ -292,10 +328,11 @@ package final class BlobReplicator: @unchecked Sendable {
         // Finding the avatars reads all rooms, so it is done once. If it fails, no age limit
         // applies, but the media of erased users is still deleted.
         let roomAvatars =
-            keepMilliseconds > 0
+            keepDays > 0
             ? try? gateway.waiting { try await gateway.roomAvatars() } : nil
-        let now = WallTime.now
-        let limit = roomAvatars == nil ? nil : now.subtracting(milliseconds: keepMilliseconds)
+        let limit = roomAvatars.flatMap { _ in
+            try? node.view().reader(.audit).retentionCutoff(days: keepDays, now: gateway.time)
+        }
         for partition in led {
             guard !isStopped.load(ordering: .relaxed) else { return }
             do {

@@ -108,7 +108,8 @@ package final class SeedMembership: Sendable {
                 || voters >= Placement.voterCount(of: staying.count)
             : !status.isAwaitingVote(topology)
         let peers = rows.map(\.id).filter { $0 != status.own && status.isUp($0) }
-        if health.reasons.contains(.joining), hasVotesInPlace, media.catchUp(with: Set(peers)) {
+        // The files come first: `catchUp` retries failed copies, and the votes wait for the files.
+        if health.reasons.contains(.joining), media.catchUp(with: Set(peers)), hasVotesInPlace {
             health.remove(.joining)
         }
 

@@ -45,7 +45,8 @@ actor AsyncCache<Value: Sendable> {
         }
         inFlight = task
         let outcome = await task.value
-        last = (outcome, begun)
+        // A failure is cached from its end, because a timeout takes as long as the cache lasts.
+        if case .failure = outcome { last = (outcome, now()) } else { last = (outcome, begun) }
         inFlight = nil
         return try outcome.get()
     }

@@ -19,6 +19,7 @@ package final class OpenIDClient: Sendable {
     /// A browser is redirected only if the provider responded within this time, so that users are
     /// not sent to a provider that is down.
     private static let aliveMilliseconds: UInt64 = 1_000
+    private static let refreshTokenBytesMax = 8_192
     private static let limits = JSONLimits(bytes: 1 << 20, depth: 32, values: 50_000)
 
     package let provider: OpenIDProvider
@@ -64,11 +65,13 @@ package final class OpenIDClient: Sendable {
         callback: String
     ) async throws(OpenIDFailure) -> String {
         let known = try await metadata.value(notOlderThan: Self.aliveMilliseconds)
-        let requestsGroups = known.hasGroupsScope && !provider.roles.isEmpty
+        var scope = "openid profile"
+        if known.hasGroupsScope, !provider.roles.isEmpty { scope += " groups" }
+        if known.hasOfflineScope, provider.revalidates { scope += " offline_access" }
         var fields: [(name: String, value: String)] = [
             ("response_type", "code"), ("client_id", provider.clientID),
             ("redirect_uri", callback),
-            ("scope", requestsGroups ? "openid profile groups" : "openid profile"),
+            ("scope", scope),
             ("state", state),
             ("nonce", login.nonce), ("code_challenge", login.challenge),
             ("code_challenge_method", "S256"),
@@ -93,7 +96,11 @@ package final class OpenIDClient: Sendable {
         default: break
         }
         guard response("error") == nil, let code = response("code") else { throw .declined }
-        let tokens = try await redeem(code, of: login, callback, metadata)
+        let grant: [(name: String, value: String)] = [
+            ("grant_type", "authorization_code"), ("code", code), ("redirect_uri", callback),
+            ("code_verifier", login.verifier),
+        ]
+        guard let tokens = try await redeem(grant, metadata) else { throw .refused(.code) }
         guard let text = tokens["id_token"]?.string else { throw .refused(.malformed) }
         let claims = try await claims(of: text)
         try validating { () throws(JWTError) in
@@ -103,21 +110,47 @@ package final class OpenIDClient: Sendable {
         let lacksGroups = !provider.roles.isEmpty && claims.values[TokenClaims.groups] == nil
         let userInfo =
             isNamed && !lacksGroups ? nil : await userInfo(of: claims, by: tokens, metadata)
-        return try validating { () throws(JWTError) in
+        var user = try validating { () throws(JWTError) in
             try claims.user(at: provider, supplementedBy: userInfo)
         }
+        if provider.revalidates { user.refreshToken = Self.refreshToken(in: tokens) }
+        return user
     }
 
-    private func redeem(
-        _ code: String,
-        of login: OpenIDLogin,
-        _ callback: String,
-        _ metadata: ProviderMetadata
-    ) async throws(OpenIDFailure) -> JSONValue {
-        var fields: [(name: String, value: String)] = [
-            ("grant_type", "authorization_code"), ("code", code), ("redirect_uri", callback),
-            ("code_verifier", login.verifier),
+    /// Checks whether the provider still accepts the user to whom it issued `refreshToken`.
+    ///
+    /// - Returns: The refresh token for the next check, or nil if the provider refuses the user.
+    /// - SeeAlso: OpenID Connect Core 1.0, "Using Refresh Tokens".
+    package func revalidate(_ refreshToken: String) async throws(OpenIDFailure) -> String? {
+        let grant: [(name: String, value: String)] = [
+            ("grant_type", "refresh_token"), ("refresh_token", refreshToken),
         ]
+        // LemonLDAP::NG reports a revoked refresh token as `invalid_request`.
+        let refusals = ["invalid_grant", "access_denied", "invalid_request"]
+        guard let tokens = try await redeem(grant, try await metadata.value(), refusals: refusals)
+        else { return nil }
+        guard tokens["access_token"]?.string != nil else {
+            throw .unavailable("the provider's token endpoint returned no access token")
+        }
+        return Self.refreshToken(in: tokens) ?? refreshToken
+    }
+
+    private static func refreshToken(in tokens: JSONValue) -> String? {
+        guard let token = tokens["refresh_token"]?.string,
+            (1...refreshTokenBytesMax).contains(token.utf8.count),
+            token.utf8.allSatisfy({ (0x20..<0x7F).contains($0) })
+        else { return nil }
+        return token
+    }
+
+    /// Exchanges a grant for tokens. Returns nil if the provider responds with one of the error
+    /// codes in `refusals`.
+    private func redeem(
+        _ grant: [(name: String, value: String)],
+        _ metadata: ProviderMetadata,
+        refusals: [String] = ["invalid_grant"]
+    ) async throws(OpenIDFailure) -> JSONValue? {
+        var fields = grant
         let (id, secret) = (provider.clientID, provider.clientSecret)
         var headers: [(name: String, value: String)] = []
         if metadata.usesClientSecretPost {
@@ -137,7 +170,7 @@ package final class OpenIDClient: Sendable {
         let response = try await Self.call(request, by: egress)
         if response.status == 200 { return try Self.parsed(response) }
         switch (try? Self.parsed(response))?["error"]?.string {
-        case "invalid_grant": throw .refused(.code)
+        case let error? where response.status < 500 && refusals.contains(error): return nil
         case "invalid_client", "unauthorized_client":
             throw .unavailable(
                 "the provider rejected the client credentials; check `client_id` and `client_secret`"

@@ -1,4 +1,4 @@
-import Egress
+package import Egress
 package import Primitives
 
 /// The clients for all configured OIDC providers.
@@ -13,9 +13,14 @@ package final class OpenIDClients: Sendable {
     /// Some providers publish many keys.
     private static let responseBytesMax = 1 << 20
 
-    package init(_ providers: [OpenIDProvider], time: @escaping @Sendable () -> WallTime) {
+    package init(
+        _ providers: [OpenIDProvider],
+        policy: EgressPolicy,
+        time: @escaping @Sendable () -> WallTime
+    ) {
         self.providers = providers
         var settings = EgressClient.Settings()
+        settings.policy = policy
         settings.timeoutMilliseconds = Self.timeoutMilliseconds
         settings.responseBytesMax = Self.responseBytesMax
         let egress = providers.isEmpty ? nil : EgressClient(settings)

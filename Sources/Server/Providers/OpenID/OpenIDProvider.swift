@@ -22,6 +22,8 @@ package struct OpenIDProvider: Sendable, CustomStringConvertible, CustomReflecta
     package var createsAccounts = true
     /// Whether a logout at the provider also ends all of the user's Matrix sessions.
     package var logoutEndsSessions = false
+    /// Whether the server uses refresh tokens to check that the provider still accepts a user.
+    package var revalidates = true
     package var roles: [GroupRoleMapping] = []
 
     package init(
@@ -59,6 +61,7 @@ package struct OpenIDProvider: Sendable, CustomStringConvertible, CustomReflecta
     func request(_ method: EgressRequest.Method, _ url: EgressURL) -> EgressRequest {
         var request = EgressRequest(method, url)
         request.allowsPrivateAddress = allowsPrivateAddress && isIssuerOrigin(url)
+        request.isHostConfigured = isIssuerOrigin(url)
         request.headers = [("Accept", "application/json")]
         return request
     }

@@ -16,6 +16,9 @@ struct ProviderMetadata: Sendable {
     /// Whether the provider supports the `groups` scope. Providers that do not support it reject
     /// requests for it.
     let hasGroupsScope: Bool
+    /// Whether the provider supports the `offline_access` scope, which requests a refresh token
+    /// that outlives the user's session at the provider.
+    let hasOfflineScope: Bool
 
     init(_ value: JSONValue, of provider: OpenIDProvider) throws(OpenIDFailure) {
         guard value["issuer"]?.string?.sameBytes(as: provider.issuer) == true else {
@@ -40,9 +43,9 @@ struct ProviderMetadata: Sendable {
         usesClientSecretPost =
             methods.map { !$0.contains("client_secret_basic") && $0.contains("client_secret_post") }
             ?? false
-        hasGroupsScope =
-            value["scopes_supported"]?.elements?.contains { $0.string == TokenClaims.groups }
-            ?? false
+        let scopes = value["scopes_supported"]?.elements ?? []
+        hasGroupsScope = scopes.contains { $0.string == TokenClaims.groups }
+        hasOfflineScope = scopes.contains { $0.string == "offline_access" }
         sendsIssuerParameter = value["authorization_response_iss_parameter_supported"]?.bool == true
     }
 }

@@ -36,6 +36,7 @@ package struct AccountView: Sendable {
     package var isServerNoticesUser: Bool { userID.isServerNoticesUser }
 
     package var locks: AccountLocks { row.locks }
+    package var isSuspended: Bool { row.isSuspended }
 
     /// Returns the plaintext of an encrypted row in the account's partition, or nil if the row does
     /// not exist or its key was destroyed.
@@ -61,6 +62,11 @@ package struct AccountView: Sendable {
         return try view.mappingErrors {
             try bytes.map { try Factors(versioned: $0[...]) } ?? Factors()
         }
+    }
+
+    /// Returns the single-use credentials that were spent, which may include expired ones.
+    package func spentNames() throws -> [ExpiringName] {
+        try view.home(of: userID).spentCodes(of: userID)
     }
 
     /// Returns the user's remote CLI logins.
@@ -121,6 +127,11 @@ package struct AccountView: Sendable {
         in roomID: RoomID? = nil
     ) throws(MatrixError) -> [UInt8]? {
         try view.mappingErrors { try view.accountData(userID, roomID, type) }
+    }
+
+    /// Returns the types of the user's account data for one room.
+    package func accountDataTypes(in roomID: RoomID) throws(MatrixError) -> [ByteString] {
+        try view.mappingErrors { try view.home(of: userID).accountData(userID, roomID).map(\.type) }
     }
 
     /// Returns an item of account data with its version, for a read-modify-write update.

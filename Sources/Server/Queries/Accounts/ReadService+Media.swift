@@ -24,13 +24,11 @@ extension ReadService {
         }
     }
 
-    /// Returns the row of a file. If this node has no stored file with that ID, it reads again
-    /// after a read barrier.
+    /// Returns the row of a file after a read barrier, so that a quarantine or a purge takes effect
+    /// on all nodes at once. A region that is cut off serves its local row.
     package func mediaRow(_ id: MediaID) async throws -> MediaRow? {
         guard map.isShared(id.partition) else { return nil }
-        let known = try mappingErrors { try view().reader(id.partition).media(id.text) }
-        if case .stored? = known?.content { return known }
-        let newest = try await latest(in: id.partition)
+        let newest = try await latest(in: [id.partition], .confirmedIfReachable)
         return try mappingErrors { try newest.reader(id.partition).media(id.text) }
     }
 

@@ -72,7 +72,7 @@ extension ReadView {
 }
 
 extension SyncFetch {
-    /// Adds the presence changes of other users that pass the filter.
+    /// Adds the presence changes that pass the filter.
     ///
     /// - Returns: The client's new presence cursor, and whether more updates are pending.
     func addPresence(
@@ -104,7 +104,7 @@ extension SyncFetch {
             let sender = UserID(trusted: $0.userID)
             return wanted.permits(sender: sender) && !account.preferences.ignored.contains(sender)
         }
-        body.add(presence: events.map(\.bytes), endsLongPoll: updates.isUnseen)
+        body.add(presence: wanted.limited(events).map(\.bytes), endsLongPoll: updates.isUnseen)
         return (updates.cursor, updates.hasMore)
     }
 }

@@ -1,5 +1,5 @@
 import Encryption
-import Homeserver
+package import Homeserver
 import Keyspace
 package import MatrixModel
 import MatrixRules
@@ -13,10 +13,15 @@ package struct TokenOwner: Sendable {
     /// The ID of the account's content key.
     package let keyID: UInt64
     package let isLocked: Bool
+    package let isSuspended: Bool
     /// For refreshable tokens, the latest refresh generation that the client has used.
     package let refreshGeneration: UInt64
     /// The time at which the client first used that generation.
     package let refreshedAt: WallTime
+    package let refreshHistory: RefreshHistory
+    package let loggedInAt: WallTime
+    /// The time of the last recorded use.
+    package let usedAt: WallTime
 }
 
 extension ReadView {
@@ -57,8 +62,12 @@ extension ReadView {
             deviceID: token.deviceID,
             keyID: account.keyID,
             isLocked: !account.locks.isEmpty,
+            isSuspended: account.isSuspended,
             refreshGeneration: token.refreshGeneration,
-            refreshedAt: token.refreshedAt
+            refreshedAt: token.refreshedAt,
+            refreshHistory: token.refreshHistory,
+            loggedInAt: token.loggedInAt,
+            usedAt: token.usedAt
         )
     }
 

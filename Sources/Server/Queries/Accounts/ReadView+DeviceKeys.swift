@@ -87,6 +87,14 @@ extension ReadView {
         }
     }
 
+    /// Returns whether any device in a claim has a one-time key for the requested algorithm.
+    package func hasOneTimeKey(for claim: ClaimKeys) throws -> Bool {
+        let home = home(of: claim.userID)
+        return try claim.requests.contains {
+            (try home.deviceCounts(claim.userID, $0.deviceID).oneTime[$0.algorithm] ?? 0) > 0
+        }
+    }
+
     /// Serves `GET /keys/changes`: the device list changes that syncs between two tokens would
     /// report.
     package func deviceLists(
@@ -113,6 +121,10 @@ extension ReadView {
                     rooms.insert(roomID)
                     let since = isKnown && row.entered <= known ? from[row.roomPartition] : nil
                     try lists.note(room, since: since, until: until)
+                    if since == nil {
+                        let first = isKnown ? from[row.roomPartition] : nil
+                        try lists.noteKeyChanges(in: room, since: first ?? .zero, until: until)
+                    }
                 case "leave", "ban":
                     if row.index > known, row.previous == "join" {
                         try lists.noteLeft(room, at: row.position)

@@ -53,15 +53,24 @@ package final class RoleCache: Sendable {
     }
 }
 
-/// A view of roles and approvals that was created after a read barrier.
+/// A view of roles, approval requests and invitations.
 package struct AccessView: Sendable {
     fileprivate let rows: StateReader
 
     package func roleRow(of user: UserID) throws -> RoleRow { try rows.roleRow(of: user) }
-    package func erasures() throws -> [(id: String, row: ErasureRow)] { try rows.erasures() }
+    package func approvals() throws -> [(id: String, row: ApprovalRow)] { try rows.approvals() }
+    package func invitation(of user: UserID) throws -> InvitationRow? {
+        try rows.invitation(of: user)
+    }
+    package func invitations() throws -> [(userID: UserID, row: InvitationRow)] {
+        try rows.invitations()
+    }
 }
 
 extension ReadService {
+    /// Returns a view of the local replica, which may be out of date.
+    package func localAccess() -> AccessView { AccessView(rows: view().reader(.control)) }
+
     package func latestAccess() async throws -> AccessView {
         AccessView(rows: try await latest(in: PartitionID.control).reader(.control))
     }

@@ -81,8 +81,11 @@ package final class EventDecryptor: Sendable {
 
     /// Returns the part of the content that a redaction would preserve.
     func redactedContent(of row: EventRow, version: RoomVersion?) throws -> [UInt8] {
-        // The create event is needed to determine the kind of room.
-        if row.type == "m.room.create" { return Array(row.clear) }
+        // The create event is needed to determine the kind of room. Without the encryption event,
+        // clients would send plain text.
+        if row.type == "m.room.create" || row.type == "m.room.encryption" {
+            return Array(row.clear)
+        }
         return try version?.redactedContent(type: row.type.raw, content: Array(row.clear))
             ?? ContentParts.emptyObject
     }

@@ -10,6 +10,9 @@ import Sync
 package struct PushUser: Sendable {
     package let userID: UserID
     let preferences: AccountCache.NotificationPreferences
+
+    /// Whether the user has only the server's push rules, which are cheap to evaluate.
+    package var hasDefaultRules: Bool { preferences.areDefaults }
 }
 
 /// A notification of one user about one event. It may be queued for days, so it contains no

@@ -231,16 +231,30 @@ final class Aggregation {
         _ body: (StreamPosition) -> Bool
     ) throws {
         var rowsLeft = Self.threadRowsMax
-        let all = rows.reader.keys.relations(rows.room.number, root)
-        try rows.reader.rows(all, reverse: true) { key, row in
-            guard let position = key.u64().map({ StreamPosition($0) }), rowsLeft > 0 else {
-                return false
+        let (keys, room) = (rows.reader.keys, rows.room.number)
+        func scan(from lower: StreamPosition, to upper: StreamPosition) throws -> Bool {
+            var shouldContinue = true
+            try rows.reader.rows(
+                keys.relations(room, root),
+                from: keys.relation(room, root, lower),
+                to: keys.relation(room, root, upper),
+                reverse: true
+            ) { key, row in
+                guard let position = key.u64().map({ StreamPosition($0) }) else { return false }
+                rowsLeft -= 1
+                if row.kind == Relation.thread, row.parent == root, !ignored.contains(row.sender) {
+                    shouldContinue = body(position)
+                }
+                shouldContinue = shouldContinue && rowsLeft > 0
+                return shouldContinue
             }
-            rowsLeft -= 1
-            guard row.kind == Relation.thread, row.parent == root, permits(position),
-                !ignored.contains(row.sender)
-            else { return true }
-            return body(position)
+            return shouldContinue
+        }
+        // Hidden events are not read, so they cannot use up the scan limit.
+        if let access {
+            try access.readable(from: root, to: .end, reverse: true) { try scan(from: $0, to: $1) }
+        } else {
+            _ = try scan(from: root, to: .end)
         }
     }
 }

@@ -1,4 +1,5 @@
 import ChangeFeeds
+import Encryption
 import Homeserver
 import Keyspace
 package import MatrixModel
@@ -7,6 +8,7 @@ package import Primitives
 import Projections
 import Sync
 import Synchronization
+import UnicodeText
 
 /// The parameters of `GET` or `POST /publicRooms`.
 package struct PublicRoomsRequest: Sendable {
@@ -66,21 +68,13 @@ struct PublicRoom: Sendable {
     var version = ""
     var isWorldReadable = false
     var guestsMayJoin = false
-
-    /// The number of characters of each text that a search examines.
-    private static let searchedMax = 1_024
-
-    func matches(_ pattern: TypePattern) -> Bool {
-        [name, topic, alias].contains { text in
-            guard let text else { return false }
-            let start = String(text.unicodeScalars.prefix(Self.searchedMax))
-            return pattern.matches(start.lowercased())
-        }
-    }
+    /// The name, topic and alias, prepared for searching.
+    var searchText = SearchText()
 
     /// The approximate memory size in bytes.
     var cost: Int {
         [name, topic, alias, avatarURL, roomType?.raw].reduce(256) { $0 + ($1?.utf8.count ?? 0) }
+            + searchText.bytes.count
     }
 
     func write(into writer: inout JSONWriter) {
@@ -110,6 +104,7 @@ final class DirectoryCache: Sendable {
     private struct State {
         var rooms: [RoomID: PublicRoom] = [:]
         var cost = 0
+        var generation = 0
     }
 
     private let costMax: Int
@@ -122,17 +117,23 @@ final class DirectoryCache: Sendable {
         state.withLock { state in roomIDs.map { state.rooms[$0] } }
     }
 
-    func keep(_ rooms: [PublicRoom]) {
+    /// The number of calls to `removeAll`.
+    var generation: Int { state.withLock { $0.generation } }
+
+    /// Stores entries, unless the cache was emptied after `generation` was read. The entries may
+    /// then contain erased text.
+    func keep(_ rooms: [PublicRoom], since generation: Int) {
         state.withLock { state in
+            guard state.generation == generation else { return }
             for room in rooms {
-                if state.cost + room.cost > costMax { state = State() }
+                if state.cost + room.cost > costMax { state = State(generation: generation) }
                 let before = state.rooms.updateValue(room, forKey: room.roomID)
                 state.cost += room.cost - (before?.cost ?? 0)
             }
         }
     }
 
-    func removeAll() { state.withLock { $0 = State() } }
+    func removeAll() { state.withLock { $0 = State(generation: $0.generation + 1) } }
 }
 
 extension ReadView {
@@ -146,14 +147,13 @@ extension ReadView {
                 min(request.limit ?? settings.publicRoomsMax, settings.publicRoomsMax)
             )
             var listed = try listedRooms()
-            if request.searchTerm?.isEmpty == false || request.roomTypes != nil {
-                let term = searchTerm(request.searchTerm ?? "")
-                let pattern = TypePattern(containing: term)
+            let query = SearchQuery(request.searchTerm ?? "")
+            if !query.isEmpty || request.roomTypes != nil {
                 var filter = RoomListFilter()
                 filter.types = request.roomTypes
                 listed = try listed.compactMap { entry in
                     let room = try details(entry)
-                    if !term.isEmpty, !room.matches(pattern) { return nil }
+                    guard query.matches(room.searchText) else { return nil }
                     return filter.permits(type: room.roomType) ? room : nil
                 }
             }
@@ -178,12 +178,6 @@ extension ReadView {
         return writer.finish()
     }
 
-    /// Converts a search term to lower case and truncates it to the length of a user ID, because it
-    /// is compared with every entry.
-    func searchTerm(_ text: String) -> String {
-        String(text.unicodeScalars.prefix(255)).lowercased()
-    }
-
     func offset(_ token: String?) throws(MatrixError) -> Int {
         guard let token, !token.isEmpty else { return 0 }
         guard token.utf8.first == UInt8(ascii: "o"), let offset = Int(token.dropFirst()),
@@ -203,6 +197,7 @@ extension ReadView {
         for partition in served {
             listed += try reader(partition).publicRooms().map { ($0, partition) }
         }
+        let generation = service.caches.directory.generation
         let known = service.caches.directory.find(listed.map(\.roomID))
         let activity = service.feed.activity(
             of: zip(listed, known).map { ($0.roomID, $0.partition, $1?.asOf ?? .zero) }
@@ -217,7 +212,7 @@ extension ReadView {
                 refreshed.append(room)
             }
         }
-        service.caches.directory.keep(refreshed)
+        service.caches.directory.keep(refreshed, since: generation)
         return found.sorted { ($1.joined, $0.roomID) < ($0.joined, $1.roomID) }
     }
 
@@ -228,6 +223,8 @@ extension ReadView {
     ) throws -> PublicRoom? {
         let reader = reader(partition)
         guard let row = try reader.room(roomID), let head = try reader.head(row) else { return nil }
+        // Spaces can still name an erased room as a child.
+        if case .destroyed = decryptor.key(row.keyID) { return nil }
         // A receipt counts as activity but adds no event, so the entry may still be valid.
         if var known, known.last == head.lastPosition {
             known.asOf = applied(partition)
@@ -243,6 +240,7 @@ extension ReadView {
 
     private func details(_ entry: PublicRoom) throws -> PublicRoom {
         if entry.hasDetails { return entry }
+        let generation = service.caches.directory.generation
         var entry = entry
         guard let rows = try rows(of: entry.roomID) else { return entry }
         func content(_ type: ByteString) throws -> JSONView? {
@@ -264,8 +262,9 @@ extension ReadView {
             .isString("world_readable") ?? false
         entry.guestsMayJoin =
             try content("m.room.guest_access")?["guest_access"]?.isString("can_join") ?? false
+        entry.searchText = SearchText(entry.name, entry.topic, entry.alias)
         entry.hasDetails = true
-        service.caches.directory.keep([entry])
+        service.caches.directory.keep([entry], since: generation)
         return entry
     }
 
@@ -298,7 +297,8 @@ extension ReadView {
         }
     }
 
-    func aliases(of roomID: RoomID) throws -> [RoomAlias] {
+    /// Returns the confirmed aliases of a room, without checking access to it.
+    package func aliases(of roomID: RoomID) throws -> [RoomAlias] {
         try served.flatMap { try reader($0).aliases(of: roomID) }
     }
 

@@ -73,16 +73,22 @@ extension ReadView {
                 throw MatrixError.notFound("Event not found")
             }
             guard !thread.isEmpty else { return event.position }
-            // An event that names no thread may still belong to one, as an edit or a reaction does.
-            let isInOtherThread =
-                event.namesThread && event.threadRoot.map { ByteString($0) } != thread
-            func isVisible(_ root: EventID?) throws -> Bool {
-                guard let root, let location = try rows.reader.location(of: root),
-                    location.room == rows.room.number
+            func isInThread() throws -> Bool {
+                guard thread != "main" else { return event.threadRoot == nil }
+                guard
+                    let root = try EventID(thread.raw).flatMap({ try rows.reader.location(of: $0) }
+                    ),
+                    root.room == rows.room.number, try permits(root.position)
                 else { return false }
-                return try permits(location.position)
+                if let own = event.threadRoot { return ByteString(own) == thread }
+                // Clients still show redacted events and their redactions in the thread. They also
+                // show the root there, with its edits and reactions.
+                let position = StreamPosition(event.position)
+                let relation = rows.reader.keys.relation(root.room, root.position, position)
+                return try event.redactedBy != nil || event.redacts != nil
+                    || position == root.position || rows.reader[relation] != nil
             }
-            guard !isInOtherThread, try thread == "main" || isVisible(EventID(thread.raw)) else {
+            guard try isInThread() else {
                 throw MatrixError.invalidParam("The event is not in this thread")
             }
             return event.position
@@ -117,8 +123,9 @@ extension ReadView {
         by requester: Requester
     ) throws(MatrixError) -> [UInt8] {
         try mappingErrors {
-            let limit = try pageLimit(limit, least: 0)
-            let filter = try eventFilter(filter)
+            var filter = try eventFilter(filter)
+            if !filter.permits(room: roomID) { filter.senders = [] }
+            let limit = min(try pageLimit(limit, least: 0), filter.limit ?? .max)
             let (access, event) = try visibleEvent(roomID, eventID, requester)
             let position = StreamPosition(event.position)
             var before = Page(start: position, limit: limit / 2)
@@ -188,12 +195,15 @@ extension ReadView {
         let last = after.events.last ?? event
         let end = StreamPosition(last.position).next
         try access.state(before: end, filter.lazyLoadMembers ? .allButMembers : .everything) {
+            guard filter.permits($0) else { return true }
             try access.stateExtras($0).writeState(into: &writer, roomID: roomID, now: now)
             return true
         }
         if filter.lazyLoadMembers {
             for sender in distinctSenders(before.events + [event] + after.events) {
-                if let member = try access.state("m.room.member", ByteString(sender), before: end) {
+                if let member = try access.state("m.room.member", ByteString(sender), before: end),
+                    filter.permits(member)
+                {
                     try access.stateExtras(member)
                         .writeState(into: &writer, roomID: roomID, now: now)
                 }

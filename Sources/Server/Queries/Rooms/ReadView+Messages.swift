@@ -1,6 +1,7 @@
 import Homeserver
 import Keyspace
 package import MatrixModel
+import MatrixRules
 import Primitives
 import Projections
 import Sync
@@ -44,8 +45,7 @@ extension ReadView {
             let filter = try eventFilter(request.filter)
             let access = try access(request.roomID, requester)
             let end = end(of: access.rows)
-            // A token without a position in the room's partition was issued before the user had a
-            // room there. It excludes nothing in either direction.
+            // A token that cannot be located in this room excludes nothing in either direction.
             let (first, last) = backwards ? (end, StreamPosition.zero) : (.zero, end)
             let from = try resolvePosition(request.from, access, end, or: first) ?? first
             let to = try resolvePosition(request.to, access, end, or: last)
@@ -198,12 +198,9 @@ extension ReadView {
         }
         let event = try scanned.render()
         guard filter.permits(type: event.type, sender: event.sender) else { return nil }
-        if let wanted = filter.containsURL {
-            let content = try? JSONDocument(parsing: event.content).root
-            guard (content?["url"]?.string != nil) == wanted else {
-                cost += event.members.count / 1_024
-                return nil
-            }
+        guard filter.permits(content: event.content) else {
+            cost += event.members.count / 1_024
+            return nil
         }
         return event
     }
@@ -241,19 +238,40 @@ extension ReadView {
     }
 
     /// Converts a pagination token to a position. Returns nil for an empty or missing token, and
-    /// `other` for a token without a position in this room's partition.
+    /// `other` for a token that cannot be located in this room.
     func resolvePosition(
         _ text: String?,
         _ access: RoomAccess,
         _ end: StreamPosition,
         or other: StreamPosition
-    ) throws(MatrixError) -> StreamPosition? {
+    ) throws -> StreamPosition? {
         guard let text, !text.isEmpty else { return nil }
         guard let token = PageToken(text) else {
-            throw .invalidParam("Invalid pagination token")
+            throw MatrixError.invalidParam("Invalid pagination token")
         }
-        guard let position = token.position(in: access.rows.reader.partition) else { return other }
-        return min(end, StreamPosition(position))
+        return try position(of: token, access).map { min(end, $0) } ?? other
+    }
+
+    /// Returns the position of a token in a room, or nil if the token cannot be located there.
+    ///
+    /// A sync token has no position in a partition in which the user had no joined room. Such a
+    /// token is located by the time at which it was issued.
+    func position(of token: PageToken, _ access: RoomAccess) throws -> StreamPosition? {
+        if let known = token.position(in: access.rows.reader.partition) {
+            return StreamPosition(known)
+        }
+        guard case .stream(let stream) = token, let time = stream.issuedAt else { return nil }
+        let end = end(of: access.rows)
+        var position = try access.rows.boundary(of: time, before: end)
+        // The account's log orders the user's member event exactly, even if the clocks differ.
+        if let own = try home(of: access.userID).membership(access.userID, access.rows.roomID) {
+            position =
+                own.index <= stream.account
+                ? max(position, own.position.next) : min(position, own.position)
+        }
+        // A position within a hidden range would reveal when hidden events were sent.
+        return access.visible.firstReadable(atOrAfter: position.raw).map { StreamPosition($0) }
+            ?? end
     }
 }
 

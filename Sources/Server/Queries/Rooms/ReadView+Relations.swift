@@ -50,7 +50,7 @@ extension ReadView {
                 &page,
                 access,
                 with: request,
-                to: StreamPosition(event.position),
+                to: event,
                 from: backwards ? to : from,
                 upTo: backwards ? from : to,
                 reverse: backwards,
@@ -87,7 +87,7 @@ extension ReadView {
         _ page: inout Page,
         _ access: RoomAccess,
         with request: RelationsRequest,
-        to target: StreamPosition,
+        to event: RenderedEvent,
         from lower: StreamPosition,
         upTo upper: StreamPosition,
         reverse: Bool,
@@ -95,6 +95,7 @@ extension ReadView {
         ignoring ignored: Set<UserID>
     ) throws {
         guard lower < upper else { return }
+        let target = StreamPosition(event.position)
         let rows = access.rows
         let keys = rows.reader.keys
         let room = rows.room.number
@@ -108,8 +109,11 @@ extension ReadView {
             reverse: reverse
         ) { key, row in
             guard let position = key.u64().map({ StreamPosition($0) }) else { return false }
+            // An edit repeats the content that the redaction of its target removed.
+            let isObsolete =
+                event.redactedBy != nil && row.parent == target && row.kind == Relation.replacement
             let isWanted =
-                try (request.kind ?? row.kind) == row.kind
+                try !isObsolete && (request.kind ?? row.kind) == row.kind
                 && (request.type ?? row.type) == row.type && !ignored.contains(row.sender)
                 && access.visible.permits(position.raw)
                 && (row.parent == target || recurses && isLinked(row, to: target, in: rows))
@@ -157,8 +161,8 @@ extension ReadView {
 
     // MARK: Threads
 
-    /// Serves `GET /rooms/{roomId}/threads`: the thread roots, ordered by their latest event,
-    /// newest first.
+    /// Serves `GET /rooms/{roomId}/threads`: the thread roots, ordered by their latest visible
+    /// event, newest first.
     package func threads(
         roomID: RoomID,
         include: String?,
@@ -217,21 +221,16 @@ extension ReadView {
         var bytesLeft = settings.pageBytesMax
         var found: [EventExtras] = []
         var next: StreamPosition?
-        try rows.reader.rows(
-            keys.threads(rows.room.number),
-            to: keys.thread(rows.room.number, start),
-            reverse: true
-        ) { key, root in
-            guard let latest = key.u64().map({ StreamPosition($0) }) else { return false }
+        /// Adds the thread whose latest visible event is at `latest`. Returns false to stop.
+        func take(_ root: StreamPosition, latest: StreamPosition) throws -> Bool {
             guard found.count < limit, rowsLeft > 0, bytesLeft > 0 else {
                 next = latest.next
                 return false
             }
             rowsLeft -= 1
-            let place = StreamPosition(root.value)
-            guard access.visible.permits(place.raw), let event = try rows.event(at: place),
+            guard access.visible.permits(root.raw), let event = try rows.event(at: root),
                 try member == nil || event.sender == member
-                    || aggregation.hasParticipated(requester.userID, in: place)
+                    || aggregation.hasParticipated(requester.userID, in: root)
             else { return true }
             // A thread whose root is from an ignored user is still listed, without the root's
             // content.
@@ -242,6 +241,62 @@ extension ReadView {
             found.append(completed)
             return true
         }
+        // The index orders threads by their latest event, so it is valid only from the position
+        // after which the reader sees everything.
+        let open = access.visible.readable.last.flatMap { $0.upperBound == .max ? $0 : nil }
+        let indexStart = min(start, StreamPosition(open?.lowerBound ?? .max))
+        if indexStart < start {
+            try rows.reader.rows(
+                keys.threads(rows.room.number),
+                from: keys.thread(rows.room.number, indexStart),
+                to: keys.thread(rows.room.number, start),
+                reverse: true
+            ) { key, root in
+                guard let latest = key.u64().map({ StreamPosition($0) }) else { return false }
+                return try take(StreamPosition(root.value), latest: latest)
+            }
+        }
+        guard next == nil else { return (found, next) }
+        var seen: Set<EventID> = []
+        try access.timeline(from: .zero, to: indexStart, reverse: true) { scanned in
+            guard rowsLeft > 0 else {
+                next = scanned.position.next
+                return false
+            }
+            guard let status = scanned.header?.relationStatus, !status.isRedacted,
+                let relation = status.relation, relation.kind == Relation.thread,
+                seen.insert(relation.eventID).inserted,
+                let root = try rows.reader.location(of: relation.eventID),
+                root.room == rows.room.number,
+                try !hasReply(to: root.position, after: scanned.position, access)
+            else {
+                rowsLeft -= 1
+                return true
+            }
+            return try take(root.position, latest: scanned.position)
+        }
         return (found, next)
+    }
+
+    /// Returns whether a thread has a visible event after `position`.
+    private func hasReply(
+        to root: StreamPosition,
+        after position: StreamPosition,
+        _ access: RoomAccess
+    ) throws -> Bool {
+        let (reader, room) = (access.rows.reader, access.rows.room.number)
+        var hasReply = false
+        try access.readable(from: position.next, to: .end, reverse: false) { lower, upper in
+            try reader.rows(
+                reader.keys.relations(room, root),
+                from: reader.keys.relation(room, root, lower),
+                to: reader.keys.relation(room, root, upper)
+            ) { _, row in
+                hasReply = row.kind == Relation.thread && row.parent == root
+                return !hasReply
+            }
+            return !hasReply
+        }
+        return hasReply
     }
 }

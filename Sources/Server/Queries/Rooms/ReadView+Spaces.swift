@@ -18,7 +18,7 @@ package struct HierarchyRequest: Sendable {
 }
 
 /// A child room of a space, from an `m.space.child` event.
-private struct SpaceChild {
+struct SpaceChild {
     let roomID: RoomID
     let event: RenderedEvent
     /// The sort key. Children without one sort last.
@@ -63,12 +63,14 @@ private struct SpaceChild {
 
 extension ReadView {
     private static var hierarchyPageMax: Int { 50 }
-    /// The limit on both the visited and the queued rooms of one traversal.
-    private static var hierarchyRoomsMax: Int { 5_000 }
+    /// The cost of visiting a room, in rows.
+    private static var hierarchyRoomRows: Int { 10 }
 
     /// Returns the rooms of a space and its subspaces that the requester may preview, in
     /// depth-first pre-order. Each page traverses from the root again, so no state is stored
     /// between pages.
+    ///
+    /// - Throws: `M_TOO_LARGE` for a page that starts beyond `ReadSettings.hierarchyRowsMax`.
     package func hierarchy(
         _ roomID: RoomID,
         _ request: HierarchyRequest,
@@ -81,12 +83,16 @@ extension ReadView {
             var seen: Set<RoomID> = []
             var shown = 0
             var passed = 0
+            var rowsLeft = settings.hierarchyRowsMax
+            var hasMore = false
             var writer = JSONWriter(reserving: 16_384)
             writer.beginObject()
             writer.key("rooms")
             writer.beginArray()
-            while let (id, depth) = waiting.popLast(), seen.count < Self.hierarchyRoomsMax {
+            while let (id, depth) = waiting.popLast() {
                 guard seen.insert(id).inserted else { continue }
+                rowsLeft -= Self.hierarchyRoomRows
+                guard rowsLeft >= 0 else { break }
                 guard let room = try publicSummary(of: id),
                     try mayPreview(of: room, requester.userID)
                 else {
@@ -96,25 +102,29 @@ extension ReadView {
                     continue
                 }
                 if shown == limit || writer.bytes.count >= settings.pageBytesMax {
-                    writer.endArray()
-                    writer.member("next_batch", "o\(passed)")
-                    writer.endObject()
-                    return writer.finish()
+                    hasMore = true
+                    break
                 }
-                let children = try children(of: room).filter {
-                    $0.isSuggested || !request.isSuggestedOnly
-                }
-                if depth < request.depthMax ?? .max,
-                    waiting.count + children.count <= Self.hierarchyRoomsMax
-                {
-                    waiting += children.reversed().map { ($0.roomID, depth + 1) }
-                }
+                let descends = depth < request.depthMax ?? .max
+                let children: [SpaceChild] =
+                    descends || passed >= skipped
+                    ? try self.children(of: room, rowsLeft: &rowsLeft).filter {
+                        $0.isSuggested || !request.isSuggestedOnly
+                    } : []
+                guard rowsLeft >= 0 else { break }
+                if descends { waiting += children.reversed().map { ($0.roomID, depth + 1) } }
                 passed += 1
                 guard passed > skipped else { continue }
                 shown += 1
                 write(room, children, into: &writer)
             }
+            guard rowsLeft >= 0 || shown > 0 else {
+                throw MatrixError.tooLarge(
+                    "The space is too large. Set max_depth, or list each subspace separately."
+                )
+            }
             writer.endArray()
+            if hasMore || rowsLeft < 0 { writer.member("next_batch", "o\(passed)") }
             writer.endObject()
             return writer.finish()
         }
@@ -134,12 +144,15 @@ extension ReadView {
         writer.endObject()
     }
 
-    private func children(of room: PublicRoom) throws -> [SpaceChild] {
+    /// - Parameter rowsLeft: The budget. If it becomes negative, the result is incomplete.
+    private func children(of room: PublicRoom, rowsLeft: inout Int) throws -> [SpaceChild] {
         guard room.roomType == "m.space", let rows = try rows(of: room.roomID) else { return [] }
         var found: [SpaceChild] = []
         try rows.currentState(.type("m.space.child")) { scanned in
-            if let child = SpaceChild(try scanned.render()) { found.append(child) }
-            return true
+            let event = try scanned.render()
+            if let child = SpaceChild(event) { found.append(child) }
+            rowsLeft -= 1 + event.members.count / 1_024
+            return rowsLeft >= 0
         }
         return found.sorted(by: SpaceChild.precedes)
     }

@@ -66,9 +66,7 @@ extension ReadView {
                         "Invalid at parameter: not a sync token from this server"
                     )
                 }
-                if let position = token.position(in: access.rows.reader.partition) {
-                    end = min(end, StreamPosition(position))
-                }
+                end = min(end, try position(of: token, access) ?? end)
             }
             var writer = JSONWriter(reserving: 16_384)
             writer.beginObject()

@@ -51,7 +51,7 @@ extension RoomRows {
     /// Finds the first position from which events have a timestamp of `time` or later, by binary
     /// search. Events are in timestamp order unless a clock was set back, in which case the result
     /// is one of several such positions.
-    fileprivate func boundary(
+    func boundary(
         of time: WallTime,
         before end: StreamPosition
     ) throws -> StreamPosition {

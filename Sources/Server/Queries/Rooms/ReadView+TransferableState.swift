@@ -1,7 +1,7 @@
 import Homeserver
 import Keyspace
 package import MatrixModel
-import MatrixRules
+package import MatrixRules
 package import Primitives
 import Projections
 import Sync
@@ -20,7 +20,9 @@ package struct TransferableState: Sendable {
     package fileprivate(set) var creation: JSONValue = [:]
     package fileprivate(set) var states: [State] = []
     /// The banned users, sorted by ID.
-    package fileprivate(set) var banned: [UserID] = []
+    package fileprivate(set) var bans: [(user: UserID, reason: String?)] = []
+    package fileprivate(set) var power: RoomPower?
+    package fileprivate(set) var lastEventID: EventID?
     package fileprivate(set) var aliases: [RoomAlias] = []
 
     /// Returns the content of the state event of this type with an empty state key.
@@ -60,14 +62,25 @@ extension ReadView {
                 }
                 return true
             }
+            var banned: [ByteString] = []
             try access.rows.reader.states(of: access.rows.room, type: "m.room.member") { placed in
                 if let user = placed.event.stateKey,
                     Membership(ofContent: placed.event.clear[...]) == .ban
                 {
-                    transferableState.banned.append(UserID(trusted: user.raw))
+                    banned.append(user)
                 }
                 return true
             }
+            for user in banned {
+                let event = try access.rows.state("m.room.member", user, until: access.stateEnd)
+                let content = event.flatMap { try? JSONValue(parsing: Array($0.content)) }
+                transferableState.bans.append(
+                    (UserID(trusted: user.raw), content?["reason"]?.string)
+                )
+            }
+            transferableState.power = try room(roomID)?.power()
+            transferableState.lastEventID =
+                try access.rows.reader.head(access.rows.room)?.lastEventID
             transferableState.aliases = try aliases(of: roomID).sorted()
             return transferableState
         }

@@ -204,15 +204,36 @@ struct RoomRows {
 
     // MARK: Histories
 
+    /// The number of changes that are read from each history. Older changes are replaced by values
+    /// that reveal no additional events.
+    private static var historyRowsMax: Int { 5_000 }
+
+    /// Returns the user's latest membership changes. The user counts as absent before them.
     func memberships(of userID: UserID) throws -> [VisibilityTimeline.Change<Membership>] {
-        try reader.history(of: "m.room.member", ByteString(userID), in: room).map {
-            .init(at: $0.position.raw, Membership($0.row.word) ?? .leave)
-        }
+        try changes(of: "m.room.member", ByteString(userID)) { Membership($0.word) ?? .leave }
     }
 
+    /// Returns the latest changes of history visibility. If there are more, `joined` applies before
+    /// them.
     func visibilities() throws -> [VisibilityTimeline.Change<HistoryVisibility>] {
-        try reader.history(of: "m.room.history_visibility", "", in: room).map {
-            .init(at: $0.position.raw, HistoryVisibility(orShared: $0.row.word))
+        let latest = try changes(of: "m.room.history_visibility", "") {
+            HistoryVisibility(orShared: $0.word)
         }
+        guard latest.count == Self.historyRowsMax else { return latest }
+        return [VisibilityTimeline.Change(at: 0, HistoryVisibility.joined)] + latest
+    }
+
+    private func changes<Value: Equatable & Sendable>(
+        of type: ByteString,
+        _ stateKey: ByteString,
+        _ value: (StateHistoryRow) -> Value
+    ) throws -> [VisibilityTimeline.Change<Value>] {
+        var found: [VisibilityTimeline.Change<Value>] = []
+        let history = reader.keys.stateHistory(room.number, type, stateKey)
+        try reader.rows(history, reverse: true) { key, row in
+            if let position = key.u64() { found.append(.init(at: position, value(row))) }
+            return found.count < Self.historyRowsMax
+        }
+        return found.reversed()
     }
 }

@@ -1,7 +1,7 @@
 import Homeserver
 package import MatrixModel
 package import MatrixRules
-import Primitives
+package import Primitives
 import Projections
 
 /// A view of the room state that endpoints need for their own checks and for the evidence that they
@@ -44,6 +44,26 @@ package struct RoomView: Sendable {
         }
     }
 
+    /// Returns the users who are joined, are invited or have knocked.
+    package func currentMembers() throws(MatrixError) -> [UserID] {
+        try view.mappingErrors {
+            var found: [UserID] = []
+            try rows.states(of: room, type: "m.room.member") { placed in
+                let membership = Membership(ofContent: placed.event.clear[...])
+                if membership != .leave, membership != .ban, let key = placed.event.stateKey {
+                    found.append(UserID(trusted: key.raw))
+                }
+                return true
+            }
+            return found
+        }
+    }
+
+    /// Returns the sender of an event, or nil if the room has no such event.
+    package func sender(of eventID: EventID) throws(MatrixError) -> UserID? {
+        try view.mappingErrors { try rows.event(eventID, in: room)?.event.sender }
+    }
+
     package func joinRules() throws(MatrixError) -> JoinRules {
         JoinRules(try content("m.room.join_rules"))
     }
@@ -56,6 +76,24 @@ package struct RoomView: Sendable {
             by: create.sender.raw,
             levels: try content("m.room.power_levels")
         )
+    }
+
+    /// Returns the ID of a current state event, or nil if that state was never set.
+    package func stateEventID(
+        _ type: ByteString,
+        _ stateKey: ByteString = ""
+    ) throws(MatrixError) -> EventID? {
+        try view.mappingErrors { try rows.state(type, stateKey, in: room)?.event.eventID }
+    }
+
+    /// Returns the room that the create event names as this room's predecessor.
+    package func predecessor() throws(MatrixError) -> RoomID? {
+        try content("m.room.create")?["predecessor"]?["room_id"]?.string.flatMap { RoomID($0) }
+    }
+
+    /// Returns the room that the tombstone names as this room's replacement.
+    package func replacement() throws(MatrixError) -> RoomID? {
+        try content("m.room.tombstone")?["replacement_room"]?.string.flatMap { RoomID($0) }
     }
 
     /// Returns whether the room is listed in the public directory.

@@ -94,7 +94,7 @@ extension ReadView {
                 let own = try ownMember(of: access, before: initialRoom.stateEnd)
             {
                 guard own.redactedBy == nil else { return nil }
-                if request.filter.filter.state.permits(type: own.type, sender: own.sender) {
+                if request.filter.filter.state.permits(own) {
                     section.state.append(EventExtras(own))
                 }
             }
@@ -131,8 +131,8 @@ extension ReadView {
 
     private func ephemeral(_ builder: SectionBuilder, _ head: RoomHeadRow) throws -> [[UInt8]] {
         let filter = builder.filter.ephemeral
-        guard head.lastReceipt > .zero, !filter.matchesNothing,
-            filter.permits(room: builder.rows.roomID), filter.permits(type: "m.receipt")
+        guard head.lastReceipt > .zero, filter.senders == nil, filter.notSenders.isEmpty,
+            filter.permits(ephemeral: "m.receipt", in: builder.rows.roomID)
         else { return try builder.ephemeral(head) }
         let shared = try service.caches.initialSyncRooms.receipts(
             of: builder.rows.roomID,
@@ -148,7 +148,8 @@ extension ReadView {
             )
         }
         guard !shared.exceptions.contains(builder.user) else { return try builder.ephemeral(head) }
-        return shared.events + (builder.request.typing.map { [typingEvent($0)] } ?? [])
+        let typing = builder.request.typing.map { [typingEvent($0)] } ?? []
+        return filter.limited(shared.events + typing)
     }
 
     /// Reads the room as an anonymous user who has always been a member.
@@ -207,7 +208,7 @@ extension ReadView {
             for (hero, _) in firstMembers ?? [] {
                 guard
                     let event = try rows.state("m.room.member", ByteString(hero), before: stateEnd),
-                    stateFilter.permits(type: event.type, sender: event.sender)
+                    stateFilter.permits(event)
                 else { continue }
                 let redaction = try event.redactedBy.flatMap(rows.event)
                 heroes[hero] = EventExtras(event, redactedBecause: redaction)

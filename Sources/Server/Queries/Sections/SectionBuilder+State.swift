@@ -23,14 +23,14 @@ extension SectionBuilder {
         guard !filter.state.matchesNothing, filter.state.permits(room: rows.roomID) else { return }
         let isFullState = isNew || request.fullState
         let stateStart = min(usesStateAfter ? range.upperBound : start, stateEnd ?? .end)
-        var states = StateCollector(filter: filter.state)
+        var states = StateCollector(filter: filter.state, memory: view.syncMemory)
         if isFullState {
             try addAll(to: &states, before: stateStart)
         } else {
             try add(changes, to: &states)
         }
         if !usesStateAfter {
-            for event in page.hiddenState.reversed() { states.replace(event) }
+            for event in page.hiddenState.reversed() { try states.replace(event) }
         }
         if filter.lazyLoadMembers {
             var wanted = distinctSenders(page.events)
@@ -63,8 +63,8 @@ extension SectionBuilder {
             return try addRequired(required, to: &states, before: start)
         }
         let range: RoomRows.StateRange = filter.lazyLoadMembers ? .allButMembers : .everything
-        func add(_ event: RenderedEvent) -> Bool {
-            states.add(event)
+        func add(_ event: RenderedEvent) throws -> Bool {
+            try states.add(event)
             return true
         }
         if let access {
@@ -82,9 +82,9 @@ extension SectionBuilder {
     ) throws {
         func addRange(_ range: RoomRows.StateRange, _ type: ByteString) throws {
             let isOpen = type == RequiredState.any
-            func add(_ event: RenderedEvent) -> Bool {
+            func add(_ event: RenderedEvent) throws -> Bool {
                 if !isOpen || required.names(event.type, event.stateKey ?? "", by: user) {
-                    states.add(event)
+                    try states.add(event)
                 }
                 return true
             }
@@ -103,7 +103,9 @@ extension SectionBuilder {
             for stateKey in Set(
                 entry.stateKeys.map { $0 == RequiredState.me ? ByteString(user) : $0 }
             ).sorted() {
-                if let event = try latest(entry.type, stateKey, before: start) { states.add(event) }
+                if let event = try latest(entry.type, stateKey, before: start) {
+                    try states.add(event)
+                }
             }
         }
     }
@@ -132,7 +134,7 @@ extension SectionBuilder {
             latest[StateSlot(row.type.raw, row.stateKey.raw)] = position
         }
         for position in latest.values.sorted() {
-            if let event = try rows.event(at: position) { states.add(event) }
+            if let event = try rows.event(at: position) { try states.add(event) }
         }
     }
 
@@ -147,7 +149,7 @@ extension SectionBuilder {
             let member =
                 try tail?.member(sender)
                 ?? rows.state("m.room.member", ByteString(sender), before: start)
-            if let member { states.add(member) }
+            if let member { try states.add(member) }
         }
     }
 
@@ -162,6 +164,7 @@ extension SectionBuilder {
             extras: extras
         )
         try aggregation.complete(&events)
+        try view.syncMemory?.add(events.reduce(0) { $0 + $1.bytesWithRelations })
     }
 
     private func extras(_ event: RenderedEvent) throws -> EventExtras {

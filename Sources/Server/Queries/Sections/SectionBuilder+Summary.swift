@@ -22,16 +22,30 @@ extension SectionBuilder {
     /// Returns the receipts since the start of the window, and the typing event.
     func ephemeral(_ head: RoomHeadRow) throws -> [[UInt8]] {
         let filter = filter.ephemeral
-        guard !filter.matchesNothing, filter.permits(room: rows.roomID) else { return [] }
         let since = request.window.since ?? .zero
         var events: [[UInt8]] = []
-        if filter.permits(type: "m.receipt"), head.lastReceipt > since {
+        if filter.permits(ephemeral: "m.receipt", in: rows.roomID), head.lastReceipt > since {
             let receipts = try rows.reader.receipts(in: rows.room, since: since)
                 .filter { $0.type != "m.read.private" || $0.userID == user }
+                .filter { filter.permits(sender: $0.userID) }
             events += receiptEvents(receipts.map(ReceiptText.init))
         }
         if let typing = request.typing { events.append(typingEvent(typing)) }
-        return events
+        return filter.limited(events)
+    }
+
+    /// Returns whether the reader set a receipt in the window, which can change the unread counts.
+    func hasOwnReceipt(_ head: RoomHeadRow) throws -> Bool {
+        guard let since = request.window.since, head.lastReceipt > since else { return false }
+        return try rows.reader.receipts(in: rows.room, since: since).contains { $0.userID == user }
+    }
+
+    /// Returns whether the page redacts an event that the room's name or avatar depends on.
+    func redactsSummary(_ page: TimelinePage) throws -> Bool {
+        try page.events.contains { redaction in
+            guard let target = try redaction.redacts.flatMap(rows.event) else { return false }
+            return target.isState && TimelinePage.describesRoom(target.type)
+        }
     }
 
     func summary(_ head: RoomHeadRow) throws -> RoomSummary {
@@ -66,13 +80,15 @@ extension SectionBuilder {
         return content?[key]?.string?.isEmpty == false
     }
 
+    private static var memberRowsMax: Int { 1_000 }
+
     /// Returns members in the order of their first member event, until there are enough to choose
     /// heroes from.
     private func firstMembers(_ count: Int) throws -> [(userID: UserID, isPresent: Bool)] {
         var found: [(userID: UserID, isPresent: Bool)] = []
         var present = 0
         var seen: Set = [ByteString(user)]
-        var rowsLeft = 1_000
+        var rowsLeft = Self.memberRowsMax
         try rows.reader.rows(rows.reader.keys.stateLog(rows.room.number)) { _, change in
             rowsLeft -= 1
             if change.type == "m.room.member", seen.insert(change.stateKey).inserted {
@@ -84,6 +100,28 @@ extension SectionBuilder {
             }
             return present < count && rowsLeft > 0
         }
-        return found
+        guard present < count, rowsLeft == 0 else { return found }
+        return try found + laterMembers(count, excluding: seen)
+    }
+
+    /// Returns members from the current state, for a room whose state history is too long to scan.
+    /// They are in the order of their current member events.
+    private func laterMembers(
+        _ count: Int,
+        excluding seen: Set<ByteString>
+    ) throws -> [(userID: UserID, isPresent: Bool)] {
+        var found: [(position: StreamPosition, userID: UserID, isPresent: Bool)] = []
+        var present = 0
+        try rows.reader.states(of: rows.room, type: "m.room.member") { member in
+            guard let key = member.event.stateKey, !seen.contains(key) else { return true }
+            let membership = Membership(ofContent: member.event.clear[...])
+            let isPresent = membership == .join || membership == .invite
+            if isPresent { present += 1 }
+            if isPresent || found.count < Self.memberRowsMax {
+                found.append((member.position, UserID(trusted: key.raw), isPresent))
+            }
+            return present < count || found.count < Self.memberRowsMax
+        }
+        return found.sorted { $0.position < $1.position }.map { ($0.userID, $0.isPresent) }
     }
 }

@@ -79,13 +79,18 @@ extension ReadView {
         if isIn {
             let touchesSummary =
                 page.touchesSummary || gap.contains { TimelinePage.describesRoom($0.row.type) }
-            if since == nil || request.fullState || touchesSummary {
+            if try since == nil || request.fullState || touchesSummary
+                || builder.redactsSummary(page)
+            {
                 section.summary = try builder.summary(head)
             }
             section.ephemeral = try builder.ephemeral(head)
         }
         try builder.complete(&section, page, gap)
-        guard !section.isEmpty || request.isExpected || request.fullState else { return nil }
+        guard
+            try !section.isEmpty || request.isExpected || request.fullState
+                || isIn && builder.hasOwnReceipt(head)
+        else { return nil }
         section.countsThreads = request.filter.filter.unreadThreadNotifications
         let unread = service.caches.unread
         let room = try unread.room(rows, head)
@@ -230,7 +235,7 @@ extension ReadView {
             access: access,
             tail: nil,
             range: lower..<max(lower, last.next),
-            stateEnd: min(last.next, access.stateEnd ?? last.next)
+            stateEnd: min(last.next, access.stateEnd ?? (access.isJoined ? .end : .zero))
         )
         let page = try builder.timeline()
         var section = request.emptySection

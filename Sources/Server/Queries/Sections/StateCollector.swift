@@ -7,24 +7,29 @@ struct StateCollector {
     let filter: EventFilter
     private(set) var events: [RenderedEvent] = []
     private var indexes: [StateSlot: Int]?
+    private let memory: SyncMemory.Reservation?
 
-    init(filter: EventFilter) { self.filter = filter }
+    init(filter: EventFilter, memory: SyncMemory.Reservation?) {
+        self.filter = filter
+        self.memory = memory
+    }
 
     /// Adds an event whose state key is not in the collection yet.
-    mutating func add(_ event: RenderedEvent) {
-        guard filter.permits(type: event.type, sender: event.sender) else { return }
+    mutating func add(_ event: RenderedEvent) throws {
+        guard filter.permits(event) else { return }
+        try memory?.add(event.members.count)
         let name = name(event)
         indexes?[name] = events.count
         events.append(event)
     }
 
     /// Adds an event, or replaces the older event with the same state key.
-    mutating func replace(_ event: RenderedEvent) {
+    mutating func replace(_ event: RenderedEvent) throws {
         index()
         if let offset = indexes?[name(event)] {
-            if filter.permits(type: event.type, sender: event.sender) { events[offset] = event }
+            if filter.permits(event) { events[offset] = event }
         } else {
-            add(event)
+            try add(event)
         }
     }
 

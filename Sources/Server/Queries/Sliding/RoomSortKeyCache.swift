@@ -20,27 +20,22 @@ final class RoomSortKeyCache: Sendable {
     private struct RoomSortKey: Sendable {
         /// The log index of the room's partition at which the entry was read.
         let index: LogIndex
-        /// The time of the last event that moves the room to the top of a list.
-        let bumpedAt: WallTime
+        /// The time of the room's last event.
+        let activeAt: WallTime
         var attributes: RoomAttributes?
     }
 
-    /// The maximum number of events to scan for the last bumping event.
-    private static let rowsMax = 50
     private let cache = Mutex(GenerationalCache<RoomID, RoomSortKey>(max: 65_536))
 
     func removeAll() { cache.withLock { $0.removeAll() } }
 
-    func bumpedAt(_ rows: RoomRows) throws -> WallTime {
-        var rowsLeft = Self.rowsMax
-        var bumpedAt: WallTime?
-        try rows.timeline(from: .zero, to: .end, reverse: true) { scanned in
-            guard let header = scanned.header, let time = header.timestamp else { return true }
-            rowsLeft -= 1
-            bumpedAt = time
-            return rowsLeft > 0 && !BumpingEvents.has(header.typeText)
+    private func activeAt(_ rows: RoomRows, before end: StreamPosition = .end) throws -> WallTime {
+        var time: WallTime?
+        try rows.timeline(from: .zero, to: end, reverse: true) {
+            time = $0.header?.timestamp
+            return time == nil
         }
-        return bumpedAt ?? .zero
+        return time ?? .zero
     }
 
     private func attributes(_ rows: RoomRows) throws -> RoomAttributes {
@@ -79,13 +74,20 @@ final class RoomSortKeyCache: Sendable {
             self.deferred = deferred
         }
 
-        func bumpedAt(_ number: Int) throws -> WallTime {
+        /// Returns the time of the room's last event, or of the user's member event if the user is
+        /// not joined.
+        func activeAt(_ number: Int) throws -> WallTime {
             let entry = memberships[number]
-            guard entry.membership == .join else {
+            switch entry.membership {
+            case .join: return try sortKey(number)?.activeAt ?? .zero
+            case .invite, .knock:
                 let row = try view.home(of: user).membership(user, entry.roomID)
                 return row?.strippedState.map(\.originServerTimestamp).max() ?? .zero
+            case .leave, .ban:
+                guard let rows = try rows(number) else { return .zero }
+                let end = StreamPosition(entry.position).next
+                return try view.service.caches.sortKeys.activeAt(rows, before: end)
             }
-            return try sortKey(number)?.bumpedAt ?? .zero
         }
 
         func attributes(_ number: Int) throws -> RoomAttributes {
@@ -119,7 +121,7 @@ final class RoomSortKeyCache: Sendable {
             let partition = memberships[number].partition
             let sortKey = RoomSortKey(
                 index: min(view.applied(partition), listening.bound(partition)),
-                bumpedAt: try view.service.caches.sortKeys.bumpedAt(rows)
+                activeAt: try view.service.caches.sortKeys.activeAt(rows)
             )
             keep(sortKey, number)
             return sortKey

@@ -31,7 +31,7 @@ final class RoomSyncConfigurationCache: Sendable {
             max: 1_024
         )
         /// The required states by the digest that position tokens contain.
-        var states = GenerationalCache<UInt32, RequiredState>(max: 1_024)
+        var states = GenerationalCache<UInt64, RequiredState>(max: 1_024)
     }
 
     private let table = Mutex(Table())

@@ -56,13 +56,36 @@ extension SlidingFetch {
         if let scope = parameters.accountData {
             extensions.accountData = try accountData(&draft, rooms, scope)
         }
-        if parameters.receipts != nil { extensions.receipts = draft.receipts }
+        if parameters.receipts != nil {
+            if let known, known.scopes.receipts != scopes.receipts {
+                try addEarlierReceipts(rooms, &draft)
+            }
+            extensions.receipts = draft.receipts
+        }
         if let scope = parameters.typing {
-            let included = roomsInScope(typing.rooms.map(\.roomID), rooms, draft, scope)
-            extensions.typing = typing.rooms.filter { included.contains($0.roomID) }
+            let updates = typing.rooms + earlierTyping(typing, draft)
+            let included = roomsInScope(updates.map(\.roomID), rooms, draft, scope)
+            extensions.typing = updates.filter { included.contains($0.roomID) }
                 .map { ($0.roomID, typingEvent($0.userIDs)) }
         }
         return extensions
+    }
+
+    /// Returns the unchanged typing state that the position records but the client has not
+    /// received, because the client did not have the room or had not requested its typing state.
+    private func earlierTyping(_ updates: TypingUpdates, _ draft: Draft) -> [TypingUpdates.Room] {
+        guard let known, !known.stream.typing.typists.isEmpty else { return [] }
+        let isNewScope = known.scopes.typing != scopes.typing
+        guard isNewScope || !draft.initial.isEmpty else { return [] }
+        let (updated, initial) = (Set(updates.rooms.map(\.roomID)), Set(draft.initial))
+        return view.service.feed.typingUpdates(
+            base.listening.subscription,
+            known: [],
+            roomsMax: TypingCursor.roomsMax,
+            now: view.now()
+        ).rooms.filter {
+            !updated.contains($0.roomID) && (isNewScope || initial.contains($0.roomID))
+        }
     }
 
     /// Returns those of `roomIDs` that the client knows and that `scope` includes.
@@ -89,7 +112,11 @@ extension SlidingFetch {
     ) throws -> SlidingExtensions.AccountData {
         var data = SlidingExtensions.AccountData()
         data.global = draft.items.global
-        if known != nil {
+        if let known, known.scopes.accountData != scopes.accountData {
+            let all = try base.accountData(since: nil, until: draft.plan.accountUntil)
+            draft.items.byRoom = all.byRoom
+            if known.scopes.accountData == 0 { data.global = all.global }
+        } else if known != nil {
             // This includes account data that was set before the client received the room.
             for roomID in draft.initial {
                 draft.items.byRoom[roomID] = try base.roomData(of: roomID)

@@ -74,7 +74,7 @@ extension SlidingFetch {
                 case .leave where entry.index <= since.account,
                     .ban where entry.index <= since.account,
                     nil where entry.index <= since.account:
-                    continue
+                    if entry.wasRemoved { count += 1 }
                 default: return nil
                 }
             }
@@ -83,9 +83,11 @@ extension SlidingFetch {
     }
 
     func choose(
-        among present: [CandidateRoom],
+        among candidates: [CandidateRoom],
         deferring deferred: Set<PartitionID>
     ) throws -> RoomSelection {
+        let ignored = base.account.preferences.ignored
+        let present = ignored.isEmpty ? candidates : candidates.filter { !isIgnored($0) }
         var selection = RoomSelection(
             selected: Array(repeating: nil, count: base.account.memberships.count)
         )
@@ -106,6 +108,10 @@ extension SlidingFetch {
             var rooms =
                 list.filter == RoomListFilter()
                 ? present : try present.filter { try permits($0, list.filter, sortKeys) }
+            if let spaces = list.filter.spaces {
+                let children = try groups.rooms(in: spaces, deferring: deferred)
+                rooms.removeAll { !children.contains(base.account.memberships[$0.entry].roomID) }
+            }
             selection.counts.append((list.name, rooms.count))
             // A list that covers all rooms does not need to be sorted.
             if !list.ranges.contains(where: {
@@ -149,6 +155,15 @@ extension SlidingFetch {
         return selection
     }
 
+    /// Returns whether the room is an invitation from an ignored user.
+    private func isIgnored(_ room: CandidateRoom) -> Bool {
+        let entry = base.account.memberships[room.entry]
+        guard !room.isJoined, entry.membership == .invite, let sender = entry.sender else {
+            return false
+        }
+        return base.account.preferences.ignored.contains(sender)
+    }
+
     /// Sorts by recent activity, with newly added rooms first. Clients request only as many rooms
     /// as they know of, and would otherwise miss an inactive room that the user has just joined.
     private func sorted(
@@ -156,7 +171,7 @@ extension SlidingFetch {
         _ sortKeys: RoomSortKeyCache.SortKeyLookup
     ) throws -> [CandidateRoom] {
         let memberships = base.account.memberships
-        let times = try present.map { (room: $0, time: try sortKeys.bumpedAt($0.entry)) }
+        let times = try present.map { (room: $0, time: try sortKeys.activeAt($0.entry)) }
         return times.sorted {
             if $0.room.isNew != $1.room.isNew { return $0.room.isNew }
             return $0.time == $1.time
@@ -171,7 +186,13 @@ extension SlidingFetch {
         _ sortKeys: RoomSortKeyCache.SortKeyLookup
     ) throws -> Bool {
         let entry = base.account.memberships[room.entry]
-        if let isInvite = filter.isInvite, isInvite == room.isJoined { return false }
+        let isInvited = !room.isJoined && entry.membership == .invite
+        if let isInvite = filter.isInvite, isInvite != isInvited { return false }
+        if filter.tags != nil || !filter.notTags.isEmpty,
+            try !filter.permits(tags: groups.tags(of: entry.roomID))
+        {
+            return false
+        }
         if let isDirect = filter.isDirect, try direct.contains(entry.roomID) != isDirect {
             return false
         }

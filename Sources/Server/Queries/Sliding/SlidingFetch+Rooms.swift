@@ -67,8 +67,14 @@ extension SlidingFetch {
 
     /// Returns whether the room needs no update unless it has new activity.
     private func isSettled(_ room: CandidateRoom, _ choice: RoomSelection) -> Bool {
-        guard let selection = choice[room.entry] else { return true }
+        guard let selection = choice[room.entry] else { return !isLeaving(room) }
         return room.sent == selection.configuration.digest
+    }
+
+    /// Returns whether the user has left a room that this response still treats as joined. A forged
+    /// position can prolong that state, so the next position must not depend on later activity.
+    private func isLeaving(_ room: CandidateRoom) -> Bool {
+        room.isJoined && base.account.memberships[room.entry].membership != .join
     }
 
     private func addRoom(
@@ -78,6 +84,7 @@ extension SlidingFetch {
     ) throws -> SentRooms.SentConfiguration? {
         let entry = base.account.memberships[room.entry]
         guard let selection = draft.selection[room.entry] else {
+            guard !isLeaving(room) else { return nil }
             // Activity in an unselected room means that the room must later be sent in full again.
             guard room.sent != nil, let updates else { return room.sent }
             guard draft.activities[room.entry] == .unknown, case .join(let since?, _) = updates,
@@ -86,6 +93,8 @@ extension SlidingFetch {
             return room.sent
         }
         let way = selection.configuration.digest
+        // `addLeftRooms` has already added the room.
+        if case .leave = updates { return way }
         if let sent = room.sent,
             view.service.caches.roomConfigurations.covers(sent, selection.configuration)
         {
@@ -99,7 +108,7 @@ extension SlidingFetch {
                 try addJoined(entry, selection, window, &draft)
             }
             // Without new activity, the client still has everything that was sent earlier.
-            return updates == nil ? room.sent : way
+            return updates == nil || isLeaving(room) ? room.sent : way
         }
         if room.isJoined {
             guard !isDeferred(entry.partition, draft.deferred) else { return nil }
@@ -109,7 +118,14 @@ extension SlidingFetch {
                 timelineBytes: try base.timelineBytes(after: draft.body.byteCount)
             )
             guard try addJoined(entry, selection, window, &draft) else { return nil }
+        } else if entry.wasRemoved {
+            guard !isDeferred(entry.partition, draft.deferred),
+                StreamPosition(entry.position).index <= base.applied(entry.partition)
+            else { return nil }
+            let details = [selection.configuration.detail]
+            try addLeft(entry, since: nil, leftRoomConfiguration(details), &draft)
         } else if let room = try base.stripped(entry, deferring: draft.deferred) {
+            _ = try base.timelineBytes(after: draft.body.byteCount)
             draft.body.add(room)
         }
         draft.initial.append(entry.roomID)
@@ -142,11 +158,11 @@ extension SlidingFetch {
                 draft.body.add(SlidingRoom(section))
                 return true
             }
-            // The room's partition may apply a removal before the account's partition does.
-            guard try view.isMember(user, of: entry.roomID) else { return false }
-            let receipts = try receipts(entry, selection, window)
-            // A user who read the room on another device receives the new unread count.
-            request.isExpected = receipts.contains { $0.userID == user }
+            // The room's partition may apply a removal before the account's partition does. The
+            // position then moves past the removal, so the events up to it must be sent now.
+            let isMember = try view.isMember(user, of: entry.roomID)
+            guard isMember || window.since != nil else { return false }
+            let receipts = isMember ? try receipts(entry, selection, window) : []
             guard let section = try view.sectionFromRows(request) else {
                 note(receipts, entry, &draft)
                 return false
@@ -160,6 +176,7 @@ extension SlidingFetch {
                 return true
             }
             try describe(&room, entry)
+            room.liveCount = liveCount(section, in: entry.partition)
             room.isDirect = try direct.contains(entry.roomID)
             draft.body.add(room)
             // Old receipts are sent only if they are the user's own or refer to an event in the
@@ -174,7 +191,44 @@ extension SlidingFetch {
         }
     }
 
+    /// Returns the number of events in an initial timeline that are newer than the position.
+    private func liveCount(_ section: RoomSection, in partition: PartitionID) -> Int {
+        guard let since = known?.stream else { return 0 }
+        guard let index = since[partition] else {
+            let time = since.issuedAt ?? .distantFuture
+            return section.timeline.filter { $0.event.timestamp >= time }.count
+        }
+        return section.timeline.filter { StreamPosition($0.event.position).index > index }.count
+    }
+
     // MARK: Receipts
+
+    /// Adds the existing receipts of the rooms that the client received before it requested their
+    /// receipts.
+    func addEarlierReceipts(_ rooms: SentRooms, _ draft: inout Draft) throws {
+        let initial = Set(draft.initial)
+        var bytes = draft.body.byteCount
+        var updated = Dictionary(draft.receipts.map { ($0.roomID, $0.event) }) { first, _ in first }
+        for (number, entry) in base.account.memberships.enumerated()
+        where entry.membership == .join && !initial.contains(entry.roomID) {
+            guard rooms[entry.roomID] != nil, let selection = draft.selection[number],
+                !isDeferred(entry.partition, draft.deferred)
+            else { continue }
+            let window = SectionWindow(
+                since: nil,
+                until: base.applied(entry.partition),
+                timelineBytes: try base.timelineBytes(after: bytes)
+            )
+            let all: [Receipt] = try base.deferringOnFailure(entry) {
+                guard try view.isMember(user, of: entry.roomID) else { return [] }
+                return try receipts(entry, selection, window)
+            }
+            guard let event = receiptEvents(all.map(ReceiptText.init)).first else { continue }
+            updated[entry.roomID] = event
+            bytes += event.count
+        }
+        draft.receipts = updated.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+    }
 
     private func receipts(
         _ entry: RoomMembership,
@@ -190,7 +244,8 @@ extension SlidingFetch {
     }
 
     private func note(_ receipts: [Receipt], _ entry: RoomMembership, _ draft: inout Draft) {
-        // If the receipts do not fit in one event, the first event contains the most advanced ones.
+        // The extension has one event per room. The first event contains the receipts that cover
+        // the most.
         if let event = receiptEvents(receipts.map(ReceiptText.init)).first {
             draft.receipts.append((entry.roomID, event))
         }
@@ -217,8 +272,8 @@ extension SlidingFetch {
             let content = event.flatMap { try? JSONDocument(parsing: $0.content).root }
             return content?[key]?.string.flatMap { $0.isEmpty ? nil : $0 }
         }
-        room.name = text(try rows.currentState("m.room.name"), "name")
-        room.avatar = text(try rows.currentState("m.room.avatar"), "url")
+        room.name = try rows.currentState("m.room.name").map { text($0, "name") ?? "" }
+        room.avatar = try rows.currentState("m.room.avatar").map { text($0, "url") ?? "" }
         room.heroes = try (room.section.summary?.heroes ?? []).map { hero in
             let member = try rows.currentState("m.room.member", ByteString(hero))
             return SlidingRoom.Hero(
@@ -227,9 +282,23 @@ extension SlidingFetch {
                 avatar: text(member, "avatar_url")
             )
         }
-        if room.isInitial {
-            room.bumpedAt = try view.service.caches.sortKeys.bumpedAt(rows)
+        if room.isInitial { room.bumpedAt = try bumpedAt(rows) }
+    }
+
+    /// The maximum number of events to scan for the last bumping event.
+    private static var bumpRowsMax: Int { 5_000 }
+
+    /// Returns the time of the last bumping event, or of the oldest scanned event if there is none.
+    private func bumpedAt(_ rows: RoomRows) throws -> WallTime {
+        var rowsLeft = Self.bumpRowsMax
+        var bumpedAt = WallTime.zero
+        try rows.timeline(from: .zero, to: .end, reverse: true) { scanned in
+            guard let header = scanned.header, let time = header.timestamp else { return true }
+            rowsLeft -= 1
+            bumpedAt = time
+            return rowsLeft > 0 && !BumpingEvents.has(header.typeText)
         }
+        return bumpedAt
     }
 
     // MARK: Departures
@@ -237,10 +306,10 @@ extension SlidingFetch {
     /// Adds the rooms that the user has left, even outside the requested ranges, because the client
     /// may have received them earlier.
     private func addLeftRooms(_ draft: inout Draft) throws {
-        guard known != nil else { return }
+        guard let known else { return }
         var common: RoomSyncConfiguration?
         for room in draft.plan.rooms {
-            guard case .leave(let since, let last) = room.section else { continue }
+            guard case .leave(let since, _) = room.section else { continue }
             let entry = base.account.memberships[room.roomMembership]
             guard !draft.deferred.contains(entry.partition) else {
                 // The leave is known from the account's partition and is reported only once, so it
@@ -248,33 +317,49 @@ extension SlidingFetch {
                 if let section = try leftRoomSection(entry) { draft.body.add(SlidingRoom(section)) }
                 continue
             }
-            let configuration = common ?? leftRoomConfiguration()
+            let details = parameters.lists.map(\.detail) + parameters.subscriptions.map(\.detail)
+            let configuration = common ?? leftRoomConfiguration(details)
             common = configuration
-            try base.deferringOnFailure(entry) {
-                let window = SectionWindow(
-                    since: since,
-                    until: StreamPosition(last).index,
-                    timelineBytes: try base.timelineBytes(after: draft.body.byteCount)
-                )
-                let origin = SectionRequest.ReaderMembership.left(
-                    last: last,
-                    wasIn: entry.entered > .zero
-                )
-                var request = base.request(entry, origin, window)
-                request.filter = configuration.box
-                guard var section = try view.section(request) else { return }
-                // Clients treat the user as joined unless the state contains the leave event, even
-                // if they received that event before.
-                if let event = try view.rows(of: entry.roomID)?.event(at: StreamPosition(last)) {
-                    section.state.removeAll {
-                        $0.event.type == event.type && $0.event.stateKey == event.stateKey
-                    }
-                    section.state.append(EventExtras(event))
+            // A room that was outside the requested ranges can have older unsent events.
+            let isCurrent = entry.entered == .zero || known.rooms[entry.roomID] != nil
+            try addLeft(entry, since: isCurrent ? since : nil, configuration, &draft)
+        }
+    }
+
+    /// Adds a room up to the user's departure.
+    ///
+    /// - Parameter since: Nil to send the room as initial.
+    private func addLeft(
+        _ entry: RoomMembership,
+        since: LogIndex?,
+        _ configuration: RoomSyncConfiguration,
+        _ draft: inout Draft
+    ) throws {
+        let last = StreamPosition(entry.position)
+        try base.deferringOnFailure(entry) {
+            let window = SectionWindow(
+                since: since,
+                until: last.index,
+                timelineBytes: try base.timelineBytes(after: draft.body.byteCount)
+            )
+            let wasIn = entry.entered > .zero
+            var request = base.request(entry, .left(last: last.raw, wasIn: wasIn), window)
+            request.filter = configuration.box
+            guard var section = try view.section(request) else { return }
+            let event = try view.rows(of: entry.roomID)?.event(at: last)
+            // Clients treat the user as joined unless the state contains the leave event, even if
+            // they received that event before.
+            if let event {
+                section.state.removeAll {
+                    $0.event.type == event.type && $0.event.stateKey == event.stateKey
                 }
-                var room = SlidingRoom(section)
-                room.isInitial = since == nil
-                draft.body.add(room)
+                section.state.append(EventExtras(event))
             }
+            var room = SlidingRoom(section)
+            room.isInitial = since == nil
+            room.bumpedAt = event?.timestamp
+            if room.isInitial { room.liveCount = liveCount(section, in: entry.partition) }
+            draft.body.add(room)
         }
     }
 
@@ -314,9 +399,10 @@ extension SlidingFetch {
         return section
     }
 
-    /// Returns the union of the configurations of all lists and subscriptions.
-    private func leftRoomConfiguration() -> RoomSyncConfiguration {
-        let details = parameters.lists.map(\.detail) + parameters.subscriptions.map(\.detail)
+    /// Returns the union of `details` and of what shows that the user has left.
+    private func leftRoomConfiguration(
+        _ details: [SlidingSyncParameters.Detail]
+    ) -> RoomSyncConfiguration {
         let least = SlidingSyncParameters.Detail(required: .ownMember, timelineLimit: 1)
         return view.service.caches.roomConfigurations.configuration(
             for: SlidingSyncParameters.Detail(unionOf: details + [least])

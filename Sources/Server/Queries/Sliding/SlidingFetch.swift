@@ -14,12 +14,16 @@ struct SlidingFetch {
     /// The client's position, or nil if the client is starting or must restart.
     let known: SlidingPosition?
     let direct: DirectRooms
+    let groups: RoomGroups
+    let scopes: SentScopes
 
     init(_ base: SyncFetch, _ parameters: SlidingSyncParameters, _ known: SlidingPosition?) {
         self.base = base
         self.parameters = parameters
         self.known = known
         direct = DirectRooms(base.user, base.view)
+        groups = RoomGroups(base)
+        scopes = SentScopes(parameters)
     }
 
     var view: ReadView { base.view }
@@ -73,12 +77,14 @@ struct SlidingFetch {
         )
         let rooms = try all == nil ? addRooms(candidates, &draft) : addUpdates(&draft)
         let extensions = try extensions(&draft, rooms, typing)
-        let next = SlidingPosition(
+        var next = SlidingPosition(
             stream: plan.next,
             rooms: rooms,
             user: user,
             device: base.sync.requester.deviceID
         )
+        next.scopes = scopes
+        next.stream.issuedAt = service.now()
         // The next pass deletes the delivered to-device messages, and more may be pending.
         let isAll =
             extensions.toDevice?.messages.isEmpty != false
@@ -125,7 +131,8 @@ struct SlidingFetch {
         deferred.contains(partition) || base.isAhead(in: partition)
     }
 
-    /// A room that the user has joined, is invited to or has knocked on, as of this response.
+    /// A room that the user has joined, is invited to, has knocked on or was removed from, as of
+    /// this response.
     struct CandidateRoom {
         /// The index into the account's memberships.
         let entry: Int
@@ -158,7 +165,9 @@ struct SlidingFetch {
                     switch entry.membership(since: since, until: plan.accountUntil) {
                     case .join: isJoined = true
                     case .invite, .knock: isJoined = false
-                    case .leave, .ban, nil: continue
+                    case .leave, .ban:
+                        guard entry.wasRemoved else { continue }
+                    case nil: continue
                     }
                 }
                 let isKnown = since.map {

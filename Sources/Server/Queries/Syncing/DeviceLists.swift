@@ -26,9 +26,10 @@ struct DeviceLists {
     /// - Parameter until: The inclusive end.
     mutating func note(_ room: RoomRows, since: LogIndex?, until: LogIndex) throws {
         let reader = room.reader
+        // Key changes count in every room, but membership changes only in encrypted rooms.
+        if let since { try noteKeyChanges(in: room, since: since, until: until) }
         guard try reader.state("m.room.encryption", in: room.room) != nil else { return }
         guard let since else { return try addAllMembers(in: room) }
-        changed.formUnion(try reader.deviceLists(in: room.room, since: since, until: until))
         let changes = try reader.stateChanges(
             in: room.room,
             from: .after(since),
@@ -43,6 +44,11 @@ struct DeviceLists {
             }
             note(UserID(trusted: key.raw), Membership(ofContent: event.clear[...]), in: room.roomID)
         }
+    }
+
+    /// Records the members whose keys changed after `since`, up to and including `until`.
+    mutating func noteKeyChanges(in room: RoomRows, since: LogIndex, until: LogIndex) throws {
+        changed.formUnion(try room.reader.deviceLists(in: room.room, since: since, until: until))
     }
 
     private mutating func note(_ user: UserID, _ membership: Membership?, in roomID: RoomID) {

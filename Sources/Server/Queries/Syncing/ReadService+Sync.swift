@@ -316,6 +316,7 @@ extension ReadService {
             let listening = try listen(sync, isPeek: isPeek)
             var view = isPeek ? peek() : view()
             view.unreadPool = UnreadBudget.Pool()
+            view.syncMemory = syncMemory.reservation()
             // Rooms in these partitions are not reported as left. They resume when the partition is
             // back in service.
             let withheld = view.store.withheld
@@ -442,7 +443,8 @@ extension ReadView {
                     index: row.index,
                     entered: row.entered,
                     position: row.position.raw,
-                    isForgotten: row.isForgotten
+                    isForgotten: row.isForgotten,
+                    sender: row.sender == user ? nil : row.sender
                 )
             }
         )

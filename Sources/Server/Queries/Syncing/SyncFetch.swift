@@ -139,11 +139,12 @@ struct SyncFetch {
         // Reserving capacity avoids repeated copying of a body with many rooms.
         let firstBytes = min(max(65_536, plan.rooms.count * 3_072), 4 << 20)
         var body = SyncBody(now: service.now(), reserving: isFirst ? firstBytes : 1_536)
-        body.add(items.global.filter { filter.accountData.permits(type: $0.type) })
+        body.add(filter.accountData.select(items.global))
         let presence = try addPresence(plan, to: &body)
         var typists: [RoomID: [UserID]] = [:]
-        if !filter.ephemeral.matchesNothing, filter.ephemeral.permits(type: "m.typing") {
-            for room in typing.rooms { typists[room.roomID] = room.userIDs }
+        for room in typing.rooms
+        where filter.ephemeral.permits(ephemeral: "m.typing", in: room.roomID) {
+            typists[room.roomID] = room.userIDs.filter { filter.ephemeral.permits(sender: $0) }
         }
         let messageOnlyRooms = try addJoined(
             plan,
@@ -160,6 +161,7 @@ struct SyncFetch {
                 deferring: deferred
             ) {
                 body.addInvited(invited)
+                _ = try timelineBytes(after: body.byteCount)
             }
         }
         for room in plan.rooms where room.section == .knock {
@@ -173,6 +175,7 @@ struct SyncFetch {
         let (device, last) = try deviceSection(plan, messageOnlyRooms, deferring: deferred)
         var next = plan.next
         next.toDevice = last
+        next.issuedAt = service.now()
         next.presence = presence.mark
         let text = next.text
         return SyncResponse(
@@ -288,7 +291,9 @@ struct SyncFetch {
                         form: sync.filter.stateForm
                     )
                     section.accountData = data ?? []
-                    section.ephemeral = typing.map { [typingEvent($0)] } ?? []
+                    section.ephemeral = filter.ephemeral.limited(
+                        typing.map { [typingEvent($0)] } ?? []
+                    )
                     body.addJoined(section)
                 }
                 continue
@@ -364,12 +369,10 @@ struct SyncFetch {
 
     /// Returns the size limit for the next room's timeline in a response that already has `written`
     /// bytes.
+    ///
+    /// - Throws: An error if those bytes exceed the node's memory budget for syncs.
     func timelineBytes(after written: Int) throws(MatrixError) -> Int {
-        guard written < service.settings.syncBytesHardMax else {
-            throw .tooLarge(
-                "The sync response is too large. Request fewer rooms or less state, or enable lazy loading of members."
-            )
-        }
+        try view.syncMemory?.resize(to: written)
         return max(1, service.settings.syncBytesMax - written)
     }
 
@@ -412,14 +415,19 @@ struct SyncFetch {
     /// Returns the account data that changed since the token. An initial sync receives all items,
     /// always including `m.push_rules`.
     func accountData(_ plan: SyncPlan) throws -> AccountItems {
+        guard !plan.accountIsQuiet else { return AccountItems() }
+        return try accountData(since: plan.accountSince, until: plan.accountUntil)
+    }
+
+    /// Returns the account data in a range of the account's log, or all of it if `since` is nil.
+    func accountData(since: LogIndex?, until: LogIndex) throws -> AccountItems {
         var items = AccountItems()
-        guard !plan.accountIsQuiet else { return items }
         let reader = view.reader(sync.account)
         var hasRules = false
         let set =
-            try plan.accountSince.map { try reader.accountData(user, since: $0) }
+            try since.map { try reader.accountData(user, since: $0) }
             ?? reader.accountData(user)
-        for (roomID, type, row) in set where row.index <= plan.accountUntil {
+        for (roomID, type, row) in set where row.index <= until {
             if roomID == nil, type == "m.push_rules" {
                 hasRules = true
                 continue
@@ -433,13 +441,13 @@ struct SyncFetch {
                 items.global.append(item)
                 continue
             }
-            if filter.roomAccountData.permits(type: type),
-                filter.roomAccountData.permits(room: roomID)
-            {
+            if filter.roomAccountData.permits(room: roomID) {
                 items.byRoom[roomID, default: []].append(item)
             }
         }
-        if hasRules || plan.accountSince == nil {
+        items.byRoom = items.byRoom.mapValues(filter.roomAccountData.select)
+            .filter { !$0.value.isEmpty }
+        if hasRules || since == nil {
             let rules =
                 try view.pushRules(of: user)?.rules
                 ?? PushRules(defaultsFor: user)
@@ -454,11 +462,13 @@ struct SyncFetch {
     func roomData(of roomID: RoomID) throws -> [AccountDataItem] {
         let wanted = filter.roomAccountData
         guard !wanted.matchesNothing, wanted.permits(room: roomID) else { return [] }
-        return try view.reader(sync.account).accountData(user, roomID).compactMap { type, row in
+        let rows = try view.reader(sync.account).accountData(user, roomID)
+        let items: [AccountDataItem] = try rows.compactMap { type, row in
             guard wanted.permits(type: type) else { return nil }
             return try view.decryptor.decrypt(row.ciphertext, for: .accountData(user, roomID, type))
                 .map { AccountDataItem(type: type, content: $0) }
         }
+        return wanted.select(items)
     }
 
     // MARK: Invitations

@@ -7,6 +7,8 @@ import Synchronization
 /// waiting requests can share instances.
 package final class SlidingRequest: Sendable {
     let parameters: SlidingSyncParameters
+    /// The largest body that is cached, or parsed on an event loop. Few clients send a longer one.
+    package static let smallBodyBytesMax = 4_096
     /// Whether the request is small enough to cache.
     package let isCacheable: Bool
     package init(_ parameters: SlidingSyncParameters, isCacheable: Bool = true) {
@@ -18,8 +20,6 @@ package final class SlidingRequest: Sendable {
 /// A cache of parsed sliding sync bodies. Clients repeat the whole body in each request, and most
 /// bodies are identical.
 final class SlidingRequestCache: Sendable {
-    /// Few clients send a longer body.
-    private static let bytesMax = 4_096
     private let cache = Mutex(GenerationalCache<[UInt8], SlidingRequest>(max: 256))
 
     func removeAll() { cache.withLock { $0.removeAll() } }
@@ -29,7 +29,7 @@ final class SlidingRequestCache: Sendable {
         _ body: [UInt8],
         _ read: () throws(MatrixError) -> SlidingSyncParameters
     ) throws(MatrixError) -> SlidingRequest {
-        guard body.count <= Self.bytesMax else {
+        guard body.count <= SlidingRequest.smallBodyBytesMax else {
             return SlidingRequest(try read(), isCacheable: false)
         }
         if let known = cache.withLock({ $0.find(body) }) { return known }

@@ -16,6 +16,9 @@ extension Endpoint {
         work: .oauth { call in
             let metadata = try call.body()
             let client = try OAuthClient(registering: metadata)
+            // A client may register more URIs than it uses here, so each login is checked again.
+            let allowed = client.redirects.first(where: call.settings.login.allows)
+            try call.checkRedirect(to: allowed ?? client.redirects[0])
             var response: JSONValue = [
                 "client_id": .string(call.accounts.oauth.clients.id(of: client)),
                 "redirect_uris": .array(client.redirects.map { .string($0.text) }),

@@ -1,20 +1,27 @@
 import Accounts
+import AuditLog
 import Encryption
 import GatewayCore
 import HTTPService
+import Homeserver
 import Identity
 import MatrixModel
 import Primitives
+import Queries
 
 /// The state that the web pages keep in a browser's cookies: a secret that binds forms to this
 /// browser, and the logged-in user.
 struct BrowserSession: Sendable {
     static let secretCount = 32
     /// The maximum lifetime of a login, in milliseconds. A login also ends when the browser closes
-    /// or the user logs out of all devices.
+    /// or the user logs out.
     static let loginLifetime: UInt64 = 12 * 3_600 * 1_000
     /// The time after a login, in milliseconds, during which sensitive actions are allowed.
     static let freshness: UInt64 = 15 * 60 * 1_000
+
+    /// The number of spent names above which ended sessions are no longer listed individually. The
+    /// rest of the list is reserved for logins.
+    static let endedSessionsMax = SpendCode.perUserMax / 2
 
     /// The browser's secret, or nil on its first visit.
     let secret: String?
@@ -24,7 +31,76 @@ struct BrowserSession: Sendable {
     static func digest(_ secret: String) -> Digest { Digest(of: Array(secret.utf8)) }
 }
 
+extension AuthenticatedUser {
+    /// The name under which the end of this browser session is recorded. All cookies and forms that
+    /// derive from one authentication share the name.
+    var sessionName: ExpiringName {
+        ExpiringName(
+            Array("session \(authenticatedAt.milliseconds)".utf8),
+            until: authenticatedAt.adding(milliseconds: BrowserSession.loginLifetime)
+        )
+    }
+
+    /// The authentication with which the user continues after adding or removing a second factor.
+    ///
+    /// The version is not read from the account, because an administrator may have revoked the
+    /// user's sessions in the meantime.
+    var afterFactorChange: AuthenticatedUser {
+        AuthenticatedUser(
+            userID: userID,
+            passwordVersion: passwordVersion + 1,
+            authenticatedAt: authenticatedAt,
+            hasSecondFactor: true
+        )
+    }
+}
+
 extension AccountCall {
+    /// Returns the cookies for a finished login.
+    ///
+    /// A new authentication ends the browser's previous session and replaces its secret, which an
+    /// attacker may have planted (session fixation).
+    func beginSession(of user: AuthenticatedUser, in digest: Digest) async throws -> [HTTPHeader] {
+        if let previous = browser.authenticatedUser {
+            guard previous.userID != user.userID || previous.sessionName != user.sessionName else {
+                return [sessionCookie(user, in: digest)]
+            }
+            if try await canListEndedSession(of: previous.userID) {
+                _ = try await spend(previous.sessionName, confirmedBy: previous)
+            }
+        }
+        let secret = newSecret()
+        return [sessionCookie(user, in: BrowserSession.digest(secret)), setCookie("login", secret)]
+    }
+
+    /// Ends a browser session on all nodes, so that a copy of its cookies is useless. If too many
+    /// sessions have ended recently, ends all of the user's browser sessions instead.
+    func endSession(of user: AuthenticatedUser) async throws {
+        let event = AuditEvent(
+            "logout",
+            actor: user.userID,
+            address: request.remoteAddress.description,
+            details: [AuditDetail("method", "web")]
+        )
+        let action: Command.Action =
+            try await canListEndedSession(of: user.userID)
+            ? .spendOnce(SpendOnce(user.sessionName, of: user.userID))
+            : .endBrowserSessions(EndBrowserSessions(of: user.userID))
+        // The user's write quota is not charged, because it must not prevent a logout.
+        _ = try await AuditScope.recording(event) {
+            try await perform(action, in: partition(of: user.userID))
+        }
+    }
+
+    private func canListEndedSession(of userID: UserID) async throws -> Bool {
+        let spent = try await gateway.account(userID)?.spentNames() ?? []
+        return spent.unexpired(at: time).count < BrowserSession.endedSessionsMax
+    }
+
+    private func newSecret() -> String {
+        Base64.encode(gateway.node.random(BrowserSession.secretCount), urlSafe: true)
+    }
+
     /// Returns the full name of a cookie. Browsers accept a `__Host-` cookie only from the exact
     /// host and only over TLS.
     private func cookieName(_ name: String) -> String {
@@ -68,9 +144,7 @@ extension AccountCall {
     /// Returns the hash of the browser's secret, which is generated if necessary, and the header
     /// that sets its cookie.
     func browserSecret() -> (digest: Digest, header: HTTPHeader) {
-        let secret =
-            browser.secret
-            ?? Base64.encode(gateway.node.random(BrowserSession.secretCount), urlSafe: true)
+        let secret = browser.secret ?? newSecret()
         return (BrowserSession.digest(secret), setCookie("login", secret))
     }
 

@@ -61,9 +61,9 @@ struct Page: Sendable {
         return response
     }
 
-    /// Returns a 303 redirect, so that the browser does not resubmit a posted form.
-    static func redirect(to address: String) -> HTTPResponse {
-        HTTPResponse(status: 303, headers: [HTTPHeader("Location", address)] + headers)
+    /// Returns a redirect. With status 303, the browser does not resubmit a posted form.
+    static func redirect(to address: String, status: Int = 303) -> HTTPResponse {
+        HTTPResponse(status: status, headers: [HTTPHeader("Location", address)] + headers)
     }
 
     /// Sends the browser back to a client. A website is reached through an intermediate page,

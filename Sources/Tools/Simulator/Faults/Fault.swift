@@ -35,7 +35,8 @@ struct Fault: Sendable {
         case corruptEntries
         /// A node restarts with empty disks.
         case lostDisks
-        /// A node restarts with an older copy of its disks.
+        /// A node restarts with an older copy of its disks. If its peers could not detect that, the
+        /// running node discards one replica instead.
         case rolledBackDisks
         /// The disk runs out of space.
         case fullDisk

@@ -33,6 +33,8 @@ struct DurableLog {
         case rolledBack
         /// The end of the log is unreadable, which the node detects at startup.
         case corruptTail
+        /// The running node concluded from a message that the log had lost entries.
+        case discarded
     }
 
     var last: LogIndex { LogIndex(base + UInt64(records.count)) }

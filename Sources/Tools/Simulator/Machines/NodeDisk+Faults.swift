@@ -66,6 +66,7 @@ extension NodeDisk {
         log.lose()
         state.lose()
         watermark = nil
+        hasFiles = false
         durable = durable.map { _ in DurableLog() }
         corruptRows = []
         copies = []

@@ -23,6 +23,8 @@ final class NodeDisk {
     /// Whether the disk was rolled back and no peer has reported it yet.
     var isRolledBack = false
     var isFull = false
+    /// Whether the disk has the uploaded files. The files themselves are not simulated.
+    var hasFiles = false
     var corruptRows: [CorruptRow] = []
     /// The corruption that is deferred until all writes are synced.
     var deferredCorruption: [UInt64] = []
@@ -133,6 +135,7 @@ final class NodeDisk {
         }
         try log.write(bootstrap.rows, sync: true)
         try note(bootstrap.rows)
+        hasFiles = true
         watermark = DurabilityWatermark(bootEpoch: 0, entries: bootstrap.watermarks)
     }
 }

@@ -59,6 +59,8 @@ final class SimulatedNode {
     var messagesHeldUntil: UInt64 = 0
     /// The time until which the node may miss entries that other nodes commit.
     var impairedUntil: UInt64 = 0
+    /// The last replica that a fault made the node discard.
+    var discarded: (slot: Int, replica: ReplicaID)?
 
     init(
         _ id: NodeID,
@@ -96,6 +98,7 @@ final class SimulatedNode {
         // Leaders return and spread within seconds, so that their moves overlap with the faults.
         settings.scheduler.steadyTicks = 30
         settings.scheduler.balanceTicks = 30
+        settings.scheduler.requiresFilesToVote = true
         settings.appendBytes = appendBytes ?? settings.appendBytes
         let process = try NodeProcess(on: self, cluster, settings, secrets)
         for slot in 0..<slots.count {

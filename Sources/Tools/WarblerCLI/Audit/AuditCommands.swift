@@ -25,12 +25,20 @@ struct AuditCommands: ParsableCommand {
 struct AuditSourceOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "Read from a directory created by `warbler audit export` instead of from a server.",
+            """
+            Read from a directory created by `warbler audit export` instead of from a server. The \
+            command first verifies the export, and exits with status 2 if it was modified.
+            """,
             valueName: "directory"
         )
     )
     var export: String?
+    @OptionGroup var trusted: VerificationKeyOption
     @OptionGroup var node: NodeOptions
+
+    func validate() throws {
+        if trusted.key != nil, export == nil { throw ValidationError("--key requires --export.") }
+    }
 
     func call<Request, Response>(
         _ key: CommandKey<Request, Response>,
@@ -38,8 +46,30 @@ struct AuditSourceOptions: ParsableArguments {
         offline: (AuditExportDirectory) throws -> Response
     ) throws -> Response {
         guard let export else { return try node.call(key, request) }
-        return try withAuditFiles { try offline(try AuditExportDirectory(export)) }
+        return try withAuditFiles {
+            let directory = try AuditExportDirectory(export)
+            try directory.requireIntegrity(signedBy: try trusted.parsed())
+            if trusted.key == nil {
+                Terminal.note(
+                    "The export matches its own key. Pass --key to check who signed it.\n"
+                )
+            }
+            return try offline(directory)
+        }
     }
+}
+
+/// The option that names the key by which an export must be signed.
+struct VerificationKeyOption: ParsableArguments {
+    @Option(
+        help: """
+            Require that the export is signed by this verification key, or by the key in this \
+            file. `warbler audit status` prints the server's key.
+            """
+    )
+    var key: String?
+
+    func parsed() throws -> CheckpointKey? { try key.map { try CheckpointKey(textOrFile: $0) } }
 }
 
 struct AuditList: ParsableCommand {

@@ -36,13 +36,17 @@ struct AuditExport: ParsableCommand {
         let progress = ProgressLine(isShown: !node.json)
         let export = try withAuditFiles {
             defer { progress.end() }
+            var size: Int64?
             return try AuditExportDirectory(writing: folder) { index, isFirst in
                 let request = AuditPageRequest(
                     from: Int64(index),
                     sign: isFirst,
-                    identities: includeIdentities
+                    identities: includeIdentities,
+                    size: size
                 )
-                return try AuditPage(try node.call(\.auditExport, request))
+                let page = try AuditPage(try node.call(\.auditExport, request))
+                if isFirst { size = Int64(page.checkpoint.size) }
+                return page
             } progress: { entries, all in
                 if entries < all { progress.show(["entries": .string("\(entries) of \(all)")]) }
             }
@@ -65,7 +69,8 @@ struct AuditVerify: ParsableCommand {
             log. Pass --checkpoint or --witness to compare the export with evidence that you \
             saved earlier. Entries that are newer than this evidence are reported as unverified.
 
-            The command exits with status 2 if it finds an inconsistency.
+            The command exits with status 2 if it finds an inconsistency. It exits with status 3 \
+            without --checkpoint, --witness or --key, because nothing proves the export's origin.
             """
     )
 
@@ -90,6 +95,7 @@ struct AuditVerify: ParsableCommand {
         )
     )
     var witness: String?
+    @OptionGroup var trusted: VerificationKeyOption
     @Flag(help: "Print the result as JSON.") var json = false
 
     func run() throws {
@@ -105,10 +111,12 @@ struct AuditVerify: ParsableCommand {
             "entries": .integer(Int64(result.entryCount)),
             "last_verified_entry": .integer(Int64(result.verifiedCount)),
             "unverified": unproven.map { .string($0) } ?? .null,
+            "identities": .string(result.hasEntryKeys ? "included" : "not included"),
             "problems": .array(result.problems.map { .string($0) }),
         ]
         Terminal.show(json ? response.json(indented: true) : Report.text(response))
         guard result.problems.isEmpty else { throw Outcome.checkFailed }
+        guard result.verifiedCount > 0 || trusted.key != nil else { throw Outcome.unverified }
     }
 
     private func verify() throws -> ExportCheck.VerificationResult {
@@ -134,8 +142,11 @@ struct AuditVerify: ParsableCommand {
         }
         let progress = ProgressLine(isShown: !json)
         defer { progress.end() }
-        return try AuditExportDirectory(folder).verify(against: savedCheckpoints, witness: witness)
-        { entries in
+        return try AuditExportDirectory(folder).verify(
+            against: savedCheckpoints,
+            witness: witness,
+            signedBy: try trusted.parsed()
+        ) { entries in
             if entries.isMultiple(of: 1 << 19) {
                 progress.show(["entries": .integer(Int64(entries))])
             }

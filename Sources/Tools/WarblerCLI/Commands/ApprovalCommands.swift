@@ -6,13 +6,19 @@ import ArgumentParser
 struct ApprovalCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "approval",
-        abstract: "Review erasure requests that need two-person approval.",
+        abstract: "Review requests that need two-person approval.",
         discussion: """
             After `warbler login`, the commands `warbler user deactivate --erase` and \
             `warbler keys shred-room` only create a request. Another user with the same permission \
             must approve it. An account and its provisioner (see `warbler role list --help`) \
             cannot approve each other's requests. If there is no eligible approver, the requester \
             can approve the request after 24 hours. A request expires after seven days.
+
+            The setting `approvals.required_for` extends this rule to other commands. After the \
+            approval, the requester runs the same command again. Each approval can be used once.
+
+            A user who deactivates their own account can ask for its erasure. One administrator \
+            approves or cancels that request, which never expires.
 
             Commands on a node's local admin socket need no approval.
             """,
@@ -25,7 +31,7 @@ struct ApprovalCommands: ParsableCommand {
 struct ApprovalList: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
-        abstract: "List the pending erasure requests."
+        abstract: "List the pending requests and the erasures in progress."
     )
 
     @OptionGroup var node: NodeOptions
@@ -51,13 +57,13 @@ struct ApprovalShow: ParsableCommand {
 struct ApprovalApprove: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "approve",
-        abstract: "Approve a request and erase its user or room immediately and permanently."
+        abstract: "Approve a request. An erasure starts immediately and cannot be undone."
     )
 
     @Argument(help: "The request ID, as shown by `warbler approval list`.") var id: String
     @Argument(
         help: """
-            The full user ID or room ID to erase. It must match the request. The command asks for \
+            The target of the request, such as a full user ID or a room ID. The command asks for \
             no other confirmation.
             """
     )
@@ -72,9 +78,9 @@ struct ApprovalApprove: ParsableCommand {
 struct ApprovalCancel: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "cancel",
-        abstract: "Cancel a pending erasure request.",
+        abstract: "Cancel or refuse a request.",
         discussion: """
-            The requester, or any user who has permission to request the same erasure, can cancel \
+            The requester, or any user who has permission to request the same action, can cancel \
             it.
             """
     )

@@ -67,14 +67,15 @@ struct MediaPurge: ParsableCommand {
         commandName: "purge",
         abstract: "Permanently delete one file, or all files of a user.",
         discussion: """
-            The command does not ask for confirmation. It deletes the files from all nodes and \
-            active backup targets. Existing snapshots and stopped backups keep their copies.
+            The command deletes the files from all nodes and active backup targets. \
+            Existing snapshots and stopped backups keep their copies.
             """
     )
 
     @Argument(help: "The content URI of the file: mxc://SERVER/ID.") var uri: String?
     @Option(help: "Delete all files that this user uploaded, instead of one file.") var user:
         String?
+    @Flag(help: "Do not ask for confirmation.") var yes = false
     @OptionGroup var node: NodeOptions
 
     func validate() throws {
@@ -84,6 +85,12 @@ struct MediaPurge: ParsableCommand {
     }
 
     func run() throws {
+        if !yes {
+            Terminal.note("Permanently delete \(uri ?? "all files of \(user ?? "")")? [yes/no] ")
+            guard readLine() == "yes" else {
+                throw Outcome.fail("Cancelled. No file was deleted.", Outcome.refused)
+            }
+        }
         node.show(try node.call(\.mediaPurge, .init(name: user, uri: uri)))
     }
 }

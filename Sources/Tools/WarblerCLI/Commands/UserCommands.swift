@@ -6,7 +6,7 @@ import ArgumentParser
 struct UserCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "user",
-        abstract: "Create, inspect, recover, lock and deactivate user accounts.",
+        abstract: "Create, inspect, recover, lock, suspend and deactivate user accounts.",
         discussion: """
             Identify an account by its user name (alice) or its full user ID \
             (@alice:example.org). Passwords are never passed as arguments, because other users of \
@@ -16,7 +16,8 @@ struct UserCommands: ParsableCommand {
         subcommands: [
             UserCreate.self, UserInvite.self, UserList.self, UserShow.self,
             UserResetPassword.self, UserRecover.self, UserLock.self, UserUnlock.self,
-            UserLink.self, UserUnlink.self, UserDeactivate.self,
+            UserSuspend.self, UserUnsuspend.self, UserLink.self, UserUnlink.self,
+            UserDeactivate.self,
         ]
     )
 }
@@ -72,7 +73,8 @@ struct UserCreate: ParsableCommand {
         )
         let response = try node.call(\.userCreate, request)
         node.show(response)
-        guard !node.json, let link = response.phoneLink else { return }
+        guard !node.json, case .completed(let account) = response, let link = account.phoneLink
+        else { return }
         Terminal.endWithQRCode(of: link)
     }
 }
@@ -179,7 +181,9 @@ struct UserInvite: ParsableCommand {
             can be used once, only for this user name. Send it over a private channel, because \
             the link is all that is needed to create the account. The link works even if \
             registration is closed. The command requires the login page (see \
-            `server.public_base_url`); without it, use `warbler user create`.
+            `server.public_base_url`); without it, use `warbler user create`. A new link \
+            replaces an earlier link for the same name. To revoke a link, use `warbler \
+            invitation revoke`.
             """
     )
 
@@ -197,7 +201,8 @@ struct UserInvite: ParsableCommand {
     func run() throws {
         let response = try node.call(\.userInvite, .init(name: name, admin: admin))
         node.show(response)
-        if !node.json { Terminal.endWithQRCode(of: response.link) }
+        guard !node.json, case .completed(let invitation) = response else { return }
+        Terminal.endWithQRCode(of: invitation.link)
     }
 }
 
@@ -211,7 +216,8 @@ struct UserRecover: ParsableCommand {
             that the user linked. An identity that created the account, or that an administrator \
             linked, stays linked. It then prints a single-use link, valid for one hour, at which \
             the user sets a new password. If the server has no login page, it prints a new \
-            password instead. Verify the user's identity first: the link gives full access to the \
+            password instead. An account that must use single sign-on gets no password, and its \
+            link leads to the login page. Verify the user's identity first: the link gives full access to the \
             account.
             """
     )
@@ -253,6 +259,35 @@ struct UserUnlock: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws { node.show(try node.call(\.userUnlock, .init(name: name))) }
+}
+
+struct UserSuspend: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "suspend",
+        abstract: "Make an account read-only.",
+        discussion: """
+            A suspended user can log in, read, leave rooms and redact their own messages. The user \
+            cannot send messages, join rooms, invite, upload files, change their profile or use \
+            their role until you run `warbler user unsuspend`.
+            """
+    )
+
+    @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.userSuspend, .init(name: name))) }
+}
+
+struct UserUnsuspend: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "unsuspend",
+        abstract: "End the suspension of an account."
+    )
+
+    @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.userUnsuspend, .init(name: name))) }
 }
 
 /// The arguments that identify an account and its identity at an OIDC or LDAP provider.

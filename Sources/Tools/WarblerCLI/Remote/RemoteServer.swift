@@ -108,6 +108,7 @@ struct RemoteServer {
         var settings = EgressClient.Settings()
         settings.timeoutMilliseconds = Self.idleTimeoutMilliseconds
         settings.responseBytesMax = Self.responseBytesMax
+        if !IPAddress.isLoopback(host: url.host) { settings.policy = .environment }
         settings.authorities = authorities.map { Array($0.utf8) }
         let client = EgressClient(settings)
         defer { client.stop() }

@@ -86,7 +86,11 @@ struct SetupSummary {
         do {
             let roles = try configuration.call(\.roleList, NoArguments()).roles
             guard !roles.contains(where: { $0.role == "owner" }) else { return landingPage }
-            let invitation = try configuration.call(\.userInvite, .init(name: name, admin: true))
+            let response = try configuration.call(\.userInvite, .init(name: name, admin: true))
+            // The local admin socket needs no approval.
+            guard case .completed(let invitation) = response else {
+                throw Outcome.incompleteResponse("the node sent no invitation link")
+            }
             let user = name.hasPrefix("@") ? name : "@\(name):\(configuration.server.name)"
             return "Open this link to create the owner account \(user). It works once, for "
                 + "\(invitation.validDays) days:\n\n  \(invitation.link)"

@@ -128,6 +128,7 @@ private struct AbandonedRoom {
             #""user_id":"\#(user)","membership":"\#(membership)","room_id":"\#(room)""#,
             #""redacts":"\#(event)","m.read":"\#(event)","typing":true,"visibility":"public""#,
             #""new_version":"11","aliases":[],"join_rule":"public","reason":"r""#,
+            #""msgtype":"m.text","body":"b""#,
         ]
         return "{" + (fields + optional).joined(separator: ",") + "}"
     }

@@ -267,7 +267,8 @@ private func run(
                 ["/warbler/", "/login/sso/", "/fallback/"].contains { attempt.path.contains($0) }
                 && response.body.starts(with: Array("<!doctype html>".utf8))
             let isMatrixError = error?["errcode"]?.string != nil && error?["error"]?.string != nil
-            if response.status >= 500 || !isMatrixError && !isPage {
+            let isChallenge = response.status == 401 && error?["flows"] != nil
+            if response.status >= 500 || !isMatrixError && !isPage && !isChallenge {
                 result.faults.append(
                     "\(response.status) \(text): \(String(decoding: response.body, as: UTF8.self))"
                 )

@@ -156,7 +156,7 @@ struct AccountEndpointTests {
         arguments: [true, false]
     )
     func deactivate(erase: Bool) async throws {
-        try await TestServer.run { server in
+        try await TestServer.run({ $0.selfErasureNeedsApproval = false }) { server in
             let alice = try await server.user("alice")
             let bob = try await server.user("bob")
             let room = try await alice.createRoom(#"{"preset":"public_chat"}"#)

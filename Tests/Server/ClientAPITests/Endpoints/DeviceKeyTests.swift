@@ -61,6 +61,45 @@ struct DeviceKeyTests {
         }
     }
 
+    @Test("A user above the claim limit receives the fallback key, and other users are unaffected")
+    func claimLimit() async throws {
+        try await TestServer.run { settings in
+            settings.rates[.keyClaim] = GatewaySettings.Rate(perSecond: 0.001, burst: 2)
+        } _: { server in
+            let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
+            let device = try await alice.device
+            // Requests for a device without keys do not count.
+            for _ in 0..<3 { #expect(try await bob.claim(device, of: alice.id) == nil) }
+            try await alice.upload(["A", "B", "C"])
+            #expect(try await bob.claim(device, of: alice.id) == "\(keyAlgorithm):A")
+            #expect(try await bob.claim(device, of: alice.id) == "\(keyAlgorithm):B")
+            let request = #"{"one_time_keys":{"\#(alice.id)":{"\#(device)":"\#(keyAlgorithm)"}}}"#
+            try await bob.ask("POST", "/keys/claim", request).expect(429, "M_LIMIT_EXCEEDED")
+            try await alice.upload(
+                [],
+                more: #","fallback_keys":{"\#(keyAlgorithm):F":{"key":"f"}}"#
+            )
+            #expect(try await bob.claim(device, of: alice.id) == "\(keyAlgorithm):F")
+            let carl = try await server.user("carl")
+            #expect(try await carl.claim(device, of: alice.id) == "\(keyAlgorithm):C")
+        }
+    }
+
+    @Test("A request that maps a user to anything but an object is rejected")
+    func userValues() async throws {
+        try await TestServer.run { server in
+            let alice = try await server.user("alice")
+            let map = #"{"\#(alice.id)":5}"#
+            for (method, path, body) in [
+                ("POST", "/keys/claim", #"{"one_time_keys":\#(map)}"#),
+                ("PUT", "/sendToDevice/m.test/1", #"{"messages":\#(map)}"#),
+                ("POST", "/keys/signatures/upload", map),
+            ] {
+                try await alice.ask(method, path, body).expect(400, "M_BAD_JSON")
+            }
+        }
+    }
+
     @Test("Concurrent claims receive distinct one-time keys, and then the fallback key")
     func concurrentClaims() async throws {
         try await TestServer.run { server in

@@ -121,14 +121,31 @@ struct DeviceListTests {
         }
     }
 
-    @Test(
-        "Device changes of invited users are reported, but not those of users in unencrypted rooms"
-    )
+    @Test("Key changes and device names are reported to users who share an unencrypted room")
+    func unencrypted() async throws {
+        try await TestServer.run { server in
+            let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
+            let room = try await alice.createRoom(#"{"preset":"public_chat"}"#)
+            try await bob.post("/join/\(room)")
+            var hers = try await start(alice)
+            let first = hers
+            var his = try await start(bob)
+            _ = try await wait(alice, &hers, for: bob.id)
+            let between = try await alice.get("/keys/changes?from=\(first)&to=\(hers)")
+            #expect(between["changed"] == [.string(bob.id)])
+            try await settle(alice, &hers)
+            try await settle(bob, &his)
+            let device = try await bob.device
+            try await bob.put("/devices/\(device)", #"{"display_name":"Tablet"}"#)
+            _ = try await wait(alice, &hers, for: bob.id)
+            _ = try await wait(bob, &his, for: bob.id)
+        }
+    }
+
+    @Test("Device changes of invited users are reported")
     func invited() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
-            let plain = try await alice.createRoom(#"{"invite":["\#(bob.id)"]}"#)
-            try await bob.post("/join/\(plain)")
             var hers = try await start(alice)
             _ = try await start(bob)
             let room = try await alice.createRoom("{\(encrypted)}")

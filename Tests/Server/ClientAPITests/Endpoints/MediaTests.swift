@@ -61,7 +61,9 @@ struct MediaTests {
                     #expect(response.status == 200)
                     #expect(response.body == content)
                     let anonymous = try await server.ask("GET", path + mediaPath)
-                    #expect(anonymous.status == 401)
+                    let isLegacy = version.hasPrefix("media")
+                    #expect(anonymous.status == (isLegacy ? 404 : 401))
+                    #expect(anonymous.errorCode == (isLegacy ? "M_NOT_FOUND" : "M_MISSING_TOKEN"))
                 }
             }
         }
@@ -215,7 +217,7 @@ struct MediaTests {
 
     @Test("Erasing a user also erases their uploads")
     func erased() async throws {
-        try await TestServer.run { server in
+        try await TestServer.run({ $0.selfErasureNeedsApproval = false }) { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
             let mediaPath = try mediaPath(try await upload(alice, [1, 2, 3]))
             let login = #"{"type":"m.login.password","user":"alice","password":"secret-alice"}"#

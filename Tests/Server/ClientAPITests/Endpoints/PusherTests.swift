@@ -3,8 +3,11 @@ import GatewayCore
 import GatewayTestSupport
 import HTTPService
 import Homeserver
+import KeyValue
 import MatrixModel
 import MultiRaft
+import Primitives
+import Projections
 import PushDelivery
 import Testing
 
@@ -95,6 +98,92 @@ struct PusherTests {
                 #expect(await fixture.pushGateway.next()["event_id"]?.string == second)
             }
             #expect(pushing.failures == 2 && pushing.requests >= 3)
+        }
+    }
+
+    @Test(
+        "A push is not repeated after a permanent refusal or any success status",
+        arguments: [202, 302, 400, 404, 413]
+    )
+    func permanentRefusal(status: Int) async throws {
+        try await run { fixture in
+            let pushing = fixture.server.pushing()
+            defer { pushing.stop() }
+            fixture.pushGateway.reply(HTTPResponse(status: status, json: Array("{}".utf8)))
+            for transaction in ["1", "2"] {
+                let event = try await fixture.bob.say(
+                    "x",
+                    in: fixture.room,
+                    transaction: transaction
+                )
+                #expect(await fixture.pushGateway.next()["event_id"]?.string == event)
+            }
+        }
+    }
+
+    @Test(
+        "Every change that removes an unread room lowers the badge",
+        arguments: ["redaction", "leave", "ignore", "mute", "declined", "withdrawn", "accepted"]
+    )
+    func badge(change: String) async throws {
+        try await run { fixture in
+            let pushing = fixture.server.pushing()
+            defer { pushing.stop() }
+            let (alice, bob) = (fixture.alice, fixture.bob)
+            var room = fixture.room
+            if ["declined", "withdrawn", "accepted"].contains(change) {
+                room = try await bob.createRoom(#"{"invite":["\#(alice.id)"]}"#)
+            } else {
+                try await bob.say("x", in: room)
+            }
+            let first = await fixture.pushGateway.next()
+            #expect(first["counts"]?["unread"] == 1)
+            let event = try #require(first["event_id"]?.string)
+            switch change {
+            case "redaction": try await bob.put("/rooms/\(room)/redact/\(event)/r", "{}")
+            case "leave", "declined": try await alice.post("/rooms/\(room)/leave")
+            case "accepted": try await alice.post("/join/\(room)")
+            case "withdrawn":
+                try await bob.post("/rooms/\(room)/kick", #"{"user_id":"\#(alice.id)"}"#)
+            case "ignore":
+                try await alice.put(
+                    "/user/\(alice.id)/account_data/m.ignored_user_list",
+                    #"{"ignored_users":{"\#(bob.id)":{}}}"#
+                )
+            default: try await alice.put("/pushrules/global/room/\(room)", #"{"actions":[]}"#)
+            }
+            let update = await fixture.pushGateway.next()
+            #expect(update["event_id"] == nil && update["counts"]?["unread"] == 0)
+        }
+    }
+
+    @Test("A pusher that cannot be read is reported, and loaded again without losing a push")
+    func unreadablePusher() async throws {
+        try await run { fixture in
+            let event = try await fixture.bob.say("x", in: fixture.room)
+            let id = PusherID(app: "app", pushKey: "key").bytes
+            let state = fixture.server.state
+            var (corruption, repair) = (WriteBatch(), WriteBatch())
+            try state.scan(from: [], to: [0xFF], in: .state, reverse: false) { key, value in
+                if key.suffix(id.count).elementsEqual(id) {
+                    // The last byte belongs to the authentication tag of the encrypted pusher.
+                    corruption.put(
+                        Array(key),
+                        Array(value.dropLast()) + [~value[value.count - 1]],
+                        in: .state
+                    )
+                    repair.put(Array(key), Array(value), in: .state)
+                }
+                return true
+            }
+            try #require(corruption.count == 1)
+            try state.write(corruption, sync: false)
+            let (errors, continuation) = AsyncStream.makeStream(of: Void.self)
+            let pushing = fixture.server.pushing(report: { _ in continuation.finish() })
+            defer { pushing.stop() }
+            for await _ in errors {}
+            try state.write(repair, sync: false)
+            #expect(await fixture.pushGateway.next()["event_id"]?.string == event)
         }
     }
 

@@ -137,7 +137,8 @@ struct RefreshTests {
             let wanted = #""username":"alice","password":"long-enough","refresh_token":true"#
             let asked = try await register("{\(wanted)}").expect(401)
             let session = asked["session"]?.string ?? ""
-            let last = #"{"auth":{"type":"m.login.dummy","session":"\#(session)"}}"#
+            let last =
+                #"{"password":"long-enough","auth":{"type":"m.login.dummy","session":"\#(session)"}}"#
             let responses = [
                 try await register(last).expect(200), try await register(last).expect(200),
             ]

@@ -18,7 +18,7 @@ struct RelationTests {
         return try await user.ask(
             "PUT",
             "/rooms/\(room)/send/\(type)/\(transaction)",
-            #"{"body":"x","m.new_content":{"body":"y"},"m.relates_to":\#(relation)}"#
+            #"{"msgtype":"m.text","body":"x","m.new_content":{"body":"y"},"m.relates_to":\#(relation)}"#
         )
     }
 

@@ -182,8 +182,12 @@ struct RoomEndpointTests {
             )
             try await alice.post("/rooms/\(room)/kick", targetBody)
             try await isBob("leave")
-            try await bob.ask("PUT", "/rooms/\(room)/send/m.room.message/1", "{}")
-                .expect(403, "M_FORBIDDEN")
+            try await bob.ask(
+                "PUT",
+                "/rooms/\(room)/send/m.room.message/1",
+                #"{"msgtype":"m.text","body":"x"}"#
+            )
+            .expect(403, "M_FORBIDDEN")
             try await alice.post("/rooms/\(room)/ban", targetBody)
             try await isBob("ban")
             try await bob.ask("POST", "/rooms/\(room)/join").expect(403)

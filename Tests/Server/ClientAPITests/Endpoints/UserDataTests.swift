@@ -229,7 +229,7 @@ struct UserDataTests {
             let reply = try #require(
                 try await alice.put(
                     "/rooms/\(room)/send/m.room.message/3",
-                    #"{"body":"x","m.relates_to":{"rel_type":"m.thread","event_id":"\#(root)"}}"#
+                    #"{"msgtype":"m.text","body":"x","m.relates_to":{"rel_type":"m.thread","event_id":"\#(root)"}}"#
                 )["event_id"]?.string
             )
             func set(_ event: String, _ thread: String) async throws -> TestResponse {

@@ -26,10 +26,7 @@ struct UserDirectoryEndpointTests {
                 try await found(alice, #"{"search_term":"Anna"}"#) == [anna.id, bob.id, joanna.id]
             )
             #expect(try await found(alice, #"{"search_term":"@anna:"}"#) == [anna.id])
-            #expect(
-                try await found(alice, #"{"search_term":"alice"}"#) == [],
-                "the results exclude the searching user"
-            )
+            #expect(try await found(alice, #"{"search_term":"alice"}"#) == [alice.id])
             let page = try await alice.post(
                 "/user_directory/search",
                 #"{"search_term":"anna","limit":1}"#
@@ -41,6 +38,30 @@ struct UserDirectoryEndpointTests {
             try await alice.ask("POST", "/user_directory/search", "{}").expect(400)
             try await alice.ask("POST", "/user_directory/search", #"{"search_term":"a","limit":0}"#)
                 .expect(400, "M_INVALID_PARAM")
+        }
+    }
+
+    @Test("A user search ignores accents and word order, and reflects a new name immediately")
+    func normalizedSearch() async throws {
+        try await TestServer.run { server in
+            let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
+            func search(_ term: String) async throws -> [String?] {
+                try await found(alice, #"{"search_term":"\#(term)"}"#)
+            }
+            for (name, term) in [
+                ("Léon", "Leon"), ("Doe, Jane", "Jane Doe"), ("陳大文", "陈大"), ("Straße", "STRASSE"),
+            ] {
+                #expect(try await search(term) == [])
+                try await bob.put("/profile/\(bob.id)/displayname", #"{"displayname":"\#(name)"}"#)
+                #expect(try await search(term) == [bob.id])
+            }
+            #expect(try await search("leon") == [])
+            #expect(try await search(" bob ") == [bob.id])
+            try await alice.put(
+                "/profile/\(alice.id)/displayname",
+                #"{"displayname":"\#(bob.id)"}"#
+            )
+            #expect(try await search(bob.id) == [bob.id, alice.id])
         }
     }
 

@@ -2,6 +2,7 @@ import Accounts
 import GatewayCore
 import GatewayTestSupport
 import HTTPService
+import Homeserver
 import MatrixModel
 import Platform
 import Primitives
@@ -36,6 +37,12 @@ struct Scene: Sendable {
         let login =
             #""type":"m.login.password","identifier":{"type":"m.id.user","user":"\#(name)"}"#
         return #""auth":{\#(login),"password":"secret-\#(name)"}"#
+    }
+
+    /// Returns a request in which an administrator restricts Bob's account.
+    func moderation(_ body: String) async throws -> ReadyRequest {
+        let caller = try await server.user("adam\(number)", as: .administrator).withCLILogin()
+        return ReadyRequest(pathParameters: ["userId": bob.id], body: body, caller: caller)
     }
 
     func device(of user: TestUser) async throws -> String {
@@ -93,9 +100,7 @@ enum ReadyRequests {
         "PUT /rooms/{roomId}/typing/{userId}": "typing is held in the feed and is not durable",
         "PUT /presence/{userId}/status": "presence is in no log",
         "POST /publicRooms": "a search: it reads",
-        "POST /refresh": "what it gives out is recorded when it is used",
         "POST /warbler/clients": "a client's ID is its registration",
-        "POST /warbler/login": "what comes of it is recorded when it is used",
         "POST /warbler/device": "a code proves itself",
         "POST /keys/query": "it reads",
         "POST /user_directory/search": "it reads",
@@ -166,6 +171,8 @@ enum ReadyRequests {
             let code = try await browser.authorize(app, "alice\(scene.number)")
             return ReadyRequest(body: form(app.exchange(of: code)))
         },
+        "PUT /admin/lock/{userId}": { try await $0.moderation(#"{"locked":true}"#) },
+        "PUT /admin/suspend/{userId}": { try await $0.moderation(#"{"suspended":true}"#) },
         "POST /warbler/device": { _ in ReadyRequest(body: "client_id=warbler") },
         "POST /warbler/revoke": { scene in
             ReadyRequest(body: form(["token": try await scene.alice.secondDevice().token]))

@@ -1,3 +1,4 @@
+import GatewayCore
 import GatewayTestSupport
 import MatrixModel
 import Testing
@@ -126,7 +127,7 @@ struct RoomVersionTests {
         arguments: [RoomVersion.v10, .v11]
     )
     func createEventStays(version: RoomVersion) async throws {
-        try await TestServer.run { server in
+        try await TestServer.run({ $0.selfErasureNeedsApproval = false }) { server in
             let alice = try await server.user("alice")
             let bob = try await server.user("bob")
             let room = try await alice.createRoom(

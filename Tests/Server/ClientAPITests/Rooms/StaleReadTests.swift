@@ -4,6 +4,8 @@ import Homeserver
 import Keyspace
 import MatrixModel
 import MultiRaft
+import Partitions
+import Platform
 import Primitives
 import Queries
 import Testing
@@ -43,6 +45,20 @@ struct StaleReadTests {
             #expect(await submit() == nil)
             try await alice.post("/rooms/\(room)/ban", #"{"user_id":"\#(bob.id)"}"#)
             #expect(await submit()?.code == .forbidden)
+        }
+    }
+
+    @Test("A command that is being retried fails when the gateway stops")
+    func stopDuringRetries() async throws {
+        try await TestServer.run { server in
+            let gateway = server.gateway
+            let error = await #expect(throws: MatrixError.self) {
+                try await gateway.submitWithRetries { done in
+                    gateway.timers.stop()
+                    done(.unavailable("no quorum"))
+                }
+            }
+            #expect(error?.status == 503)
         }
     }
 

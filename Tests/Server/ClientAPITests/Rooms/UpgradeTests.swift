@@ -67,8 +67,12 @@ struct UpgradeTests {
             _ = try await bob.say("here we are", in: new)
             try await carol.ask("POST", "/join/\(new)", "{}").expect(403, "M_FORBIDDEN")
             try await bob.post("/join/\(old)")
-            try await bob.ask("PUT", "/rooms/\(old)/send/m.room.message/1", #"{"body":"x"}"#)
-                .expect(403, "M_FORBIDDEN")
+            try await bob.ask(
+                "PUT",
+                "/rooms/\(old)/send/m.room.message/1",
+                #"{"msgtype":"m.text","body":"x"}"#
+            )
+            .expect(403, "M_FORBIDDEN")
 
             let again = try await upgrade(old, by: alice, to: version, on: server)
             #expect(again == new, "a lost answer makes no second room")

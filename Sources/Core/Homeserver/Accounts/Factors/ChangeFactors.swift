@@ -65,8 +65,10 @@ package struct ChangeFactors: UserCommand {
                 revokedDevices.filter(loggedInDevices.contains).sorted(),
                 of: userID
             )
-            // A user who logged in through the removed identity may still have a browser session.
-            if !Set(linked).isSubset(of: factors.identities) {
+            // An intruder who logged in with the earlier factors may still have a browser session.
+            if !Set(linked).isSubset(of: factors.identities)
+                || changes.contains(where: \.changesSecondFactor)
+            {
                 removed += try decider.invalidateConfirmations(of: userID)
             }
             guard let device else { return .append([set] + removed, .done) }

@@ -1,5 +1,5 @@
 package import MatrixModel
-import Primitives
+package import Primitives
 
 /// One change to, or use of, an account's authentication factors. A single-use credential is
 /// rejected if it was used before.
@@ -24,7 +24,19 @@ package enum FactorChange: Sendable, Hashable {
     /// administrator removes the link again.
     case link(ExternalIdentity, byUser: Bool)
     case unlink(ExternalIdentity)
+    /// Replaces the status of a linked identity. If `replacing` is set, the change is rejected
+    /// unless the stored status has that confirmation time.
+    case setIdentityStatus(IdentityStatus, replacing: WallTime?)
     case approve(ExpiringName)
+
+    /// Whether the change adds or removes a second factor, which increases the account's
+    /// `passwordVersion`.
+    package var changesSecondFactor: Bool {
+        switch self {
+        case .setAuthenticator, .removeAuthenticator, .addPasskey, .removePasskey: true
+        default: false
+        }
+    }
 
     /// Applies the change to `factors`. Returns an error if the change is not possible, or nil on
     /// success.
@@ -87,9 +99,17 @@ package enum FactorChange: Sendable, Hashable {
             }
             factors.identities.append(new)
             if byUser { factors.userLinks.append(new) }
+            factors.identityStatuses.append(IdentityStatus(of: new, confirmedAt: now))
         case .unlink(let old):
             factors.identities.removeAll { $0 == old }
             factors.userLinks.removeAll { $0 == old }
+            factors.identityStatuses.removeAll { $0.identity == old }
+        case .setIdentityStatus(let new, let expected):
+            guard factors.identities.contains(new.identity),
+                expected == nil || expected == factors.status(of: new.identity)?.confirmedAt
+            else { return .changedMeanwhile }
+            factors.identityStatuses.removeAll { $0.identity == new.identity }
+            factors.identityStatuses.append(new)
         case .approve(let new):
             factors.approvals = factors.approvals.unexpired(at: now).filter { $0.name != new.name }
             guard factors.approvals.count < Command.factorNamesMax else {
@@ -145,6 +165,11 @@ package enum FactorChange: Sendable, Hashable {
         case .unlink(let identity):
             writer.u8(13)
             identity.encode(into: &writer)
+        case .setIdentityStatus(let status, let expected):
+            writer.u8(160)
+            status.encode(into: &writer)
+            writer.bool(expected != nil)
+            if let expected { writer.varint(expected) }
         case .approve(let new):
             writer.u8(14)
             new.encode(into: &writer)
@@ -177,6 +202,10 @@ package enum FactorChange: Sendable, Hashable {
         case 13: self = .unlink(try ExternalIdentity(from: &reader))
         case 14: self = .approve(try ExpiringName(from: &reader))
         case 16: self = .link(try ExternalIdentity(from: &reader), byUser: true)
+        case 160:
+            let status = try IdentityStatus(from: &reader)
+            let expected: WallTime? = try reader.bool() ? try reader.wallTime() : nil
+            self = .setIdentityStatus(status, replacing: expected)
         case let other: throw .unknownKind(UInt64(other))
         }
     }

@@ -20,6 +20,8 @@ package struct Factors: Versioned {
     /// The subset of `identities` that was linked on the account page, and therefore possibly by an
     /// intruder. The other identities created the account or were linked by an administrator.
     package var userLinks: [ExternalIdentity] = []
+    /// At most one status for each of `identities`.
+    package var identityStatuses: [IdentityStatus] = []
     /// How often `RevokeCredentials` has run for the account. Unlike `passwordVersion`, this count
     /// does not change with a routine logout at a provider.
     package var revocationCount: UInt64 = 0
@@ -94,7 +96,7 @@ package struct Factors: Versioned {
 
     // MARK: Encoding
 
-    package static var version: UInt8 { 2 }
+    package static var version: UInt8 { 3 }
 
     package func encode(into writer: inout ByteWriter) {
         writer.bool(authenticator != nil)
@@ -114,6 +116,8 @@ package struct Factors: Versioned {
         writer.varint(userLinks.count)
         for identity in userLinks { identity.encode(into: &writer) }
         writer.varint(revocationCount)
+        writer.varint(identityStatuses.count)
+        for status in identityStatuses { status.encode(into: &writer) }
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
@@ -140,6 +144,9 @@ package struct Factors: Versioned {
             try ExternalIdentity(from: &reader)
         }
         revocationCount = try reader.varint()
+        identityStatuses = try reader.list(limit: limit) { reader throws(DecodeError) in
+            try IdentityStatus(from: &reader)
+        }
     }
 }
 

@@ -1,8 +1,8 @@
 package import MatrixModel
 package import Primitives
 
-/// A fact that replaces the list of a user's used but unexpired authorization codes, which prevents
-/// their reuse.
+/// A fact that replaces the list of a user's used but unexpired authorization codes and other
+/// single-use credentials (see `SpendOnce`), which prevents their reuse.
 package struct CodesSpent: FactPayload {
     package static var kind: UInt8 { 67 }
     package static var retention: Retention { .compactable }

@@ -6,8 +6,7 @@ package import Primitives
 /// A node of this server encrypted the code, and the gateway has checked that the client is the one
 /// that requested it.
 package struct SpendCode: CommandPayload {
-    /// The maximum number of used, unexpired codes for each user. Each code requires a recent
-    /// password entry.
+    /// The maximum number of unexpired names that this command and `SpendOnce` store for one user.
     package static let perUserMax = 100
 
     package var code: ExpiringName

@@ -8,6 +8,7 @@ package struct RoleHolder: Sendable, Hashable {
         case missing = "does not exist"
         case deactivated = "is deactivated"
         case locked = "is locked"
+        case suspended = "is suspended"
         case expired = "must log in through the identity provider again to renew the role"
     }
 
@@ -63,7 +64,7 @@ package enum Access {
         /// A human-readable explanation.
         package let reason: String
 
-        init(_ outcome: AccessOutcome, _ reason: String) {
+        package init(_ outcome: AccessOutcome, _ reason: String) {
             self.outcome = outcome
             self.reason = reason
         }

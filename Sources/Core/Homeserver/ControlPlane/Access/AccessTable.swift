@@ -96,11 +96,11 @@ package enum AccessAction: String, CaseIterable, Sendable {
             add nodes and recover from data or quorum loss.
             """
         case .readUsers:
-            "List and view accounts, and compare them with LDAP."
+            "List and view accounts and invitations, and compare accounts with LDAP."
         case .supportUsers:
             "Unlock accounts, reset passwords and start account recovery."
         case .manageUsers:
-            "Create, invite, lock and deactivate users, and link their external identities."
+            "Create, invite, lock, suspend and deactivate users, and link external identities."
         case .eraseUsers:
             "Deactivate an account and permanently erase its messages and files."
         case .moderateRooms:
@@ -108,9 +108,9 @@ package enum AccessAction: String, CaseIterable, Sendable {
         case .eraseRooms:
             "Permanently erase the contents of a room by destroying its key."
         case .readApprovals:
-            "View pending erasure requests."
+            "View pending approval requests."
         case .decideApprovals:
-            "Approve or cancel erasure requests that you could make yourself."
+            "Approve or cancel requests that you could make yourself."
         case .readAccess:
             "View role assignments, IP rules and the permissions of other users."
         case .assignRoles:

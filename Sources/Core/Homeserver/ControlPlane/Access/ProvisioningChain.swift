@@ -32,7 +32,7 @@ package struct ProvisioningChain: Sendable {
         // self-approval.
         let latest = max(one.row.provisionedAt, two.row.provisionedAt)
         if let shared = provisioners.intersection(other.provisioners).min(),
-            now < latest.adding(milliseconds: ErasureRow.waitMilliseconds)
+            now < latest.adding(milliseconds: ApprovalRow.waitMilliseconds)
         {
             return
                 "both accounts were provisioned by \(shared), one of them in the last 24 hours"

@@ -4,12 +4,16 @@ import Primitives
 /// The calculation of roles after a point-in-time restore, which never raises privileges.
 ///
 /// An account keeps only the permissions that it held continuously from the restore point onward.
-/// All pending erasure requests are cancelled.
+/// Administrators' pending approval requests are cancelled. Users' requests for their own erasure
+/// and approvals in progress remain.
 package struct RestoredRoles: Sendable {
     private var initialOwners: Set<UserID> = []
     private var rows: [UserID: RoleRow] = [:]
     private var later: [UserID: [RoleRow]] = [:]
-    private var erasures: Set<ByteString> = []
+    /// The requests that are open at the restore point.
+    private var approvals: [ByteString: ApprovalRow] = [:]
+    /// The requests that outlast the restore.
+    private var lasting: [ByteString: ApprovalRow] = [:]
 
     package init() {}
 
@@ -18,8 +22,9 @@ package struct RestoredRoles: Sendable {
         switch fact {
         case .accountCreated(let one) where one.isAdministrator: initialOwners.insert(one.userID)
         case .roleSet(let one): rows[one.userID] = one.row
-        case .erasureSet(let one) where one.row == nil: erasures.remove(ByteString(one.id))
-        case .erasureSet(let one): erasures.insert(ByteString(one.id))
+        case .approvalSet(let one):
+            approvals[ByteString(one.id)] = one.row
+            lasting[ByteString(one.id)] = one.row?.neverExpires == true ? one.row : nil
         default: break
         }
     }
@@ -27,12 +32,17 @@ package struct RestoredRoles: Sendable {
     /// Processes a fact from after the restore point.
     package mutating func undo(_ fact: Fact) {
         if case .roleSet(let one) = fact { later[one.userID, default: []].append(one.row) }
+        // A deactivation outlasts the restore, so its user could not repeat the request.
+        if case .approvalSet(let one) = fact, one.row == nil || one.row?.purpose == .selfErasure {
+            lasting[ByteString(one.id)] = one.row
+        }
     }
 
     /// The facts to append to the restored log of the control partition.
     package var facts: [Fact] {
-        later.keys.sorted().compactMap(fact)
-            + erasures.sorted().map { .erasureSet(ErasureSet(id: $0.raw, row: nil)) }
+        let ids = Set(approvals.keys).union(lasting.keys).sorted()
+        return later.keys.sorted().compactMap(fact)
+            + ids.map { Fact.approvalSet(ApprovalSet(id: $0.raw, row: lasting[$0])) }
     }
 
     private func fact(of user: UserID) -> Fact? {

@@ -49,6 +49,11 @@ extension Command.Action {
             return AuditEvent("logout", actor: command.userID, details: [which])
         case .deactivateAccount(let command):
             return AuditEvent("account.deactivate", actor: command.userID)
+        case .lockAccount(let command) where command.reason == .byOIDC:
+            return AuditEvent(
+                command.isLocked ? "oidc.lock" : "oidc.unlock",
+                subject: command.userID
+            )
         case .lockAccount(let command):
             return AuditEvent(
                 command.isLocked ? "ldap.lock" : "ldap.unlock",
@@ -74,7 +79,7 @@ extension FactorChange {
         case .removeAppPassword: "app password removed"
         case .link(let identity, _): "\(identity.provider) identity linked"
         case .unlink(let identity): "\(identity.provider) identity unlinked"
-        case .useAuthenticator, .usePasskey, .useAppPassword, .approve: nil
+        case .useAuthenticator, .usePasskey, .useAppPassword, .setIdentityStatus, .approve: nil
         }
     }
 }
@@ -129,7 +134,7 @@ extension SetRole {
     }
 }
 
-extension AdvanceErasure {
+extension AdvanceApproval {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         [AuditDetail("approval", id)]
     }
@@ -137,12 +142,12 @@ extension AdvanceErasure {
 
 extension LockAccount {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
-        let before = try decider.rows.account(userID)?.locks ?? []
-        let isOpen = !isLocked && before.subtracting(reason).isEmpty
-        return AuditDetail.change(
-            from: before.isEmpty ? "active" : "locked",
-            to: isOpen ? "active" : "locked"
-        )
+        func text(_ state: AccountLocks) -> String {
+            state.isEmpty ? "active" : state == .suspension ? "suspended" : "locked"
+        }
+        let before = try decider.rows.account(userID)?.restrictions ?? []
+        let after = isLocked ? before.union(reason) : before.subtracting(reason)
+        return AuditDetail.change(from: text(before), to: text(after))
     }
 }
 

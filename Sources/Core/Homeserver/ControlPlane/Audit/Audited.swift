@@ -1,3 +1,4 @@
+import AuditLog
 import MatrixModel
 package import Primitives
 
@@ -75,7 +76,7 @@ package struct RecordAuditEvents: CommandPayload {
         }
         if decider.space == .critical, canWait { return .rejected(.storageFull) }
         guard drafts.allSatisfy({ decider.canEncrypt($0) }) else { return .parked }
-        let entries = drafts.map { AuditEntryAdded(decider.auditEntry($0, at: context.now)) }
-        return .append(entries.map { .auditEntryAdded($0) }, .done)
+        let entries = drafts.flatMap { decider.auditEntries($0, at: context.now) }
+        return .append(entries.map { .auditEntryAdded(AuditEntryAdded($0)) }, .done)
     }
 }

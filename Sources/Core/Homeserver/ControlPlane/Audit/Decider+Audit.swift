@@ -11,14 +11,14 @@ extension Decider {
         }
     }
 
-    /// Returns the fact that queues a command's audit entry. It is appended in the same log entry
-    /// as the command's facts.
-    mutating func auditEntry(
+    /// Returns the facts that queue a command's audit entries. They are appended in the same log
+    /// entry as the command's facts.
+    mutating func auditFacts(
         _ draft: AuditEntryDraft,
         of payload: some CommandPayload,
         _ facts: [Fact],
         _ context: DecisionContext
-    ) throws -> Fact {
+    ) throws -> [Fact] {
         var draft = draft
         draft.event.details += try payload.auditDetails(in: self)
         for case .accountCreated(let new) in facts {
@@ -31,37 +31,61 @@ extension Decider {
                 Set(removed.deviceIDs).sorted().map(\.raw).joined(separator: " ")
             )
         }
-        return AuditEntryAdded(auditEntry(draft, at: context.now)).queued(for: .audit)
+        return auditEntries(draft, at: context.now).map { AuditEntryAdded($0).queued(for: .audit) }
     }
 
-    /// Creates an audit entry from a draft, encrypting its personal data.
-    mutating func auditEntry(_ draft: AuditEntryDraft, at time: WallTime) -> AuditEntry {
+    /// Creates the audit entry of a draft, encrypting its personal data. Details that do not fit
+    /// into one entry continue in further entries, so the result is never empty.
+    mutating func auditEntries(_ draft: AuditEntryDraft, at time: WallTime) -> [AuditEntry] {
         func nonNilDetails(_ texts: KeyValuePairs<String, String?>) -> [AuditDetail] {
             texts.compactMap { name, text in text.map { AuditDetail(name, $0) } }
         }
+        func pages(_ details: [AuditDetail], of size: Int) -> [[AuditDetail]] {
+            stride(from: 0, to: details.count, by: size).map {
+                Array(details.dropFirst($0).prefix(size))
+            }
+        }
         let (event, month) = (draft.event, draft.month)
+        let devices = event.device.map { AuditDetail.split("device", $0.raw) } ?? []
+        // Every entry needs room for the address, the subject, the role and the part number.
+        let devicePages = pages(devices, of: SealedPart.detailsMax - 1)
+        let personalPages = pages(event.personal, of: SealedPart.detailsMax - 1)
+        let publicPages = pages(event.details, of: AuditEntry.detailsMax - 2)
+        let count = max(1, devicePages.count, personalPages.count, publicPages.count)
         let actorDetails = nonNilDetails([
             "actor": event.actor?.raw, "approver": event.approver?.raw,
         ])
-        let originDetails = nonNilDetails(["address": event.address, "device": event.device?.raw])
-        let subjectDetails = nonNilDetails(["subject": event.subject?.raw]) + event.personal
         // Without an actor, as after a mistyped password, the address may well belong to the
         // subject, so the subject's key protects it.
         let source = event.actor == nil ? draft.subjectKey : draft.actorKey
-        let parts = [
-            event.role == nil
-                ? part(.actor, actorDetails, month.details, draft.actorKey)
-                : part(.actor, actorDetails, month.names, 0),
-            part(.address, originDetails, month.details, source),
-            part(.subject, subjectDetails, month.details, draft.subjectKey),
-        ]
-        return AuditEntry(
-            time: time,
-            action: event.action,
-            outcome: event.outcome.rawValue,
-            details: nonNilDetails(["role": event.role]) + event.details,
-            sealed: parts.compactMap { $0 }
-        )
+        var entries: [AuditEntry] = []
+        for index in 0..<count {
+            func page(_ pages: [[AuditDetail]]) -> [AuditDetail] {
+                index < pages.count ? pages[index] : []
+            }
+            let originDetails = nonNilDetails(["address": event.address]) + page(devicePages)
+            let subjectDetails =
+                nonNilDetails(["subject": event.subject?.raw]) + page(personalPages)
+            let parts = [
+                event.role == nil
+                    ? part(.actor, actorDetails, month.details, draft.actorKey)
+                    : part(.actor, actorDetails, month.names, 0),
+                part(.address, originDetails, month.details, source),
+                part(.subject, subjectDetails, month.details, draft.subjectKey),
+            ]
+            let position = count > 1 ? "\(index + 1) of \(count)" : nil
+            entries.append(
+                AuditEntry(
+                    time: time,
+                    action: event.action,
+                    outcome: event.outcome.rawValue,
+                    details: nonNilDetails(["role": event.role, "part": position])
+                        + page(publicPages),
+                    sealed: parts.compactMap { $0 }
+                )
+            )
+        }
+        return entries
     }
 
     private mutating func part(

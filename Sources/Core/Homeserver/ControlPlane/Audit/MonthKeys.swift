@@ -8,8 +8,8 @@ package import Projections
 package struct MonthKeys: Row, Hashable {
     private static let day: UInt64 = 86_400_000
     private static let length = 30 * day
-    /// The maximum age, in days, of any data that the `details` key encrypts.
-    package static let detailsDays: UInt64 = 90
+    /// The number of days for which the `details` key is kept after the end of its month.
+    private static let detailsDays: UInt64 = 60
 
     package var month: UInt64
     /// The ID of the key that encrypts the identities of those who performed privileged actions.
@@ -25,12 +25,17 @@ package struct MonthKeys: Row, Hashable {
 
     package static func month(at time: WallTime) -> UInt64 { time.milliseconds / length }
 
-    /// Returns the IDs of the keys that must be destroyed. `details` expires with the month's first
-    /// entry, and `names` expires with its last entry.
-    package func expired(at now: WallTime, namesDays: UInt64) -> [UInt64] {
-        let begin = month * Self.length
-        return (now.milliseconds >= begin + Self.detailsDays * Self.day ? [details] : [])
-            + (now.milliseconds >= begin + Self.length + namesDays * Self.day ? [names] : [])
+    /// Returns the IDs of the keys that must be destroyed.
+    ///
+    /// - Parameter cutoff: Returns the time before which data is older than a number of days.
+    package func expired(
+        namesDays: UInt64,
+        cutoff: (_ days: UInt64) throws -> WallTime
+    ) rethrows -> [UInt64] {
+        let end = WallTime(milliseconds: (month + 1) * Self.length)
+        let haveDetailsExpired = try cutoff(Self.detailsDays) >= end
+        let haveNamesExpired = try cutoff(namesDays) >= end
+        return (haveDetailsExpired ? [details] : []) + (haveNamesExpired ? [names] : [])
     }
 
     /// Returns whether both keys can encrypt entries, either now or once they reach this node.

@@ -21,6 +21,8 @@ package struct KeyLogBegun: FactPayload {
     /// The encoded Raft group of this partition, copied from the entry with which the log
     /// previously began.
     package var group: [UInt8]
+    /// The wrap keys that removed nodes may still hold.
+    package var retired: WrapKeysRetired
 
     /// The last outbox sequence number that was assigned for one target.
     package struct LastNumber: Sendable, Hashable {
@@ -54,7 +56,8 @@ package struct KeyLogBegun: FactPayload {
         nextKeyID: UInt64,
         numbers: [LastNumber],
         queued: [QueuedOutboxMessage],
-        group: [UInt8]
+        group: [UInt8],
+        retired: WrapKeysRetired = WrapKeysRetired()
     ) {
         self.epoch = epoch
         self.destroyedUnder = destroyedUnder
@@ -62,6 +65,7 @@ package struct KeyLogBegun: FactPayload {
         self.numbers = numbers
         self.queued = queued
         self.group = group
+        self.retired = retired
     }
 
     package func encode(into writer: inout ByteWriter) {
@@ -80,6 +84,7 @@ package struct KeyLogBegun: FactPayload {
             writer.blob(each.message)
         }
         writer.blob(group)
+        retired.encode(into: &writer)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
@@ -101,6 +106,7 @@ package struct KeyLogBegun: FactPayload {
             )
         }
         group = Array(try reader.blob())
+        retired = try WrapKeysRetired(from: &reader)
     }
 
     package func apply(
@@ -109,6 +115,7 @@ package struct KeyLogBegun: FactPayload {
     ) throws {
         var erasure = try rows.erasure()
         erasure.destroyedUnder = max(erasure.destroyedUnder, destroyedUnder)
+        erasure.retired = retired
         erasure.epoch = epoch
         erasure.begunAt = position.index
         erasure.end = nextKeyID

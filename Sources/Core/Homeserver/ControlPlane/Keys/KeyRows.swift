@@ -20,8 +20,13 @@ package struct KeyErasureRow: Row {
     /// The highest key ID that has been re-wrapped.
     package var through: UInt64 = 0
     package var isComplete = false
+    /// The wrap keys that removed nodes may still hold.
+    package var retired = WrapKeysRetired()
 
     package init() {}
+
+    /// The highest wrap epoch that must be replaced and deleted, or 0 if there is none.
+    package var obsoleteThrough: UInt32 { max(destroyedUnder, retired.epoch) }
 
     package func encode(into writer: inout ByteWriter) {
         writer.u32(destroyedUnder)
@@ -30,6 +35,7 @@ package struct KeyErasureRow: Row {
         writer.varint(end)
         writer.varint(through)
         writer.bool(isComplete)
+        retired.encode(into: &writer)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
@@ -39,6 +45,7 @@ package struct KeyErasureRow: Row {
         end = try reader.varint()
         through = try reader.varint()
         isComplete = try reader.bool()
+        retired = try WrapKeysRetired(from: &reader)
     }
 }
 

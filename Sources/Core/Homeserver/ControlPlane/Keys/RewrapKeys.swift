@@ -108,7 +108,8 @@ package struct RewrapKeys: CommandPayload {
                 KeyLogBegun.LastNumber(target: $0.target.raw, last: $0.last)
             },
             queued: waiting,
-            group: try decider.rows.group?.group ?? []
+            group: try decider.rows.group?.group ?? [],
+            retired: state.retired
         )
         return .append([.keyLogBegun(fact)], .done)
     }

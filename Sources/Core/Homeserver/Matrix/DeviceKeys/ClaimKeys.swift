@@ -21,6 +21,9 @@ package struct ClaimKeys: CommandPayload {
     package var requests: [DeviceKeyRequest]
     /// The user who claims the keys.
     package var claimant: UserID?
+    /// Whether the claimant receives only fallback keys, so that the one-time keys remain for other
+    /// users.
+    package var isFallbackOnly = false
     package init(userID: UserID, requests: [DeviceKeyRequest], claimant: UserID? = nil) {
         self.userID = userID
         self.requests = requests
@@ -28,7 +31,7 @@ package struct ClaimKeys: CommandPayload {
     }
 
     package static var kind: UInt8 { 35 }
-    package static var version: UInt8 { 2 }
+    package static var version: UInt8 { 3 }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -38,6 +41,7 @@ package struct ClaimKeys: CommandPayload {
             writer.string(request.algorithm)
         }
         writer.optional(claimant)
+        writer.bool(isFallbackOnly)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
@@ -46,6 +50,7 @@ package struct ClaimKeys: CommandPayload {
             DeviceKeyRequest(deviceID: try reader.string(), algorithm: try reader.string())
         }
         claimant = try reader.optionalString()
+        isFallbackOnly = try reader.bool()
     }
 
     static func scope(of user: UserID) -> ByteString { "\(user)\u{0}keys" }
@@ -88,7 +93,9 @@ package struct ClaimKeys: CommandPayload {
         in decider: Decider
     ) throws -> (KeysClaimed.Claim?, NamedKey)? {
         let rows = decider.rows
-        if let next = try rows.nextOneTimeKey(userID, request.deviceID, request.algorithm) {
+        if !isFallbackOnly,
+            let next = try rows.nextOneTimeKey(userID, request.deviceID, request.algorithm)
+        {
             let claim = KeysClaimed.Claim(
                 deviceID: request.deviceID,
                 algorithm: request.algorithm,

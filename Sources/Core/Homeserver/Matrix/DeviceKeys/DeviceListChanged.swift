@@ -43,16 +43,15 @@ package struct DeviceListChanged: PartitionMessage {
 
     package var scopes: [ByteString] { [] }
 
-    /// Records the change only if the room is encrypted and the user is joined or invited.
+    /// Records the change only if the user is joined or invited.
     package func receive(
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> MessageDisposition {
-        let encryption = StateSlot("m.room.encryption")
         let member = StateSlot("m.room.member", userID.raw)
-        guard let head = try decider.head(roomID, loading: [encryption, member]),
-            head.event(at: encryption) != nil
-        else { return .replaced([]) }
+        guard let head = try decider.head(roomID, loading: [member]) else {
+            return .replaced([])
+        }
         switch head.membership(of: userID) {
         case .join, .invite: return .recorded
         default: return .replaced([])

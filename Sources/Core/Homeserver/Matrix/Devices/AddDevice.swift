@@ -76,7 +76,7 @@ package struct AddDevice: UserCommand {
                 )
             }
             if let known = try decider.rows.device(userID, deviceID) {
-                let same = fact(since: known.createdAt, known.sealedName, after: networks)
+                let same = fact(since: known.createdAt, known.sealedName, context, after: networks)
                 return .append([same], .device(deviceID))
             }
             // Signatures use the same form of key ID for devices and cross-signing keys, so equal
@@ -137,7 +137,7 @@ package struct AddDevice: UserCommand {
         let sealedName = displayName.map {
             decider.encrypt(Array($0.utf8), .device(userID, deviceID), key)
         }
-        return fact(since: context.now, sealedName ?? [], after: networks)
+        return fact(since: context.now, sealedName ?? [], context, after: networks)
     }
 
     /// Builds the `DeviceAdded` fact.
@@ -146,6 +146,7 @@ package struct AddDevice: UserCommand {
     private func fact(
         since createdAt: WallTime,
         _ sealedName: [UInt8],
+        _ context: DecisionContext,
         after networks: [UInt64]
     ) -> Fact {
         let here = network == 0 ? [] : [network]
@@ -157,7 +158,8 @@ package struct AddDevice: UserCommand {
                 tokenMAC: tokenMAC,
                 createdAt: createdAt,
                 sealedName: sealedName,
-                networks: all.suffix(AccountRow.networksMax)
+                networks: all.suffix(AccountRow.networksMax),
+                loggedInAt: context.now
             )
         )
     }

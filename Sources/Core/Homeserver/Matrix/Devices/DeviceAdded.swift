@@ -4,7 +4,7 @@ package import Primitives
 /// A fact that records that a device logged in, or that an existing device got a new token.
 package struct DeviceAdded: FactPayload {
     package static var kind: UInt8 { 33 }
-    package static var version: UInt8 { 2 }
+    package static var version: UInt8 { 3 }
     package static var retention: Retention { .compactable }
     package var userID: UserID
     package var deviceID: DeviceID
@@ -13,6 +13,8 @@ package struct DeviceAdded: FactPayload {
     package var sealedName: [UInt8]
     /// The new value of `AccountRow.networks`: the networks from which the user has logged in.
     package var networks: [UInt64]
+    /// The time of this login. It is later than `createdAt` if the device existed before.
+    package var loggedInAt: WallTime
 
     package init(
         userID: UserID,
@@ -20,7 +22,8 @@ package struct DeviceAdded: FactPayload {
         tokenMAC: [UInt8],
         createdAt: WallTime,
         sealedName: [UInt8],
-        networks: [UInt64]
+        networks: [UInt64],
+        loggedInAt: WallTime? = nil
     ) {
         self.userID = userID
         self.deviceID = deviceID
@@ -28,6 +31,7 @@ package struct DeviceAdded: FactPayload {
         self.createdAt = createdAt
         self.sealedName = sealedName
         self.networks = networks
+        self.loggedInAt = loggedInAt ?? createdAt
     }
 
     package func encode(into writer: inout ByteWriter) {
@@ -37,6 +41,7 @@ package struct DeviceAdded: FactPayload {
         writer.varint(createdAt)
         writer.blob(sealedName)
         writer.networks(networks)
+        writer.varint(loggedInAt)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
@@ -46,6 +51,7 @@ package struct DeviceAdded: FactPayload {
         createdAt = try reader.wallTime()
         sealedName = Array(try reader.blob())
         networks = try reader.networks()
+        loggedInAt = try reader.wallTime()
     }
 
     package var encryptedItems: [[UInt8]] { [sealedName] }
@@ -60,7 +66,8 @@ package struct DeviceAdded: FactPayload {
             rows.notify(.tokensRevoked(userID: userID, deviceIDs: [deviceID]))
         }
         rows.put(key, DeviceRow(tokenMAC: tokenMAC, createdAt: createdAt, sealedName: sealedName))
-        rows.put(rows.keys.accessToken(tokenMAC), TokenRow(userID: userID, deviceID: deviceID))
+        let token = TokenRow(userID: userID, deviceID: deviceID, loggedInAt: loggedInAt)
+        rows.put(rows.keys.accessToken(tokenMAC), token)
         if !networks.isEmpty {
             try rows.change(rows.keys.account(userID)) { $0.networks = networks }
         }

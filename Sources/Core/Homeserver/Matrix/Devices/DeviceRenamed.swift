@@ -1,5 +1,6 @@
 package import MatrixModel
 package import Primitives
+import Projections
 
 /// A fact that records a device's new display name, encrypted.
 package struct DeviceRenamed: FactPayload {
@@ -32,5 +33,10 @@ package struct DeviceRenamed: FactPayload {
         at place: FactPosition
     ) throws {
         try rows.change(rows.keys.device(userID, deviceID)) { $0.sealedName = sealedName }
+        guard try rows[rows.keys.deviceKeys(userID, deviceID)]?.published.isEmpty == false else {
+            return
+        }
+        rows.put(rows.keys.keyUpdates(userID, of: userID), Counter(place.index.raw))
+        rows.notify(.user(userID: userID, .devices))
     }
 }

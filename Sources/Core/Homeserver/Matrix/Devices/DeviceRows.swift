@@ -35,29 +35,42 @@ package struct TokenRow: Row {
     package var refreshGeneration: UInt64
     /// The time at which the client first used that generation.
     package var refreshedAt: WallTime
+    package var loggedInAt: WallTime
+    /// The time of the last recorded use. Most requests are not recorded.
+    package var usedAt: WallTime
+    package var refreshHistory = RefreshHistory()
     package init(
         userID: UserID,
         deviceID: DeviceID,
         refreshGeneration: UInt64 = 0,
-        refreshedAt: WallTime = .zero
+        refreshedAt: WallTime = .zero,
+        loggedInAt: WallTime = .zero
     ) {
         self.userID = userID
         self.deviceID = deviceID
         self.refreshGeneration = refreshGeneration
         self.refreshedAt = refreshedAt
+        self.loggedInAt = loggedInAt
+        usedAt = loggedInAt
     }
-    package static var version: UInt8 { 3 }
+    package static var version: UInt8 { 4 }
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
         writer.string(deviceID)
         writer.varint(refreshGeneration)
         writer.varint(refreshedAt)
+        writer.varint(loggedInAt)
+        writer.varint(usedAt)
+        refreshHistory.encode(into: &writer)
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         deviceID = try reader.string()
         refreshGeneration = try reader.varint()
         refreshedAt = try reader.wallTime()
+        loggedInAt = try reader.wallTime()
+        usedAt = try reader.wallTime()
+        refreshHistory = try RefreshHistory(from: &reader)
     }
 }
 

@@ -7,11 +7,11 @@ package import Primitives
 ///
 /// An app and its notification process may refresh concurrently and independently, and neither must
 /// be logged out as a result. The refresh token before the latest used one therefore stays valid
-/// for a day. Each refresh moves the caller ahead of all other holders. If two holders continue
-/// independently, for example after a token is stolen, one is locked out once the other has
-/// refreshed twice.
+/// for a grace period. Each refresh moves the caller ahead of all other holders. If two holders
+/// continue independently, for example after a token is stolen, one is locked out once the other
+/// has refreshed twice. `RefreshHistory` detects holders that take turns.
 package enum RefreshGeneration {
-    /// The time for which the previous refresh token stays valid, in milliseconds.
+    /// The default time for which the previous refresh token stays valid, in milliseconds.
     package static let grace: UInt64 = 24 * 3_600 * 1_000
 
     /// Returns the generation for newly issued tokens.
@@ -37,13 +37,19 @@ package enum RefreshGeneration {
         _ generation: UInt64,
         latestUsed used: UInt64,
         confirmedAt: WallTime,
-        now: WallTime
+        now: WallTime,
+        grace: UInt64 = RefreshGeneration.grace
     ) -> Bool {
         // If two tokens were issued concurrently, the server cannot know which one the client
         // stored.
         if count(generation) >= count(used) { return true }
-        return count(generation) &+ 1 >= count(used)
+        return count(generation) &+ 1 >= count(used) && grace > 0
             && now < confirmedAt.adding(milliseconds: grace)
+    }
+
+    /// Returns the number of refreshes from `earlier` to `later`, or 0 if `later` is not later.
+    static func distance(from earlier: UInt64, to later: UInt64) -> UInt32 {
+        max(count(later), count(earlier)) - count(earlier)
     }
 
     private static func count(_ generation: UInt64) -> UInt32 {

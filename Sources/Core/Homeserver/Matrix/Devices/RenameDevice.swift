@@ -27,7 +27,7 @@ package struct RenameDevice: UserCommand {
         name = try reader.string()
     }
 
-    package var scopes: [ByteString] { [ByteString(userID)] }
+    package var scopes: [ByteString] { MembershipRow.scopes(ofDevicesOf: userID) }
 
     package func decide(
         in decider: inout Decider,
@@ -39,7 +39,10 @@ package struct RenameDevice: UserCommand {
             }
             let sealed = decider.encrypt(Array(name.utf8), .device(userID, deviceID), key)
             let fact = DeviceRenamed(userID: userID, deviceID: deviceID, sealedName: sealed)
-            return .append([.deviceRenamed(fact)], .done)
+            // The name is returned with the device's keys.
+            let hasKeys = try decider.rows.deviceKeys(userID, deviceID)?.published.isEmpty == false
+            let notifications = hasKeys ? try decider.broadcastDeviceList(of: userID) : []
+            return .append([.deviceRenamed(fact)] + notifications, .done)
         }
     }
 }

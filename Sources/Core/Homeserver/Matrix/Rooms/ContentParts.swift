@@ -18,6 +18,8 @@ package struct ContentParts: Hashable, Sendable {
         "m.room.create", "m.room.join_rules", "m.room.power_levels",
         "m.room.history_visibility", "m.room.server_acl", "m.room.tombstone",
         "m.room.third_party_invite",
+        // If this content were erased with its sender, new members would send plain text.
+        "m.room.encryption",
     ]
     /// These include all keys that a redaction preserves in a member event, because the event ID
     /// could not be computed without them.

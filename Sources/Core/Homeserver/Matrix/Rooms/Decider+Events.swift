@@ -169,20 +169,27 @@ extension Decider {
             in: head.version
         )
         // Content that is encrypted with another user's key is not compared.
-        guard parts.clear == before.clear, parts.subject.isEmpty, before.subjectSealed.isEmpty,
-            case .found(let key) = contentKey(room: head.keyID, user: before.senderKeyID),
+        guard parts.clear == before.clear, parts.subject.isEmpty, before.subjectSealed.isEmpty
+        else { return false }
+        return senderContent(of: before, in: head)?.elementsEqual(parts.sender) ?? false
+    }
+
+    /// Decrypts the part of an event's content that is encrypted with its sender's key. Returns nil
+    /// if that key is not available.
+    mutating func senderContent(of event: StoredEvent, in head: RoomHead) -> ArraySlice<UInt8>? {
+        guard case .found(let key) = contentKey(room: head.keyID, user: event.senderKeyID),
             let text = try? ContentSealer.open(
-                before.senderSealed,
+                event.senderSealed,
                 for: ContentBinding(
                     room: head.roomID.raw,
-                    event: before.eventID.raw,
-                    type: before.type.raw,
+                    event: event.eventID.raw,
+                    type: event.type.raw,
                     schema: SealedSchema.sender
                 ),
                 with: key
             )
-        else { return false }
-        return text.dropFirst(PDU.saltCount).elementsEqual(parts.sender)
+        else { return nil }
+        return text.dropFirst(PDU.saltCount)
     }
 
     /// Appends an event that is the only one in its log entry to an existing room.
@@ -264,19 +271,23 @@ extension Decider {
             content: pdu.content,
             in: head.version
         )
+        // Users must be able to leave a room even if its key is gone.
+        var isLeave: Bool {
+            draft.type == "m.room.member" && Membership(ofContent: parts.clear[...]) == .leave
+        }
         var senderSealed: [UInt8] = []
         switch contentKey(room: head.keyID, user: author.senderKeyID) {
         case .absent: return .failure(.parked)
         case .lost:
-            if case .lost = keys.key(head.keyID) {
+            if case .lost = keys.key(head.keyID), !isLeave {
                 return .failure(.rejected(.keyLost("this room")))
             }
-            // A plain leave event has no content to encrypt, so it is still allowed.
-            guard parts.sender == ContentParts.emptyObject else {
+            // An event without content to encrypt is still allowed, and a leave loses its reason.
+            guard parts.sender == ContentParts.emptyObject || isLeave else {
                 return .failure(.rejected(.keyLost("this account")))
             }
         case .destroyed:
-            if case .destroyed = keys.key(head.keyID) {
+            if case .destroyed = keys.key(head.keyID), !isLeave {
                 return .failure(.rejected(.forbidden("This room has been erased")))
             }
         // The sender was erased, so only the content that survives a redaction is stored.

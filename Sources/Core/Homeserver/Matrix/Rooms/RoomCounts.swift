@@ -26,7 +26,7 @@ package struct RoomCounts: Hashable, Sendable {
     package static let memberContentMax = 8 << 10
     /// The maximum number of users that others may add by invitation or ban, plus ten for each
     /// joined member. Ordinary rooms do not reach it.
-    private static let addedByOthersMax: UInt32 = 10_000
+    package static let addedByOthersMax: UInt32 = 10_000
     /// The maximum total size of member events, plus 1 KiB for each one, which is more than a
     /// display name, an avatar URL and a reason need.
     private static let memberBytesMax: UInt64 = 32 << 20

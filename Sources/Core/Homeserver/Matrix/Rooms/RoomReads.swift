@@ -117,20 +117,6 @@ extension StateReader {
         return found
     }
 
-    /// All values a state key ever had, oldest first.
-    package func history(
-        of type: ByteString,
-        _ stateKey: ByteString,
-        in room: RoomRow
-    ) throws -> [(position: StreamPosition, row: StateHistoryRow)] {
-        var found: [(StreamPosition, StateHistoryRow)] = []
-        try rows(keys.stateHistory(room.number, type, stateKey)) { key, row in
-            if let raw = key.u64() { found.append((StreamPosition(raw), row)) }
-            return true
-        }
-        return found
-    }
-
     /// Positions of state events with `lower ≤ position < upper`, oldest first, with what they set.
     package func stateChanges(
         in room: RoomRow,

@@ -86,11 +86,12 @@ enum AccountChange: String, Sendable {
     case beginAuthenticator, setAuthenticator, removeAuthenticator, newRecoveryCodes
     case beginPasskey, addPasskey, removePasskey
     case addAppPassword, removeAppPassword
+    case showFiles, withdrawFile
     case changePassword, allowReset, unlink, linkDirectory, close
 
     var requiresRecentLogin: Bool {
         switch self {
-        case .leave, .removeDevice, .leaveEverywhere: false
+        case .leave, .leaveEverywhere, .showFiles: false
         default: true
         }
     }
@@ -124,8 +125,12 @@ extension AccountCall {
             guard let now = try await accountOwner() else { return Page.redirect(to: "account") }
             return try await page(of: now, in: language, note: note)
         }
+        func doneWithNewVersion(_ note: String) async throws -> HTTPResponse {
+            try await pageKeepingSession(authenticatedUser, in: language, note)
+        }
         switch change {
         case .leave:
+            try await endSession(of: authenticatedUser)
             var page = AccountPages.left(language)
             page.headers += clearSessionCookies()
             return page
@@ -149,7 +154,7 @@ extension AccountCall {
             // Recovery codes only back up the other factors, so they are removed with the last one.
             let rest: [FactorChange] = owner.factors.passkeys.isEmpty ? [.setRecoveryCodes([])] : []
             try await self.change(authenticatedUser, [.removeAuthenticator] + rest)
-            return try await done(strings.authenticatorRemoved)
+            return try await doneWithNewVersion(strings.authenticatorRemoved)
         case .newRecoveryCodes:
             let codes = freshRecoveryCodes()
             try await self.change(
@@ -160,10 +165,14 @@ extension AccountCall {
         case .beginPasskey: return newPasskeyPage(owner, language)
         case .addPasskey:
             if let page = try await addPasskey(fields, owner, language) { return page }
-            return try await done(PasskeyStrings.of(language).added)
+            return try await doneWithNewVersion(PasskeyStrings.of(language).added)
         case .removePasskey:
             try await removePasskey(fields, owner)
-            return try await done(PasskeyStrings.of(language).removed)
+            return try await doneWithNewVersion(PasskeyStrings.of(language).removed)
+        case .showFiles: return try await filesPage(of: authenticatedUser.userID, fields, language)
+        case .withdrawFile:
+            try await withdrawFile(fields["file"] ?? "", of: authenticatedUser, language)
+            return try await done(FileStrings.of(language).wasWithdrawn)
         case .addAppPassword: return try await addAppPassword(fields, owner, language)
         case .removeAppPassword:
             guard let mac = Base64.decode(fields["password"] ?? "", urlSafe: true),
@@ -192,6 +201,9 @@ extension AccountCall {
             // organisation.
             guard !identity.isLDAP else { throw PageError.stale }
             guard owner.factors.identities.contains(identity) else { throw PageError.stale }
+            guard !gateway.enforcesSSO(for: [identity]) else {
+                throw MatrixError.forbidden(ProviderStrings.of(language).enforced)
+            }
             let isLast = owner.factors.identities == [identity]
             guard try !isLast || owner.account.hasPassword else {
                 throw MatrixError.invalidParam(ProviderStrings.of(language).passwordFirst)
@@ -208,21 +220,15 @@ extension AccountCall {
             guard UserID(fields["sure"] ?? "") == authenticatedUser.userID else {
                 throw MatrixError.invalidParam(strings.typeName)
             }
-            let end = DeactivateAccount(
-                userID: authenticatedUser.userID,
-                erase: fields["erase"] != nil
-            )
-            if end.erase, try await !gateway.mayEraseItself(authenticatedUser.userID) {
+            let erase = fields["erase"] != nil
+            if erase, try await !mayAskForErasure(authenticatedUser.userID) {
                 throw MatrixError.invalidParam(language.eraseLater)
             }
             do {
-                try await gateway.keepingAnOwner(without: authenticatedUser.userID) {
-                    try await perform(.deactivateAccount(end), confirmedBy: authenticatedUser)
-                }
+                try await deactivate(confirmedBy: authenticatedUser, erase: erase)
             } catch let error as MatrixError where error == .lastOwner {
                 throw MatrixError.invalidParam(strings.lastOwner)
             }
-            if end.erase { try await gateway.erase(owner.account) }
             var page = AccountPages.deactivated(language)
             page.headers += clearSessionCookies()
             return page
@@ -247,8 +253,7 @@ extension AccountCall {
             guard error.status == 403 else { throw error }
             return authenticatorPage(login.newSecret, owner, language, isWrong: true)
         }
-        var authenticatedUser = owner.authenticatedUser
-        authenticatedUser.hasSecondFactor = true
+        let authenticatedUser = owner.authenticatedUser.afterFactorChange
         var page = AccountPages.codes(codes, language)
         page.headers.append(sessionCookie(authenticatedUser, in: login.browser))
         return page
@@ -279,16 +284,23 @@ extension AccountCall {
         _ owner: AccountOwner,
         _ language: PageLanguage
     ) async throws -> HTTPResponse {
+        guard gateway.allowsAppPasswords(of: owner.account.userID) else {
+            throw MatrixError.forbidden(AccountStrings.of(language).appPasswordsDisabled)
+        }
         let name = (fields["name"] ?? "").filter { !$0.isNewline }
         guard !name.isEmpty, name.utf8.count <= Factors.nameBytesMax else {
             throw MatrixError.invalidParam(AccountStrings.of(language).nameMissing)
         }
         let (now, day) = (time, UInt64(86_400_000))
         let daysText = (fields["days"] ?? "").filter { !$0.isWhitespace }
-        guard let days = daysText.isEmpty ? 0 : UInt64(daysText),
-            daysText.isEmpty || 1...3_650 ~= days
+        let daysMax = settings.login.appPasswordDaysMax
+        guard let days = daysText.isEmpty ? daysMax ?? 0 : UInt64(daysText),
+            daysText.isEmpty || (1...(daysMax ?? 3_650)).contains(days)
         else {
-            throw MatrixError.invalidParam(AccountStrings.of(language).daysWrong)
+            let strings = AccountStrings.of(language)
+            throw MatrixError.invalidParam(
+                daysMax.map { strings.daysLimit.filled(with: String($0)) } ?? strings.daysWrong
+            )
         }
         let text = GeneratedSecrets.appPassword(gateway.node.random(20))
         let password = Factors.AppPassword(
@@ -306,6 +318,9 @@ extension AccountCall {
         _ owner: AccountOwner,
         _ language: PageLanguage
     ) async throws -> HTTPResponse {
+        guard try gateway.maySetOwnPassword(owner.account) else {
+            throw MatrixError.forbidden(ProviderStrings.of(language).enforced)
+        }
         let password = fields["new"] ?? ""
         try settings.checkNewPassword(password)
         let keepsDevices = fields["keep_devices"] != nil
@@ -372,13 +387,17 @@ extension AccountCall {
                     ldapSection(of: owner, in: language),
                     ExternalAccountSection(
                         owner.factors.identities.filter { !$0.isLDAP },
-                        form(of: login)
+                        form(of: login),
+                        enforcesSSO: settings.login.enforcesSSO
                     ).html,
                 ]
             ),
             action: action,
+            erasureNeedsApproval: settings.selfErasureNeedsApproval,
             language: language,
             server: settings.serverName,
+            maySetPassword: try gateway.maySetOwnPassword(owner.account),
+            allowsAppPasswords: gateway.allowsAppPasswords(of: owner.account.userID),
             hasPasskeys: relyingParty != nil
         ).response(note: note, problem: problem)
     }

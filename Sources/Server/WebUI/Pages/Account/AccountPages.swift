@@ -16,8 +16,12 @@ struct AccountPages: Sendable {
     let linkedAccounts: HTML
     /// The action for which a client opened the page, which is given prominence.
     let action: AccountAction?
+    let erasureNeedsApproval: Bool
     let language: PageLanguage
     let server: String
+    /// Whether the login policy lets the user have a local password.
+    let maySetPassword: Bool
+    let allowsAppPasswords: Bool
     /// Whether browsers can use passkeys with this server.
     let hasPasskeys: Bool
 
@@ -40,8 +44,9 @@ struct AccountPages: Sendable {
                 \(deviceSection)
                 \(factorSection)
                 \(appPasswordSection)
+                \(filesSection)
                 \(linkedAccounts)
-                \(passwordSection)
+                \(maySetPassword ? passwordSection : "")
                 \(action == .reset ? "" : resetSection)
                 \(deactivationSection)
                 <footer>\(form(.leave, strings.signOutOfPage, isQuiet: true))</footer>
@@ -134,11 +139,15 @@ struct AccountPages: Sendable {
             <label for="days">\(strings.days)</label>
             <input id="days" name="days" type="number" min="1" max="3650" autocomplete="off">
             """
+        let creation: HTML =
+            allowsAppPasswords
+            ? form(.addAppPassword, strings.addAppPassword, isQuiet: true, fields)
+            : "<p>\(strings.appPasswordsDisabled)</p>"
         return """
             <h2 id="app-passwords">\(strings.appPasswords)</h2>
             <p>\(strings.whyAppPasswords)</p>
             <ul>\(HTML(joining: rows))</ul>
-            \(form(.addAppPassword, strings.addAppPassword, isQuiet: true, fields))
+            \(creation)
             """
     }
 
@@ -169,6 +178,7 @@ struct AccountPages: Sendable {
             <label for="sure">\(strings.typeName)</label>
             <input id="sure" name="sure" autocomplete="off" autocapitalize="none" spellcheck="false" required>
             <label><input type="checkbox" name="erase" value="yes"> \(strings.erase)</label>
+            <p>\(erasureNeedsApproval ? language.erasureAfterApproval : language.erasureAtOnce)</p>
             """
         return """
             <h2 id="close">\(strings.deactivate)</h2>

@@ -23,6 +23,8 @@ struct AccountStrings: Sendable {
     let appPasswordFor: String
     let days: String
     let daysWrong: String
+    let daysLimit: String
+    let appPasswordsDisabled: String
     let addAppPassword: String
     let newAppPassword: String
     let shownOnce: String
@@ -83,6 +85,8 @@ struct AccountStrings: Sendable {
         days: "Days until expiry (optional)",
         daysWrong:
             "Enter a number of days from 1 to 3,650, or leave the field empty for no expiry.",
+        daysLimit: "Enter a number of days from 1 to %.",
+        appPasswordsDisabled: "Your administrator has disabled app passwords for your account.",
         addAppPassword: "Create app password",
         newAppPassword: "App password for “%”",
         shownOnce:
@@ -142,6 +146,8 @@ struct AccountStrings: Sendable {
         days: "Gültigkeit in Tagen (optional)",
         daysWrong:
             "Geben Sie 1 bis 3650 Tage ein oder lassen Sie das Feld für unbegrenzte Gültigkeit leer.",
+        daysLimit: "Geben Sie eine Anzahl von Tagen zwischen 1 und % ein.",
+        appPasswordsDisabled: "Ihr Administrator hat App-Passwörter für Ihr Konto deaktiviert.",
         addAppPassword: "App-Passwort erstellen",
         newAppPassword: "App-Passwort für „%“",
         shownOnce:
@@ -201,6 +207,8 @@ struct AccountStrings: Sendable {
         appPasswordFor: "应用名称",
         days: "有效天数（可选）",
         daysWrong: "请输入 1 至 3650 之间的天数；留空表示永不过期。",
+        daysLimit: "请输入 1 至 % 之间的天数。",
+        appPasswordsDisabled: "管理员已为您的账户停用应用专用密码。",
         addAppPassword: "创建应用专用密码",
         newAppPassword: "“%”的应用专用密码",
         shownOnce: "请在应用中输入此密码，而不是账户密码。此密码不会再次显示，请立即复制。",

@@ -21,9 +21,10 @@ extension AccountCall {
             return "\(heading)<p>\(strings.linked.filled(with: ldapTitle))</p>"
         }
         let login = LoginStrings.of(language)
+        let effect = settings.login.enforcesSSO ? ProviderStrings.of(language).replacesPassword : ""
         return """
             \(heading)
-            <p>\(strings.why.filled(with: ldapTitle))</p>
+            <p>\(strings.why.filled(with: ldapTitle)) \(effect)</p>
             <form method="post" action="account">
             <label for="directory-user">\(login.userName)</label>
             <input id="directory-user" name="user" autocomplete="off" autocapitalize="none" spellcheck="false" required>
@@ -85,21 +86,21 @@ struct LDAPStrings: Sendable {
 
     private static let english = LDAPStrings(
         why:
-            "Link your % account to sign in with its username and password. Only your administrator can remove this link.",
+            "Link your % account to sign in with its username and password.",
         linked: "Your account is linked to %. You can sign in with that username and password.",
         wrong: "Incorrect username or password for %."
     )
 
     private static let german = LDAPStrings(
         why:
-            "Verknüpfen Sie Ihr Konto bei %, um sich mit dessen Benutzernamen und Passwort anzumelden. Nur Ihr Administrator kann die Verknüpfung aufheben.",
+            "Verknüpfen Sie Ihr Konto bei %, um sich mit dessen Benutzernamen und Passwort anzumelden.",
         linked:
             "Ihr Konto ist mit % verknüpft. Sie können sich mit den dortigen Zugangsdaten anmelden.",
         wrong: "Benutzername oder Passwort für % ist falsch."
     )
 
     private static let chinese = LDAPStrings(
-        why: "关联 % 账户后，即可使用其用户名和密码登录。只有管理员可以取消此关联。",
+        why: "关联 % 账户后，即可使用其用户名和密码登录。",
         linked: "您的账户已关联 %，可以使用其用户名和密码登录。",
         wrong: "% 的用户名或密码不正确。"
     )

@@ -69,13 +69,18 @@ extension AccountCall {
         guard let link = AccountLink.open(text, by: links, now: time) else {
             throw PageError.linkExpired
         }
-        try admit(gateway.role(of: link.userID))
+        try base.admit(gateway.role(of: link.userID), of: link.userID)
         let account = try await gateway.account(link.userID)
         switch link.kind {
-        case .invitation: guard account == nil else { throw PageError.linkExpired }
+        case .invitation:
+            let current = try await gateway.reading.latestAccess().invitation(of: link.userID)
+            guard account == nil, current?.serial == link.passwordVersion else {
+                throw PageError.linkExpired
+            }
         case .recovery:
             guard let account, !account.isDeactivated,
-                account.passwordVersion == link.passwordVersion
+                account.passwordVersion == link.passwordVersion,
+                try gateway.mayResetPassword(of: account)
             else { throw PageError.linkExpired }
         }
         if let creator = link.creator {
@@ -103,6 +108,8 @@ extension AccountCall {
         let action: Command.Action
         switch link.kind {
         case .invitation:
+            // The invitation may have been revoked while the password was being hashed.
+            _ = try await self.link(text)
             action = .createAccount(
                 CreateAccount(
                     userID: link.userID,

@@ -15,7 +15,9 @@ extension AccountCall {
     /// Completes a login according to its purpose, such as by sending an authorization code to the
     /// client. The browser stays logged in.
     func finish(_ login: PageLogin) async throws -> HTTPResponse {
-        guard let authenticatedUser = login.user else { throw PageError.stale }
+        guard let authenticatedUser = login.user, try await spendTicket(of: login) else {
+            throw PageError.stale
+        }
         try await recordLogin(of: authenticatedUser)
         var response: HTTPResponse
         switch login.purpose {
@@ -52,8 +54,15 @@ extension AccountCall {
         case .cliLogin(let code):
             return try await approve(code, by: authenticatedUser, during: login)
         }
-        response.headers.append(sessionCookie(authenticatedUser, in: login.browser))
+        response.headers += try await beginSession(of: authenticatedUser, in: login.browser)
         return response
+    }
+
+    /// Returns false if the login's forms have expired, or if the login was finished or cancelled
+    /// before. A login has no ticket if its user authenticated in this request.
+    func spendTicket(of login: PageLogin) async throws(MatrixError) -> Bool {
+        guard let user = login.user, let ticket = login.ticket else { return true }
+        return try await spend(ExpiringName(ticket.id, until: ticket.expiresAt), confirmedBy: user)
     }
 
     /// Cancels a login, and returns `access_denied` to an OAuth client.
@@ -80,6 +89,8 @@ extension AccountCall {
 
     /// Changes an account's authentication factors and sends a server notice. The change is
     /// rejected if the password has changed since the user authenticated.
+    ///
+    /// A change of second factors ends all browser sessions. Use `afterFactorChange` to continue.
     func change(
         _ authenticatedUser: AuthenticatedUser,
         _ changes: [FactorChange]

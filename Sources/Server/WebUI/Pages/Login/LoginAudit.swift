@@ -9,6 +9,19 @@ import Primitives
 
 /// Records web logins in the audit log.
 extension AccountCall {
+    /// Records that a user presented a correct first factor. If no successful login follows, the
+    /// user abandoned the login or lacked the second factor, which suggests a stolen password.
+    ///
+    /// - Parameter provider: The OIDC provider that authenticated the user, if any.
+    func recordFirstFactor(of user: UserID, at provider: String? = nil) async throws(MatrixError) {
+        let details =
+            [AuditDetail("method", "web")] + (provider.map { [AuditDetail("provider", $0)] } ?? [])
+        let address = request.remoteAddress.description
+        try await gateway.record(
+            AuditEvent("login", .begun, address: address, subject: user, details: details)
+        )
+    }
+
     /// Writes a web login to the audit log, unless the browser already had this session.
     func recordLogin(of authenticatedUser: AuthenticatedUser) async throws(MatrixError) {
         let known = browser.authenticatedUser

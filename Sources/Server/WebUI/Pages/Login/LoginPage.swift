@@ -29,6 +29,7 @@ extension Endpoint {
             // Never redirect without the user's consent, even with an error, because anyone can
             // register a redirect URI.
             let redirect = try client.redirect(try fields.requiredValue("redirect_uri"))
+            try call.checkRedirect(to: redirect)
             let request = try AuthorizationRequest(fields, from: id, to: redirect)
             let prompts = (fields["prompt"] ?? "").split(separator: " ")
             return try await call.beginLogin(
@@ -100,8 +101,14 @@ extension AccountCall {
         by fields: OAuthFields
     ) async throws -> HTTPResponse {
         var login = login
+        if fields["answer"] == "refuse" || fields["answer"] == "another" {
+            // The browser's Back button must not revive a login that the user has left.
+            _ = try await spendTicket(of: login)
+        }
         switch fields["answer"] {
-        case "refuse": return refuse(login)
+        case "refuse":
+            if let user = login.user { countDeniedLogin(of: user.userID, reason: "cancelled") }
+            return refuse(login)
         case "another":
             login.user = nil
             return try await nextPage(of: login)
@@ -179,7 +186,14 @@ extension AccountCall {
 
     /// Returns the page renderer for a login, with the encrypted state that every page carries.
     func form(of login: PageLogin) -> LoginForm {
-        LoginForm(
+        var login = login
+        if login.user != nil, login.ticket == nil {
+            login.ticket = PageLogin.Ticket(
+                id: gateway.node.random(PageLogin.Ticket.idCount),
+                expiresAt: time.adding(milliseconds: PageLogin.lifetime)
+            )
+        }
+        return LoginForm(
             login: login,
             sealed: login.sealed(
                 by: accounts.oauth.logins,
@@ -199,6 +213,7 @@ extension AccountCall {
             named: fields["user"] ?? "",
             password: fields["password"] ?? ""
         )
+        try await recordFirstFactor(of: account.userID)
         login.user = AuthenticatedUser(
             userID: account.userID,
             passwordVersion: account.passwordVersion,

@@ -24,15 +24,22 @@ extension AccountCall {
     func step(of login: inout PageLogin) async throws -> LoginStep {
         guard let credentials = login.user, isRecent(credentials, for: login.purpose),
             let account = try await gateway.account(credentials.userID), !account.isDeactivated,
-            account.passwordVersion == credentials.passwordVersion
+            account.passwordVersion == credentials.passwordVersion,
+            try !account.spentNames().contains(credentials.sessionName.name)
         else {
             login.user = nil
             return .credentials
         }
         let (role, isCLILogin) = (gateway.role(of: account.userID), login.listener == .admin)
-        try admit(role, at: login.listener)
-        guard account.locks.isEmpty else { throw PageError.locked }
-        guard role.isPrivileged || !isCLILogin else { throw PageError.noRole }
+        try base.admit(role, of: account.userID, at: login.listener)
+        guard account.locks.isEmpty else {
+            countDeniedLogin(of: account.userID, reason: "account locked")
+            throw PageError.locked
+        }
+        guard role.isPrivileged || !isCLILogin else {
+            countDeniedLogin(of: account.userID, reason: "no administrative role")
+            throw PageError.noRole
+        }
         guard !credentials.hasSecondFactor else { return .consent }
         let factors = try account.factors()
         if factors.requiresSecondFactor { return .secondFactor(account, factors) }

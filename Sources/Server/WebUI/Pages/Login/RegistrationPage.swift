@@ -67,7 +67,11 @@ extension AccountCall {
         let password = fields["password"] ?? ""
         try settings.checkNewPassword(password)
         let network = ByteString(request.remoteAddress.network.description)
+        let id = CommandID(of: Array("register \(user) \(form)".utf8))
         try gateway.limit(.registration, network)
+        if let account = try await gateway.account(user) {
+            try await checkRepeatedRegistration(id, of: account, password: password)
+        }
         let create = CreateAccount(
             userID: user,
             passwordHash: try await accounts.passwords.hash(password, from: site),
@@ -75,7 +79,7 @@ extension AccountCall {
             device: nil
         )
         let command = Command(
-            id: CommandID(of: Array("register \(user) \(form)".utf8)),
+            id: id,
             resultLifetime: InteractiveSessions.lifetime,
             action: .createAccount(create)
         )

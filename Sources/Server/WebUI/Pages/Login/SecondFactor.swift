@@ -72,7 +72,7 @@ extension AccountCall {
         try gateway.take(guess)
         let codes = try await setUpAuthenticator(login.newSecret, code, of: authenticatedUser)
         gateway.refund(guess)
-        login.user?.hasSecondFactor = true
+        login.user = authenticatedUser.afterFactorChange
         login.newSecret = []
         return form(of: login).recoveryCodesPage(codes)
     }

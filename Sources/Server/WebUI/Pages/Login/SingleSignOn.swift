@@ -13,7 +13,7 @@ import Primitives
 extension Endpoint {
     static let singleSignOn = Endpoint(.get, "/login/sso/redirect", by: .anyone, work: .toSSO)
 
-    /// The provider ID is ignored, because all providers share one login page.
+    /// All provider IDs lead to the same login page.
     static let namedSingleSignOn = Endpoint(
         .get,
         "/login/sso/redirect/{idpId}",
@@ -31,6 +31,7 @@ extension Endpoint {
             guard let address = RedirectAddress(legacyClient: text) else {
                 throw OAuthError(.invalidRequest, "redirectUrl is not an allowed redirect URL")
             }
+            try call.checkRedirect(to: address)
             return try await call.beginLogin(for: .legacyClient(address), in: PageLanguage(call))
         }
     )
@@ -82,13 +83,34 @@ extension Endpoint {
 
 extension EndpointWork where Services == AccountService {
     /// Redirects to the login page's own URL, because its forms use relative paths.
-    fileprivate static let toSSO = Self.page { call in
-        let address = try OAuthFields(call.request.queryItems).requiredValue("redirectUrl")
-        return Page.redirect(
-            to: PercentEncoding.add(
-                [("redirectUrl", address)],
-                to: (call.settings.oauth?.issuer ?? "") + "sso"
+    fileprivate static let toSSO = Self.raw { call, accounts in
+        guard let oauth = call.settings.oauth else {
+            throw MatrixError(
+                .unrecognized,
+                "Single sign-on is disabled. Ask your administrator to set `server.public_base_url`.",
+                status: 404
             )
+        }
+        if let id = call.request.parameters["idpId"],
+            !call.settings.ssoButtons.contains(where: { $0.id == id })
+        {
+            throw MatrixError.notFound("Unknown identity provider")
+        }
+        let values = call.request.queryItems.filter { $0.name == "redirectUrl" }
+        guard let text = values.first?.value else { throw MatrixError.missingParam("redirectUrl") }
+        guard values.count == 1, let address = RedirectAddress(legacyClient: text) else {
+            throw MatrixError.invalidParam(
+                "redirectUrl must be one HTTPS URL, loopback URL or URL of an app"
+            )
+        }
+        do throws(OAuthError) { try AccountCall(call, accounts).checkRedirect(to: address) } catch {
+            throw MatrixError.forbidden(error.message)
+        }
+        return Page.redirect(
+            to: PercentEncoding.add([("redirectUrl", text)], to: oauth.issuer + "sso"),
+            status: 302
         )
+    } refuse: { call, error in
+        call.gateway.response(to: error)
     }
 }

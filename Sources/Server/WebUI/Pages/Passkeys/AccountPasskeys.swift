@@ -53,8 +53,7 @@ extension AccountCall {
             return newPasskeyPage(owner, language, problem: error)
         }
         guard !codes.isEmpty else { return nil }
-        var authenticatedUser = owner.authenticatedUser
-        authenticatedUser.hasSecondFactor = true
+        let authenticatedUser = owner.authenticatedUser.afterFactorChange
         var page = AccountPages.codes(codes, language)
         page.headers.append(sessionCookie(authenticatedUser, in: login.browser))
         return page

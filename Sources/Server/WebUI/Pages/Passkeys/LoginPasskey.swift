@@ -76,7 +76,7 @@ extension AccountCall {
     ) async throws(MatrixError) -> HTTPResponse {
         var login = login
         let codes = try await addPasskey(fields, besides: Factors(), during: login)
-        login.user?.hasSecondFactor = true
+        login.user = login.user?.afterFactorChange
         login.newSecret = []
         return form(of: login).recoveryCodesPage(codes)
     }

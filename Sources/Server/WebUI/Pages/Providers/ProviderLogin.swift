@@ -148,16 +148,20 @@ extension AccountCall {
         }
         let identity = ExternalIdentity(provider: provider.id, subject: identifiedUser.subject)
         do {
-            if oidcState.links { return try await link(identity, during: login) }
+            if oidcState.links {
+                return try await link(identity, of: identifiedUser, during: login)
+            }
             let account = try await accounts.account(
                 of: identity,
                 creatingFor: provider.createsAccounts ? identifiedUser : nil
             )
+            try await accounts.confirm(identity, of: account.userID, as: identifiedUser)
             try await gateway.syncGroupRole(
                 provider.id,
                 giving: identifiedUser.role,
                 to: account.userID
             )
+            try await recordFirstFactor(of: account.userID, at: provider.id)
             var login = login
             login.user = AuthenticatedUser(
                 userID: account.userID,
@@ -178,6 +182,7 @@ extension AccountCall {
 
     private func link(
         _ identity: ExternalIdentity,
+        of externalUser: ExternalUser,
         during login: PageLogin
     ) async throws -> HTTPResponse {
         var login = login
@@ -187,6 +192,7 @@ extension AccountCall {
         try await accounts.link(identity, to: identifiedUser.userID, byUser: true) { change in
             try await self.change(identifiedUser, [change])
         }
+        try await accounts.confirm(identity, of: identifiedUser.userID, as: externalUser)
         return Page.redirect(to: (settings.oauth?.issuer ?? "") + "account")
     }
 
@@ -204,6 +210,9 @@ extension AccountCall {
         after problem: ProviderProblem? = nil,
         at client: OpenIDClient
     ) -> HTTPResponse {
+        if let problem {
+            countDeniedLogin(of: login.user?.userID, at: client.provider.id, because: problem)
+        }
         let sealed = form(of: login).sealed
         var address = (settings.oauth?.issuer ?? "") + "continue?login=" + sealed
         if let problem { address += "&error=\(problem.rawValue)&provider=\(client.provider.id)" }

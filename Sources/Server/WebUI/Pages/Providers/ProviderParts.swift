@@ -62,10 +62,12 @@ struct ExternalAccountSection: Sendable {
     /// Renders the section.
     ///
     /// - Parameter form: The form of a login by the account's owner.
-    init(_ identities: [ExternalIdentity], _ form: LoginForm) {
+    /// - Parameter enforcesSSO: Whether a link disables the password and cannot be removed.
+    init(_ identities: [ExternalIdentity], _ form: LoginForm, enforcesSSO: Bool) {
         let strings = ProviderStrings.of(form.language)
-        let linked = identities.map { identity in
+        let linked = identities.map { identity -> HTML in
             let title = form.providers.first { $0.id == identity.provider }?.title
+            if enforcesSSO, let title { return "<li>\(strings.linkedTo.filled(with: title))</li>" }
             return """
                 <li><form method="post" action="account">
                 <input type="hidden" name="provider" value="\(identity.provider)">
@@ -89,7 +91,7 @@ struct ExternalAccountSection: Sendable {
             ? ""
             : """
             <h2 id="linked-accounts">\(strings.linkedAccounts)</h2>
-            <p>\(strings.why)</p>
+            <p>\(strings.why) \(enforcesSSO ? strings.replacesPassword : "")</p>
             <ul>\(HTML(joining: rows))</ul>
             """
     }

@@ -13,6 +13,9 @@ struct ProviderStrings: Sendable {
     let toAccount: String
     let linkedAccounts: String
     let why: String
+    let replacesPassword: String
+    let enforced: String
+    let linkedTo: String
     let link: String
     let unlink: String
     let unlinked: String
@@ -41,6 +44,11 @@ struct ProviderStrings: Sendable {
         toAccount: "Back to My account",
         linkedAccounts: "Linked accounts",
         why: "Link an external account to sign in with single sign-on (SSO).",
+        replacesPassword:
+            "A linked account replaces your password for this server, and only your administrator can remove the link.",
+        enforced:
+            "Your account uses single sign-on. You cannot set a password here or remove the link.",
+        linkedTo: "Linked to %",
         link: "Link %",
         unlink: "Unlink %",
         unlinked: "The external account has been unlinked. You can no longer use it to sign in.",
@@ -65,6 +73,11 @@ struct ProviderStrings: Sendable {
         toAccount: "Zurück zu „Mein Konto“",
         linkedAccounts: "Verknüpfte Konten",
         why: "Verknüpfen Sie ein externes Konto, um sich per Single Sign-on (SSO) anzumelden.",
+        replacesPassword:
+            "Ein verknüpftes Konto ersetzt Ihr Passwort für diesen Server. Nur Ihr Administrator kann die Verknüpfung aufheben.",
+        enforced:
+            "Ihr Konto verwendet Single Sign-on. Sie können hier weder ein Passwort festlegen noch die Verknüpfung aufheben.",
+        linkedTo: "Verknüpft mit %",
         link: "% verknüpfen",
         unlink: "Verknüpfung mit % aufheben",
         unlinked:
@@ -85,6 +98,9 @@ struct ProviderStrings: Sendable {
         toAccount: "返回“我的账户”",
         linkedAccounts: "关联账户",
         why: "关联外部账户后，即可使用单点登录（SSO）。",
+        replacesPassword: "关联账户将取代您在此服务器上的密码，且只有管理员可以取消关联。",
+        enforced: "您的账户使用单点登录，无法在此设置密码或取消关联。",
+        linkedTo: "已关联 %",
         link: "关联 %",
         unlink: "取消关联 %",
         unlinked: "已取消关联，您无法再使用该外部账户登录。",

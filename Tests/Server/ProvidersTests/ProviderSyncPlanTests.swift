@@ -7,19 +7,19 @@ import Providers
 
 /// Tests the users that an LDAP sync locks and unlocks, and the detection of suspicious syncs.
 @Suite("LDAP sync planning")
-struct LDAPSyncPlanTests {
+struct ProviderSyncPlanTests {
     /// Returns `count` users numbered from 0, of whom the first `locked` are already locked.
-    private func members(_ count: Int, locked: Int = 0) -> [LDAPSyncPlan.Member] {
+    private func members(_ count: Int, locked: Int = 0) -> [ProviderSyncPlan.Member] {
         (0..<count).map {
-            LDAPSyncPlan.Member(userID: "@\($0):a", subjects: ["\($0)"], isLocked: $0 < locked)
+            ProviderSyncPlan.Member(userID: "@\($0):a", subjects: ["\($0)"], isLocked: $0 < locked)
         }
     }
 
     private func makePlan(
-        _ members: [LDAPSyncPlan.Member],
+        _ members: [ProviderSyncPlan.Member],
         without missing: Range<Int>
-    ) -> LDAPSyncPlan {
-        LDAPSyncPlan(of: members, missing: Set(missing.map { "\($0)" }))
+    ) -> ProviderSyncPlan {
+        ProviderSyncPlan(of: members, missing: Set(missing.map { "\($0)" }))
     }
 
     @Test("Users missing from LDAP are locked, and users who return are unlocked")

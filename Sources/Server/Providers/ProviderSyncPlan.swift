@@ -1,15 +1,14 @@
 package import MatrixModel
 package import Primitives
 
-/// A plan of the accounts to lock and unlock, based on which users still exist on the LDAP server.
-package struct LDAPSyncPlan: Sendable, Equatable {
-    /// A local account that is linked to LDAP.
+/// A plan of the accounts to lock and unlock, based on which users a provider still accepts.
+package struct ProviderSyncPlan: Sendable, Equatable {
+    /// A local account that is linked to LDAP or an OIDC provider.
     package struct Member: Sendable, Equatable {
         package var userID: UserID
-        /// The user's LDAP identifiers. A user with several LDAP entries can log in with any of
-        /// them.
+        /// The user's identifiers at the provider. One accepted identifier is sufficient.
         package var subjects: [String]
-        /// Whether the account was locked because the user was missing from LDAP.
+        /// Whether the account was locked because the provider did not accept the user.
         package var isLocked: Bool
         package init(userID: UserID, subjects: [String], isLocked: Bool) {
             self.userID = userID
@@ -24,6 +23,10 @@ package struct LDAPSyncPlan: Sendable, Equatable {
     package private(set) var returned: [UserID] = []
     /// The number of members who were not locked before this sync.
     package private(set) var total = 0
+    /// The accounts that could not be checked because their links are unreadable.
+    package var skipped: [UserID] = []
+    /// The reason why the provider could not be queried about some members.
+    package var failure: String?
 
     /// The number of users who may disappear at once without suspicion, in an organisation of any
     /// size.
@@ -32,8 +35,7 @@ package struct LDAPSyncPlan: Sendable, Equatable {
 
     /// Computes the plan.
     ///
-    /// - Parameter gone: The subjects that no longer exist on the LDAP server or no longer match
-    ///   the filter.
+    /// - Parameter gone: The subjects that the provider no longer accepts.
     package init(of members: [Member], missing gone: Set<ByteString>) {
         for member in members {
             if !member.isLocked { total += 1 }

@@ -1,17 +1,20 @@
 package import MatrixModel
 package import Primitives
 
-/// A command that advances an erasure request through two-person approval. Its result is the
-/// request ID.
-package struct AdvanceErasure: CommandPayload {
-    /// A transition in the life cycle of an erasure request.
+/// A command that advances a request through two-person approval. Its result is the request ID.
+package struct AdvanceApproval: CommandPayload {
+    /// A transition in the life cycle of a request.
     package enum Step: UInt8, Sendable {
+        /// A request without an actor is approved from the start.
         case request = 1
         /// Approval by a second user, or by the requester after 24 hours.
         case approve = 2
         case cancel = 3
-        /// The erasure is complete.
+        /// The erasure is complete, which also ends all other requests to erase its subject.
         case finish = 4
+        /// The requester uses the approval of a command, or an erasure was rejected. The step fails
+        /// if the request is gone, so an approval can be used only once.
+        case remove = 5
     }
 
     /// The maximum number of pending requests for each user.
@@ -19,26 +22,30 @@ package struct AdvanceErasure: CommandPayload {
 
     package var step: Step
     package var id: String
-    /// The user ID or room ID to erase, as it was shown to the actor.
+    /// The subject of the request, as it was shown to the actor.
     package var subject: ByteString
-    /// The user who performs the step, or nil for the local admin socket.
+    /// The user who performs the step, or nil for the local admin socket and the server itself.
     package var actor: UserID?
     /// The time on the node that received the request. The decision uses this time or the
     /// leader's, whichever makes the wait longer.
     package var time: WallTime
+    /// The purpose of a new request. The other steps ignore it.
+    package var purpose: ApprovalRow.Purpose
 
     package init(
         _ step: Step,
         id: String,
         subject: ByteString,
         by actor: UserID?,
-        at time: WallTime
+        at time: WallTime,
+        for purpose: ApprovalRow.Purpose = .erasure
     ) {
         self.step = step
         self.id = id
         self.subject = subject
         self.actor = actor
         self.time = time
+        self.purpose = purpose
     }
 
     package static var kind: UInt8 { 141 }
@@ -47,8 +54,9 @@ package struct AdvanceErasure: CommandPayload {
         writer.u8(step.rawValue)
         writer.string(id)
         writer.string(subject)
-        writer.string(actor?.raw ?? "")
+        writer.stringOrEmpty(actor)
         writer.varint(time)
+        purpose.encode(into: &writer)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
@@ -57,12 +65,12 @@ package struct AdvanceErasure: CommandPayload {
         self.step = step
         id = try reader.string()
         subject = try reader.string()
-        let name: String = try reader.string()
-        actor = name.isEmpty ? nil : UserID(trusted: name)
+        actor = try reader.stringOrNil()
         time = try reader.wallTime()
+        purpose = try ApprovalRow.Purpose(from: &reader)
     }
 
-    package var scopes: [ByteString] { ["erasures"] }
+    package var scopes: [ByteString] { ["approvals"] }
     package var isAllowedOnLowDisk: Bool { true }
     package static var isUrgent: Bool { true }
 
@@ -71,49 +79,49 @@ package struct AdvanceErasure: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         let now = min(time, context.now)
-        let all = try decider.rows.erasures()
+        let all = try decider.rows.approvals()
         let pending = all.filter { $0.row.expiresAt > now }
-        func set(_ row: ErasureRow?) -> Decision {
-            let expired = all.filter { $0.row.expiresAt <= now }.map {
-                ErasureSet(id: $0.id, row: nil)
+        func set(_ row: ApprovalRow?) -> Decision {
+            let obsolete = all.filter {
+                let isDone = step == .finish && $0.row.isErasure && $0.row.subject == subject
+                return $0.id != id && (isDone || $0.row.expiresAt <= now)
             }
-            return .append(
-                (expired + [ErasureSet(id: id, row: row)]).map(Fact.erasureSet),
-                .text(id)
-            )
+            let facts =
+                obsolete.map { ApprovalSet(id: $0.id, row: nil) } + [ApprovalSet(id: id, row: row)]
+            return .append(facts.map(Fact.approvalSet), .text(id))
         }
         switch (step, pending.first { $0.id == id }?.row) {
         case (.request, nil):
-            guard let actor else {
-                return .rejected(.invalidParam("The local admin socket needs no approval."))
+            var row = ApprovalRow(
+                subject: subject,
+                requester: actor,
+                requestedAt: max(time, context.logTime),
+                purpose: purpose
+            )
+            guard actor != nil else {
+                row.isApproved = true
+                return set(row)
             }
             let own = pending.filter { $0.row.requester == actor }
-            if let same = own.first(where: { $0.row.subject == subject }) {
-                return .repeated(.text(same.id), after: .zero)
-            }
-            guard own.count < Self.pendingMax else {
+            let same = own.first { $0.row.subject == subject && $0.row.purpose == purpose }
+            if let same { return .repeated(.text(same.id), after: .zero) }
+            guard own.count < Self.pendingMax || purpose == .selfErasure else {
                 return .rejected(
                     .forbidden(
                         """
-                        You already have \(Self.pendingMax) pending erasure requests. Have some \
-                        approved or cancel them.
+                        You already have \(Self.pendingMax) pending requests. Have some approved \
+                        or cancelled.
                         """
                     )
                 )
             }
-            return set(
-                ErasureRow(
-                    subject: subject,
-                    requester: actor,
-                    requestedAt: max(time, context.logTime)
-                )
-            )
+            return set(row)
         case (.request, _?): return .rejected(.changedMeanwhile)
         case (.finish, nil): return .repeated(.text(id), after: .zero)
-        case (.finish, _?): return set(nil)
+        case (.finish, _?), (.remove, _?): return set(nil)
         case (_, nil): return .rejected(.noSuchApproval)
         case (.cancel, let row?):
-            return row.isApproved
+            return row.isErasing
                 ? .rejected(.forbidden("The request was already approved and cannot be cancelled."))
                 : set(nil)
         case (.approve, var row?):
@@ -121,17 +129,18 @@ package struct AdvanceErasure: CommandPayload {
                 return .rejected(
                     .forbidden(
                         """
-                        The user or room ID does not match the request. Check it with `warbler \
-                        approval show`.
+                        The target does not match the request. Check it with `warbler approval \
+                        show`.
                         """
                     )
                 )
             }
-            guard actor != row.requester || now >= row.dueAt else {
+            guard actor == nil || actor != row.requester || now >= row.dueAt else {
                 return .rejected(
                     .forbidden("You can approve your own request only after 24 hours.")
                 )
             }
+            if !row.isApproved { row.approver = actor }
             row.isApproved = true
             return set(row)
         }

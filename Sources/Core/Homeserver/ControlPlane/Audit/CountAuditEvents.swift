@@ -3,15 +3,15 @@ import Encryption
 package import Primitives
 package import Projections
 
-/// A command that reports the failed logins that one node has counted.
+/// A command that reports the frequent events, such as failed logins, that one node has counted.
 ///
 /// The audit partition sums the counts of all nodes. Once every node has had time to report, it
-/// writes one audit entry for each account, network and minute. A command without counts only
-/// writes the entries that are due.
-package struct CountLoginFailures: CommandPayload {
-    /// The number of failed logins for one account and network in one minute.
-    package struct LoginFailureCount: Hashable, Sendable {
-        /// The start of the minute in which the logins failed.
+/// writes one audit entry for each kind of event, account, network and minute. A command without
+/// counts only writes the entries that are due.
+package struct CountAuditEvents: CommandPayload {
+    /// The number of equal events for one account and network in one minute.
+    package struct EventCount: Hashable, Sendable {
+        /// The start of the minute in which the events occurred.
         package var time: WallTime
         package var count: UInt64
         package var draft: AuditEntryDraft
@@ -28,24 +28,24 @@ package struct CountLoginFailures: CommandPayload {
     private static let gracePeriod: UInt64 = 15_000
     fileprivate static let metadataPrefix = "failures/"
 
-    package var counts: [LoginFailureCount]
-    package init(_ counts: [LoginFailureCount]) { self.counts = counts }
+    package var counts: [EventCount]
+    package init(_ counts: [EventCount]) { self.counts = counts }
 
     package static var kind: UInt8 { 125 }
     package var scopes: [ByteString] { [ByteString(Self.metadataPrefix)] }
 
     package func encode(into writer: inout ByteWriter) {
         writer.varint(counts.count)
-        for failures in counts {
-            writer.varint(failures.time)
-            writer.varint(failures.count)
-            failures.draft.encode(into: &writer)
+        for counted in counts {
+            writer.varint(counted.time)
+            writer.varint(counted.count)
+            counted.draft.encode(into: &writer)
         }
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         counts = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
-            LoginFailureCount(
+            EventCount(
                 time: try reader.wallTime(),
                 count: try reader.varint(),
                 draft: try AuditEntryDraft(from: &reader)
@@ -58,20 +58,24 @@ package struct CountLoginFailures: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         guard counts.allSatisfy({ decider.canEncrypt($0.draft) }) else { return .parked }
-        let before = try decider.rows.pendingLoginFailures()
+        let before = try decider.rows.pendingEventCounts()
         var pending = before
-        for failures in counts {
-            guard case .found(let key) = decider.keys.key(failures.draft.month.details) else {
+        for counted in counts {
+            guard case .found(let key) = decider.keys.key(counted.draft.month.details) else {
                 return .parked
             }
-            let event = failures.draft.event
+            let event = counted.draft.event
+            // The entry sums the counts of all nodes, so it names none of them.
+            let details = event.details.filter { $0.name != "node" }
             let identity =
-                "\(failures.time.milliseconds) \(event.subject ?? "") \(event.address ?? "")"
+                (["\(counted.time.milliseconds)", event.action, event.outcome.rawValue]
+                + [event.subject?.raw ?? "", event.address ?? ""] + details.map(\.value))
+                .joined(separator: "\n")
             let mac = Cipher.hmacSHA256(key: key, [2] + identity.utf8)
-            let name: ByteString = "\(failures.time.milliseconds)/\(hexadecimal(mac.prefix(12)))"
+            let name: ByteString = "\(counted.time.milliseconds)/\(hexadecimal(mac.prefix(12)))"
             let known = pending[name]?.details.first.flatMap { UInt64($0.value) } ?? 0
-            var entry = pending[name] ?? decider.auditEntry(failures.draft, at: failures.time)
-            entry.details = [AuditDetail("count", String(known &+ failures.count))]
+            var entry = pending[name] ?? decider.auditEntries(counted.draft, at: counted.time)[0]
+            entry.details = [AuditDetail("count", String(known &+ counted.count))] + details
             pending[name] = entry
         }
         var facts: [Fact] = []
@@ -94,12 +98,12 @@ package struct CountLoginFailures: CommandPayload {
 }
 
 extension StateReader {
-    fileprivate func pendingLoginFailures() throws -> [ByteString: AuditEntry] {
-        try named(keys.auditMetadataPrefix(CountLoginFailures.metadataPrefix), as: ByteString.self)
+    fileprivate func pendingEventCounts() throws -> [ByteString: AuditEntry] {
+        try named(keys.auditMetadataPrefix(CountAuditEvents.metadataPrefix), as: ByteString.self)
             .reduce(into: [:]) {
                 $0[$1.name] = AuditEntry($1.row.bytes)
             }
     }
 
-    package func hasPendingLoginFailures() throws -> Bool { try !pendingLoginFailures().isEmpty }
+    package func hasPendingEventCounts() throws -> Bool { try !pendingEventCounts().isEmpty }
 }

@@ -1,0 +1,25 @@
+// Unicode normalization and transliteration with the system's ICU. Lengths count UTF-16 code units.
+//
+// Foundation contains a second copy of ICU. The two do not clash, because Foundation's functions
+// have the prefix `swift_` and the system's have a version suffix.
+#ifndef WARBLER_CICU_H
+#define WARBLER_CICU_H
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/// Applies NFKC, or NFKC_Casefold if `foldCase` is set, in linear time. Returns the length of the
+/// result, which is written only if it fits into `capacity`, or -1 if ICU fails.
+int32_t WICU_normalize(
+    bool foldCase, const uint16_t *text, int32_t count, uint16_t *result, int32_t capacity);
+
+/// Returns the transliterator with the given ID, or NULL if ICU does not have it.
+void *WICU_open_transliterator(const char *name);
+void WICU_close_transliterator(void *transliterator);
+
+/// Transliterates `text` in place. Returns the new length, or -1 if it exceeds `capacity`.
+int32_t WICU_transliterate(void *transliterator, uint16_t *text, int32_t count, int32_t capacity);
+
+/// Returns the offset of the first occurrence of `part` in `bytes`, or -1. It takes linear time.
+ptrdiff_t WICU_find(const uint8_t *bytes, size_t count, const uint8_t *part, size_t partCount);
+#endif

@@ -1,0 +1,178 @@
+package import MatrixModel
+import MatrixRules
+package import Primitives
+
+/// A command that replaces a room with a new room in the same partition.
+///
+/// One log entry creates the replacement and appends the tombstone, so neither exists without the
+/// other. State that does not fit into that entry follows in further entries. The last of them
+/// sets the join rules, so nobody can join an incomplete replacement without an invitation.
+package struct UpgradeRoom: CommandPayload {
+    /// The maximum number of events that a gateway puts into one command.
+    package static let eventsMax = 500
+
+    /// The part of the upgrade that a command performs.
+    package enum Step: Hashable, Sendable {
+        /// Creates the replacement of the room. The command is rejected unless the room's current
+        /// tombstone is still `tombstone`.
+        case replace(with: CreateRoom, tombstone: EventID?)
+        /// Appends events to the room, which is a replacement, unless it already has join rules.
+        case complete(by: Member, events: [EventIntent])
+    }
+
+    package var roomID: RoomID
+    package var step: Step
+
+    package init(roomID: RoomID, step: Step) {
+        self.roomID = roomID
+        self.step = step
+    }
+
+    package static var kind: UInt8 { 200 }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(roomID)
+        switch step {
+        case .replace(let creation, let tombstone):
+            writer.bool(false)
+            creation.encode(into: &writer)
+            writer.optional(tombstone)
+        case .complete(let sender, let events):
+            writer.bool(true)
+            sender.encode(into: &writer)
+            writer.varint(events.count)
+            for each in events { each.encode(into: &writer) }
+        }
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        roomID = try reader.string()
+        if try reader.bool() {
+            let sender = try Member(from: &reader)
+            let events = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
+                try EventIntent(from: &reader)
+            }
+            step = .complete(by: sender, events: events)
+        } else {
+            let creation = try CreateRoom(from: &reader)
+            let tombstone: EventID? = try reader.optionalString()
+            step = .replace(with: creation, tombstone: tombstone)
+        }
+    }
+
+    private var sender: Member {
+        switch step {
+        case .replace(let creation, _): creation.creator
+        case .complete(let sender, _): sender
+        }
+    }
+
+    private var events: [EventIntent] {
+        switch step {
+        case .replace(let creation, _): creation.events
+        case .complete(_, let events): events
+        }
+    }
+
+    /// No scope is needed, because the `RoomHead` includes changes that are in flight.
+    package var scopes: [ByteString] { [] }
+    package var largestContent: Int { events.lazy.map(\.content.count).max() ?? 0 }
+    package var bytesRecorded: Int {
+        events.reduce(0) { $0 + $1.content.count + Command.entryOverheadBytes }
+    }
+
+    package var account: ByteString? { ByteString(sender.userID) }
+
+    package func decide(
+        in decider: inout Decider,
+        _ context: DecisionContext
+    ) throws -> Decision {
+        guard events.count <= Self.eventsMax else {
+            return .rejected(.invalidParam("The room upgrade contains too many events"))
+        }
+        let tombstoneSlot = StateSlot("m.room.tombstone")
+        let joinRulesSlot = StateSlot("m.room.join_rules")
+        guard var head = try decider.head(roomID, loading: [tombstoneSlot, joinRulesSlot]) else {
+            return .rejected(.notFound("Room not found"))
+        }
+        let decision: Decision
+        switch step {
+        case .replace(let creation, let tombstone):
+            let current = head.event(at: tombstoneSlot)?.eventID
+            guard current == tombstone else {
+                // The gateway reads the room again after the rejection and must see the tombstone.
+                if let current, let index = decider.inFlightEvents[current]?.index,
+                    index > context.visible
+                {
+                    return .wait(until: index)
+                }
+                return .rejected(.changedMeanwhile)
+            }
+            decision = try replace(&head, with: creation, in: &decider, context)
+        case .complete:
+            guard head.event(at: joinRulesSlot) == nil else {
+                return .repeated(.room(roomID), after: head.lastIndex)
+            }
+            decision = try complete(&head, in: &decider, context)
+        }
+        // The head is a copy, so a rejection leaves the cached room unchanged.
+        if case .append = decision {
+            head.lastIndex = context.nextIndex
+            decider.rooms[roomID] = head
+        }
+        return decision
+    }
+
+    private var author: EventAuthor {
+        EventAuthor(sender: sender.userID, senderKeyID: sender.keyID)
+    }
+
+    private func replace(
+        _ head: inout RoomHead,
+        with creation: CreateRoom,
+        in decider: inout Decider,
+        _ context: DecisionContext
+    ) throws -> Decision {
+        var creation = creation
+        creation.isPublic = head.isPublic
+        let created = try creation.decide(in: &decider, context)
+        guard case .append(var facts, .room(let replacement)) = created else { return created }
+        // The replacement exists only if the old room accepts the tombstone.
+        let replacementHead = decider.rooms.removeValue(forKey: replacement)
+        let content: JSONValue = [
+            "body": "This room has been replaced", "replacement_room": .string(replacement.raw),
+        ]
+        let appended = try decider.append(
+            EventIntent(type: "m.room.tombstone", stateKey: "", content: content.serialized()),
+            by: author,
+            to: &head,
+            ordinal: creation.events.count,
+            context
+        )
+        switch appended {
+        case .failure(let refusal): return refusal.decision(in: head)
+        case .success(let more): facts += more
+        }
+        decider.rooms[replacement] = replacementHead
+        if head.isPublic {
+            facts.append(.roomPublished(RoomPublished(roomID: roomID, isPublic: false)))
+            head.isPublic = false
+        }
+        return .append(facts, .room(replacement))
+    }
+
+    private func complete(
+        _ head: inout RoomHead,
+        in decider: inout Decider,
+        _ context: DecisionContext
+    ) throws -> Decision {
+        var facts: [Fact] = []
+        for (ordinal, draft) in events.enumerated() {
+            switch try decider.append(draft, by: author, to: &head, ordinal: ordinal, context) {
+            case .failure(let refusal): return refusal.decision(in: head)
+            case .success(let more): facts += more
+            }
+        }
+        return .append(facts, .room(roomID))
+    }
+}

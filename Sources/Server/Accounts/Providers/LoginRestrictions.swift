@@ -1,0 +1,98 @@
+package import GatewayCore
+import HTTPService
+package import Homeserver
+package import Identity
+package import MatrixModel
+import Primitives
+import Providers
+package import Queries
+
+/// Applies the `LoginPolicy` to local passwords and app passwords.
+extension Gateway {
+    /// Returns whether the provider of an identity is in the configuration.
+    func isConfigured(_ identity: ExternalIdentity) -> Bool {
+        identity.isLDAP
+            ? settings.ldap != nil
+            : settings.openIDProviders.contains { $0.id == identity.provider }
+    }
+
+    /// Returns whether an account with these identities must log in through a provider.
+    package func enforcesSSO(for identities: [ExternalIdentity]) -> Bool {
+        settings.login.enforcesSSO && identities.contains(where: isConfigured)
+    }
+
+    /// Returns whether a local password is valid for a user who has these identities. Owners are
+    /// exempt from SSO enforcement, because someone must be able to log in during an outage.
+    func allowsLocalPassword(of user: UserID, with identities: [ExternalIdentity]) -> Bool {
+        !enforcesSSO(for: identities) || role(of: user) == .owner
+    }
+
+    /// Returns whether an account has a local password with which it may log in.
+    package func hasLocalPassword(_ account: AccountView) throws(MatrixError) -> Bool {
+        guard try account.hasPassword else { return false }
+        return allowsLocalPassword(of: account.userID, with: try account.factors().identities)
+    }
+
+    /// Returns whether a user may set their own password. An owner who must log in through a
+    /// provider can change a password, but cannot add one.
+    package func maySetOwnPassword(_ account: AccountView) throws(MatrixError) -> Bool {
+        guard enforcesSSO(for: try account.factors().identities) else { return true }
+        return try hasLocalPassword(account)
+    }
+
+    /// Returns whether an administrator may give the account a password. The identities that the
+    /// user linked do not count, because a password reset removes them.
+    package func mayResetPassword(of account: AccountView) throws(MatrixError) -> Bool {
+        let factors = try account.factors()
+        let remaining = factors.identities.filter { !factors.userLinks.contains($0) }
+        return allowsLocalPassword(of: account.userID, with: remaining)
+    }
+
+    /// Returns whether a user may create and use app passwords.
+    package func allowsAppPasswords(of user: UserID) -> Bool {
+        switch settings.login.appPasswordsFor {
+        case .all: true
+        case .bots: role(of: user) == .bot
+        case .noUsers: false
+        }
+    }
+
+    /// Returns whether the policy lets a user log in with one of their app passwords now.
+    package func allows(_ password: Factors.AppPassword, of user: UserID) -> Bool {
+        guard allowsAppPasswords(of: user) else { return false }
+        guard let days = settings.login.appPasswordDaysMax else { return true }
+        return password.createdAt.adding(milliseconds: days * 86_400_000) > time
+    }
+}
+
+extension LoginPolicy {
+    /// Returns whether a login may be sent to `address`.
+    package func allows(_ address: RedirectAddress) -> Bool {
+        allowedRedirects.isEmpty || allowedRedirects.contains(address.origin)
+    }
+}
+
+extension AccountCall {
+    /// Throws `invalid_redirect_uri` and audits the attempt unless a login may be sent to `address`.
+    package func checkRedirect(to address: RedirectAddress) throws(OAuthError) {
+        guard !settings.login.allows(address) else { return }
+        gateway.countDenial(
+            "login",
+            reason: "redirect not allowed",
+            of: nil,
+            from: request.remoteAddress
+        )
+        throw OAuthError(
+            .invalidRedirectURI,
+            "This website or app is not allowed to log in to this server. "
+                + "Ask your administrator to add it to `login.allowed_redirects`."
+        )
+    }
+}
+
+extension MatrixError {
+    package static let passwordManagedByProvider = forbidden(
+        "This account uses single sign-on and cannot have a local password (`login.enforce_sso`). "
+            + "Change the password at the identity provider."
+    )
+}

@@ -1,0 +1,81 @@
+package import Accounts
+import GatewayCore
+import Homeserver
+package import Logging
+import Observability
+import Partitions
+import Platform
+import Primitives
+import Queries
+
+/// A service that completes interrupted erasures, and reminds administrators once a day of users'
+/// erasure requests. It is active on the leader of the control partition.
+///
+/// `@unchecked Sendable`: the mutable state is accessed only on the timer's queue.
+package final class ApprovalMonitor: @unchecked Sendable {
+    private static let intervalMilliseconds: UInt64 = 5_000
+
+    private let roles: RoleAdministration
+    private let maintenance: NodeMaintenance
+    private let logger: Logger
+    private let timer = EverySecond("wbl-approvals")
+    private var nextCheck = MonotonicTime.zero
+    private var nextReminder = WallTime.zero
+    /// The erasures that were in progress at the previous check. Newer erasures are left to the
+    /// node that started them.
+    private var seen: Set<String> = []
+
+    package init(_ accounts: AccountService, _ maintenance: NodeMaintenance, _ logger: Logger) {
+        roles = RoleAdministration(accounts, by: nil)
+        self.maintenance = maintenance
+        self.logger = logger
+    }
+
+    package func start() { timer.start { [self] in check() } }
+    package func stop() { timer.stop() }
+
+    private func check() {
+        guard MonotonicTime.now >= nextCheck,
+            maintenance.partitions.contains(where: { $0.partition == .control && $0.isLeader }),
+            let rows = try? roles.gateway.reading.localAccess().approvals()
+        else { return }
+        let all = rows.map { PendingApproval(id: $0.id, row: $0.row) }
+        let erasing = all.filter(\.row.isErasing)
+        for pending in erasing where seen.contains(pending.id) && !timer.isStopped {
+            resume(pending.id)
+        }
+        seen = Set(erasing.map(\.id))
+        remind(of: all)
+        nextCheck = MonotonicTime.now.adding(milliseconds: Self.intervalMilliseconds)
+    }
+
+    private func resume(_ id: String) {
+        do {
+            // The local replica may still list an erasure that was withdrawn.
+            try roles.gateway.waiting { [roles] in
+                guard let pending = try await roles.approvals().first(where: { $0.id == id })
+                else { return }
+                try await roles.execute(pending)
+            }
+        } catch {
+            logger.log(.warning, "cannot resume an erasure", [.reason: LogValue("\(error)")])
+        }
+    }
+
+    private func remind(of all: [PendingApproval]) {
+        let now = roles.gateway.time
+        let overdue = all.filter {
+            $0.row.purpose == .selfErasure && !$0.row.isApproved && $0.row.dueAt <= now
+        }
+        guard now >= nextReminder, !overdue.isEmpty else { return }
+        logger.log(
+            .warning,
+            "erasure requests are waiting for approval",
+            [.status: LogValue("\(overdue.count) older than a day; run `warbler approval list`")]
+        )
+        let sent: Void? = try? roles.gateway.waiting { [roles] in
+            for pending in overdue { try await roles.notifyApprovers(of: pending) }
+        }
+        if sent != nil { nextReminder = now.adding(milliseconds: ApprovalRow.waitMilliseconds) }
+    }
+}

@@ -1,0 +1,212 @@
+package import Accounts
+package import Configuration
+import GatewayCore
+package import Logging
+package import MatrixModel
+import Observability
+import Partitions
+import Primitives
+package import Providers
+import Synchronization
+import Platform
+
+/// A service that locks the accounts of users whom LDAP or an OIDC provider no longer accepts, and
+/// unlocks those who return. A node has one instance for LDAP and one for all OIDC providers.
+///
+/// Every node queries LDAP so that it can report the status. Only the leader of the control
+/// partition queries OIDC providers and changes accounts.
+///
+/// `@unchecked Sendable`: the state that `everySecond` changes is accessed only on the timer's
+/// queue.
+package final class ProviderSync: @unchecked Sendable {
+    /// The kind of provider whose users an instance checks.
+    package enum Kind: String, Sendable {
+        case ldap = "LDAP"
+        case oidc = "OIDC"
+    }
+
+    /// A condition that needs an administrator's attention.
+    package enum Problem: Equatable {
+        case failed(String)
+        case suspicious(missing: Int, of: Int)
+        /// The links of these accounts cannot be read.
+        case skipped([UserID])
+    }
+
+    /// The shorter interval that is used after a failure.
+    private static let retrySeconds = 30
+
+    private let kind: Kind
+    private let service: AccountService
+    private let pauseSeconds: Int
+    /// Returns whether this node leads the control partition.
+    private let leads: @Sendable () -> Bool
+    private let logger: Logger
+    private let timer = EverySecond("wbl-providers")
+    private let found = Mutex<Problem?>(nil)
+    private var next = MonotonicTime.zero
+    private var wasLeader = false
+    private var lastLogged: Problem?
+
+    /// Creates the sync for the accounts of `service`. Returns nil if no provider of this kind is
+    /// configured.
+    package init?(
+        _ kind: Kind,
+        _ service: AccountService,
+        _ configuration: Configuration,
+        _ maintenance: NodeMaintenance,
+        _ logger: Logger
+    ) {
+        guard kind == .ldap ? service.ldap != nil : !configuration.openIDProviders.isEmpty else {
+            return nil
+        }
+        self.kind = kind
+        self.service = service
+        self.logger = logger
+        pauseSeconds =
+            kind == .ldap
+            ? configuration.ldap.syncIntervalSeconds : configuration.login.revalidationSeconds
+        leads = { maintenance.partitions.contains { $0.partition == .control && $0.isLeader } }
+    }
+
+    package func start() { timer.start { [self] in everySecond() } }
+    package func stop() { timer.stop() }
+
+    /// The problem found by this node's last query, if any.
+    package var problem: Problem? { found.withLock { $0 } }
+
+    private var accounts: AccountAdministration { AccountAdministration(service) }
+
+    /// Queries the provider about all linked users and returns the accounts to lock and unlock.
+    package func makePlan() throws -> ProviderSyncPlan {
+        do {
+            let plan = try service.gateway.waiting { [self] in try await queryProvider() }
+            var problem = plan.skipped.isEmpty ? nil : Problem.skipped(plan.skipped)
+            if let failure = plan.failure { problem = .failed(failure) }
+            if needsConfirmation(plan) {
+                problem = .suspicious(missing: plan.missing.count, of: plan.total)
+            }
+            found.withLock { [problem] in $0 = problem }
+            return plan
+        } catch let failure as LDAPFailure {
+            found.withLock { $0 = .failed("\(failure)") }
+            throw failure
+        }
+    }
+
+    private func queryProvider() async throws -> ProviderSyncPlan {
+        guard kind == .ldap, let directory = service.ldap else {
+            return try await accounts.revalidateOIDCUsers { [self] in leads() && !timer.isStopped }
+        }
+        let (members, skipped) = try await accounts.ldapMembers()
+        let missing = try await directory.missing(among: members.flatMap(\.subjects))
+        var plan = ProviderSyncPlan(of: members, missing: missing)
+        plan.skipped = skipped
+        return plan
+    }
+
+    /// Returns whether an administrator must confirm a plan. An OIDC plan needs no confirmation,
+    /// because users remove a mistaken lock by signing in.
+    private func needsConfirmation(_ plan: ProviderSyncPlan) -> Bool {
+        kind == .ldap && plan.isSuspicious
+    }
+
+    /// Locks and unlocks accounts according to `plan`. An account that cannot be changed does not
+    /// prevent changes to the others; its error is thrown at the end.
+    ///
+    /// - Parameter isConfirmed: Whether an administrator confirmed the plan, however many users are
+    ///   missing.
+    package func apply(on plan: ProviderSyncPlan, isConfirmed: Bool) throws {
+        let locksMissing = isConfirmed || !needsConfirmation(plan)
+        let changes =
+            plan.returned.map { ($0, false) }
+            + (locksMissing ? plan.missing : []).map { ($0, true) }
+        var changed = 0
+        var failure: (any Error)?
+        for (user, isLocked) in changes where !timer.isStopped {
+            do {
+                try service.gateway.waiting { [self] in try await lock(user, isLocked) }
+                changed += 1
+            } catch let error as MatrixError where error == .lastOwner {
+                logger.log(.warning, "provider does not confirm the last owner; account not locked")
+            } catch {
+                failure = error
+            }
+        }
+        if changed > 0 {
+            logger.log(
+                .notice,
+                "provider sync locked or unlocked accounts",
+                [.count: LogValue(changed)]
+            )
+        }
+        if kind == .ldap, locksMissing {
+            try service.gateway.waiting { [self] in try await accounts.syncLDAPGroups() }
+        }
+        if let failure { throw failure }
+        if isConfirmed { found.withLock { $0 = nil } }
+    }
+
+    private func lock(_ user: UserID, _ isLocked: Bool) async throws {
+        switch kind {
+        case .ldap: try await accounts.lock(user, byLDAP: isLocked)
+        case .oidc: try await service.updateOIDCLock(of: user)
+        }
+    }
+
+    // MARK: =
+
+    private func everySecond() {
+        let leads = leads()
+        defer { wasLeader = leads }
+        guard leads || kind == .ldap else { return }
+        // A new leader does not know when its predecessor last ran the sync.
+        guard MonotonicTime.now >= next || leads && !wasLeader else { return }
+        var pause = pauseSeconds
+        do {
+            let plan = try makePlan()
+            if leads { try apply(on: plan, isConfirmed: false) }
+        } catch {
+            // Failures to read or lock accounts are logged elsewhere.
+            pause = min(pause, Self.retrySeconds)
+        }
+        logChange(problem)
+        next = MonotonicTime.now.adding(milliseconds: UInt64(pause) * 1_000)
+    }
+
+    /// Logs one message for each change of state.
+    private func logChange(_ problem: Problem?) {
+        defer { lastLogged = problem }
+        guard problem != lastLogged else { return }
+        switch (problem, lastLogged) {
+        case (.failed, .failed), (.suspicious, .suspicious): return
+        case (nil, _): logger.log(.notice, "provider sync recovered")
+        case (.failed(let reason), _) where kind == .oidc:
+            logger.log(
+                .error,
+                "OIDC revalidation failed; retrying",
+                [.code: "E-OIDC-UNREACHABLE", .reason: LogValue(reason)]
+            )
+        case (.failed(let reason), _):
+            logger.log(
+                .error,
+                "LDAP query failed; LDAP logins and sync are unavailable",
+                [.code: "E-LDAP-UNREACHABLE", .reason: LogValue(reason)]
+            )
+        case (.suspicious(let missing, _), _):
+            logger.log(
+                .error,
+                "too many users missing from LDAP; locking requires confirmation",
+                [.code: "E-LDAP-USERS-MISSING", .count: LogValue(missing)]
+            )
+        case (.skipped(let users), _):
+            for user in users.prefix(10) {
+                logger.log(
+                    .error,
+                    "account is unreadable; provider sync skipped it",
+                    [.code: "E-SSO-ACCOUNT-SKIPPED", .account: LogValue(user.raw)]
+                )
+            }
+        }
+    }
+}

@@ -1,0 +1,110 @@
+/// The login policy, with its schema and validation.
+extension Configuration {
+    /// The settings that restrict how users and clients log in.
+    package struct Login: Sendable, Equatable {
+        package var enforcesSSO = true
+        package var revalidationSeconds = 3_600
+        package var unconfirmedDaysMax = 30
+        package var allowedRedirects: [String] = []
+        package var appPasswordsFor = AppPasswordUsers.all
+        package var appPasswordDaysMax: Int?
+    }
+
+    /// The accounts that may use app passwords.
+    package enum AppPasswordUsers: String, Sendable, CaseIterable {
+        case all, bots
+        case noUsers = "none"
+    }
+}
+
+extension ConfigurationSchema {
+    static let login = Section(
+        name: "login",
+        documentation: """
+            The policies for single sign-on (SSO), login redirects and app passwords. For
+            examples, see Specs/HowTo/RestrictLogins.md.
+            """,
+        settings: [
+            .flag(
+                "login.enforce_sso",
+                \.login.enforcesSSO,
+                """
+                Prevents users whose account is linked to an OIDC provider or LDAP from using or
+                setting a local password, and from removing the link. An owner who has a local
+                password keeps it for provider outages.
+                """
+            ),
+            .integer(
+                "login.oidc_revalidation_seconds",
+                \.login.revalidationSeconds,
+                1...86_400,
+                """
+                The interval at which the server checks that OIDC providers still accept their
+                users. A user who is disabled at the provider keeps access until the next check.
+                Each check can add one log entry per user.
+                """
+            ),
+            .integer(
+                "login.oidc_max_unconfirmed_days",
+                \.login.unconfirmedDaysMax,
+                2...3_650,
+                """
+                The number of days after which an account is locked if its OIDC provider has not
+                confirmed the user, either at a sign-in or in a periodic check. A new sign-in
+                through the provider unlocks the account.
+                """
+            ),
+            .texts(
+                "login.allowed_redirects",
+                \.login.allowedRedirects,
+                """
+                The only websites and apps to which the login page may return a login. Each item
+                is a website (https://HOST or https://HOST:PORT), the URL scheme of an app
+                (SCHEME:), or http://localhost for programs on the user's computer. An empty list
+                allows all clients. Example: ["https://app.element.io", "io.element.android:"]
+                """
+            ),
+            .choice(
+                "login.app_passwords_for",
+                \.login.appPasswordsFor,
+                """
+                The accounts that may create app passwords and log in with them: all accounts,
+                only accounts with the role bot, or none.
+                """
+            ),
+            .optionalInteger(
+                "login.app_password_max_days",
+                \.login.appPasswordDaysMax,
+                1...3_650,
+                """
+                The number of days after its creation for which an app password can log in. The
+                limit also applies to existing app passwords. With null, there is no limit.
+                """
+            ),
+        ]
+    )
+}
+
+extension ConfigurationLoader {
+    mutating func checkLogin() {
+        for text in configuration.login.allowedRedirects where !Self.isRedirectOrigin(text) {
+            addError(
+                whereSet("login.allowed_redirects"),
+                "`login.allowed_redirects` contains the invalid item \"\(text)\". Use "
+                    + "https://HOST without a path, SCHEME: or http://localhost, in lower case."
+            )
+        }
+    }
+
+    private static func isRedirectOrigin(_ text: String) -> Bool {
+        func isName(_ name: Substring, orContains others: String) -> Bool {
+            !name.isEmpty
+                && name.allSatisfy {
+                    $0.isASCII && ($0.isLowercase || $0.isNumber) || others.contains($0)
+                }
+        }
+        if text.hasPrefix("https://") { return isName(text.dropFirst(8), orContains: ".-:") }
+        if text.hasPrefix("http:") || text == "https:" { return text == "http://localhost" }
+        return text.hasSuffix(":") && isName(text.dropLast(), orContains: ".-+")
+    }
+}
