@@ -122,7 +122,7 @@ def endless_thread_with_relation_reads(worker):
     root = worker.world.events[0]
     for iteration in worker.rounds():
         kind = ("m.thread", "m.reference")[iteration % 2]
-        body = {"body": "x", "m.relates_to": {"rel_type": kind, "event_id": root}}
+        body = {"msgtype": "m.text", "body": "x", "m.relates_to": {"rel_type": kind, "event_id": root}}
         worker.request("PUT", worker.world.path(worker.world.large_room, f"send/m.room.message/t{iteration}"), body)
         path = f"/rooms/{quote(worker.world.large_room)}/relations/{quote(root)}?recurse=true&limit=1000"
         worker.request("GET", path, api="/_matrix/client/v1")

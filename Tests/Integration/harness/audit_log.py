@@ -52,6 +52,7 @@ class Rsyslog:
         self.certificate = Certificate(folder, ["localhost"])
         both = folder / "both.pem"
         both.write_text(self.certificate.chain.read_text() + self.certificate.key.read_text())
+        both.chmod(0o600)
         #: Settings for the `audit` section of a node's configuration.
         self.settings = {
             "syslog_host": "localhost", "syslog_port": self.port,

@@ -11,23 +11,29 @@ _SOURCE = """
 
 int clock_gettime(clockid_t clock, struct timespec *now) {
     static int (*real)(clockid_t, struct timespec *);
-    static long ahead;
+    static long ahead, speed;
     if (!real) {
         const char *seconds = getenv("SECONDS_AHEAD");
         ahead = seconds ? atol(seconds) : 0;
+        const char *factor = getenv("UPTIME_SPEED");
+        speed = factor ? atol(factor) : 1;
         real = dlsym(RTLD_NEXT, "clock_gettime");
     }
     int result = real(clock, now);
     if (clock == CLOCK_REALTIME) now->tv_sec += ahead;
+    if (clock == CLOCK_MONOTONIC_RAW) now->tv_sec *= speed;
     return result;
 }
 """
 
 
-def ahead(context, seconds):
-    """Returns a command prefix for `node.wrapper` that sets the node's clock `seconds` ahead."""
+def ahead(context, seconds, uptime_speed=1):
+    """Returns a command prefix for `node.wrapper` that sets the node's clock `seconds` ahead.
+
+    `uptime_speed` accelerates the clock that measures the uptime for retention periods.
+    """
     library = compile_c(context, "clock.so", _SOURCE, "-shared", "-fPIC", "-ldl")
-    return ["env", f"LD_PRELOAD={library}", f"SECONDS_AHEAD={seconds}"]
+    return ["env", f"LD_PRELOAD={library}", f"SECONDS_AHEAD={seconds}", f"UPTIME_SPEED={uptime_speed}"]
 
 
 def restart_with_skew(cluster, node, seconds):

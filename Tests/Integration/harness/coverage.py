@@ -32,7 +32,6 @@ REASONS = [
     (r"/preview_url$", "later", "Requires URL previews"),
     (r"/v3/search$", "later", "Requires server-side search"),
     (r"/appservice/|/thirdparty/", "later", "Requires application services"),
-    (r"/v[13]/admin/", "later", "Administration uses the `warbler` command"),
     (r"/matrix/policy_server$", "later", "Requires federation"),
     (r"/matrix/support$", "404 by design", "Optional; any web server can serve this file"),
     (r"/initialSync$|/v3/events", "404 by design", "Legacy API; use `/sync`"),
@@ -54,9 +53,12 @@ on a supported path, it returns status 405.
   request specifies another version.
 - Media downloads require an access token, including downloads through the legacy paths.
 - Guest registration is rejected.
+- The `erase` flag of `POST /account/deactivate` creates a request that an administrator approves or
+  refuses. Unlike in the specification, an erasure hides the events from all room members.
+- The `/admin` endpoints accept only the token of `warbler login`. `/capabilities` therefore never
+  contains `m.account_moderation`.
 - `GET /publicRooms` requires an access token unless `server.public_room_directory` is enabled.
-- The `event_fields` property of a filter is validated but has no effect, which the specification
-  allows.
+- [Filters, sliding sync and receipts](SyncParameters.md) lists the fields that have no effect.
 - The default push rules detect mentions only through `m.mentions`. Matrix v1.17 removed the rules
   that search the message text for a user's name.
 

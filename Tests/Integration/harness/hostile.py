@@ -80,8 +80,10 @@ class Attacker:
         if not self._browser:
             self._browser = Browser([self.port])
             self._browser.open(f"https://chat.example.org{PREFIX}account")
-            self.login_form = self._browser.page.body.decode().split('name="login" value="')[1].split('"')[0]
             self._browser.fill(user=self.client.user, password=PASSWORD)
+            # The login replaced the browser's secret, so only a later form is valid. The last button signs in again.
+            self._browser.open(f"https://chat.example.org{PREFIX}sso?redirectUrl=https://app.example.org/")
+            self.login_form = self._browser.fill(button=-1).body.decode().split('name="login" value="')[1].split('"')[0]
         return self._browser
 
     def cookie(self):

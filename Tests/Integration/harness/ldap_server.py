@@ -131,6 +131,9 @@ access to * by dn.exact="{SEARCHER}" read by * none
         state = "active" if is_active else "left"
         self._change(f"dn: {self.dns[uid]}\nchangetype: modify\nreplace: employeeType\nemployeeType: {state}")
 
+    def rename(self, uid, name):
+        self._change(f"dn: {self.dns[uid]}\nchangetype: modify\nreplace: cn\ncn: {name}")
+
     def move(self, folder, is_there):
         """Atomically moves an organizational unit and its users out of the search base, or back into it."""
         old, new = (SUFFIX, USERS) if is_there else (USERS, SUFFIX)

@@ -52,7 +52,7 @@ class Lemonldap:
 
         client = {
             "ClientID": "warbler", "ClientSecret": SECRET, "RedirectUris": callback, "IDTokenSignAlg": "RS256",
-            "BypassConsent": 1, "UserIDAttr": "uid", "IDTokenForceClaims": 1, "RequirePKCE": 1,
+            "BypassConsent": 1, "UserIDAttr": "uid", "IDTokenForceClaims": 1, "RequirePKCE": 1, "RefreshToken": 1,
         }  # fmt: skip
         model = unpacked_file("var/lib/lemonldap-ng/conf/lmConf-1.json", PACKAGE)
         settings = json.loads(model.read_text()) | {
@@ -138,6 +138,17 @@ class Lemonldap:
         status, location, page = self._request("POST", parts.path, cookies, form)
         assert status == 302, (status, page)
         return location
+
+    def token_requests(self):
+        """Returns the number of requests that the token endpoint has granted."""
+        return (self.folder / "log").read_text().count('POST /oauth2/token HTTP/1.1" 200')
+
+    def end_sessions(self):
+        """Deletes all sessions and refresh tokens, so that the provider refuses to revalidate its users."""
+        for folder in ("sessions", "cache"):
+            for file in (self.folder / folder).rglob("*"):
+                if file.is_file():
+                    file.unlink(missing_ok=True)
 
     def logout_token(self, name, id):
         """Returns a logout token signed with the provider's key. Version 2.16 does not send one itself."""

@@ -1,5 +1,6 @@
 """A fake push gateway that accepts notifications and stores them."""
 
+import contextlib
 import json
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -8,15 +9,24 @@ PATH = "/_matrix/push/v1/notify"
 
 
 class PushGateway:
-    """A push gateway. It calls `respond` with each notification to get the HTTP status of the response."""
+    """A push gateway. It calls `respond` with each notification to get the HTTP status of the response.
 
-    def __init__(self, respond=lambda notification: 200):
+    With an `ssl.SSLContext` in `tls`, it serves HTTPS.
+    """
+
+    def __init__(self, respond=lambda notification: 200, tls=None):
         self.notifications = []
+        #: The client port of each request, which identifies its connection.
+        self.ports = []
         self.changed = threading.Condition()
         gateway = self
 
         class Handler(BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+            disable_nagle_algorithm = True
+
             def do_POST(self):
+                gateway.ports.append(self.client_address[1])
                 body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
                 notification = body["notification"]
                 status = respond(notification) if self.path == PATH else 404
@@ -30,11 +40,18 @@ class PushGateway:
                 self.end_headers()
                 self.wfile.write(text)
 
+            def handle(self):
+                # A node that is killed resets its idle connections.
+                with contextlib.suppress(OSError):
+                    super().handle()
+
             def log_message(self, *_):
                 pass
 
         self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server.server_port}{PATH}"
+        if tls:
+            self.server.socket = tls.wrap_socket(self.server.socket, server_side=True)
+        self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.server.server_port}{PATH}"
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
 
     def __enter__(self):

@@ -34,10 +34,10 @@ PERMISSIONS = {
     "backups.stop":     ("✓ - - - - -", "backup stop"),
     "data.export":      ("- - - - - -", "backup start, snapshot export, cluster add, cluster recover, log accept-loss, "
                                         "backup note-drill, messages sample"),
-    "users.read":       ("✓ ✓ - - ✓ ✓", "user list, user show, ldap check"),
+    "users.read":       ("✓ ✓ - - ✓ ✓", "user list, user show, invitation list, ldap check"),
     "users.support":    ("✓ ✓ - - - ✓", "user unlock, user reset-password, user recover"),
     "users.manage":     ("✓ ✓ - - - -", "user create, user invite, user lock, user link, user unlink, user deactivate, "
-                                        "ldap confirm"),
+                                        "user suspend, user unsuspend, invitation revoke, ldap confirm"),
     "users.erase":      ("2 2 - - - -", "user deactivate --erase"),
     "rooms.moderate":   ("✓ ✓ - ✓ - -", "report list, report close, media list, media quarantine, media purge, "
                                         "room show"),
@@ -137,7 +137,9 @@ def _request_outcome(node, token, source, method, path):
     if response.status == 403 and NETWORK_DENIED in response.body:
         return "kept out"
     assert response.status < 500 and response.status != 429, (method, path, response.status, response.body)
-    return "unknown" if b"M_MISSING_TOKEN" in response.body and "/federation/" not in path else "served"
+    # The legacy download paths report a missing token with status 404.
+    lacks_token = b"M_MISSING_TOKEN" in response.body or b"require an access token" in response.body
+    return "unknown" if lacks_token and "/federation/" not in path else "served"
 
 
 class AccessFixture:
@@ -193,7 +195,9 @@ class AccessFixture:
         routes = list(_routes())
         for role, source, granted in self.cells():
             for name, method, paths in routes:
-                if EVERYWHERE.fullmatch(name) or ("open" if OPEN.fullmatch(name) else "chat") in granted:
+                # A request to resolve an alias is public only if it has no token.
+                is_open = OPEN.fullmatch(name) and (role == "stranger" or not name.startswith("GET /directory/room/"))
+                if EVERYWHERE.fullmatch(name) or ("open" if is_open else "chat") in granted:
                     expected = "served"
                 else:
                     expected = "unknown" if role == "stranger" and granted else "kept out"

@@ -122,7 +122,7 @@ def test_audit_log_records_actions_and_verifies_with_go_tlog_after_erasure_and_e
     assert entry_fields(registration, "actor", "address") == [bert.user, "127.0.0.1"]
     for days, actor in ((364, root), (396, ERASED)):
         node.stop()
-        node.wrapper = ahead(context, days * DAY)
+        node.wrapper = ahead(context, days * DAY, uptime_speed=200 * DAY)
         node.start()
         expected = [ERASED, ERASED, actor]
         eventually(lambda: entry_fields(registration, "actor", "address") + entry_fields(lock, "actor") == expected, f"{days} days")

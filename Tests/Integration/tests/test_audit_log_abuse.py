@@ -27,7 +27,7 @@ def test_replayed_login_form_does_not_flood_the_audit_log(context):
         browser.page, browser.cookies = form_page, dict(cookies)
         statuses.append(browser.fill().status)
     written = len(lines(node, "login", actor=anna))
-    assert written == 3 and statuses[3:] == [429] * 7, (written, statuses)
+    assert written == 1 and statuses == [200] + [400] * 9, (written, statuses)
 
 
 @pytest.mark.ci

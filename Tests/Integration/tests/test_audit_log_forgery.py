@@ -80,7 +80,7 @@ def test_audit_log_forged_on_one_node_is_detected_by_its_peers(context):
         node.wait_ready()
     _wait_until_identical(cluster)
     b.cli("audit", "export", str(after))
-    assert _offline("audit", "verify", after).returncode == 0
+    assert _offline("audit", "verify", after).returncode == 3
     assert _offline("audit", "verify", after, "--checkpoint", before / "checkpoint").returncode == 2
 
 
@@ -99,7 +99,7 @@ def test_fully_forged_audit_log_is_detected_by_a_checkpoint_a_witness_or_a_backu
         forge(node, forgery)
         export = context.scratch / forgery
         node.start().cli("audit", "export", str(export))
-        assert _offline("audit", "verify", export).returncode == 0, "the forgery is not self-consistent"
+        assert _offline("audit", "verify", export).returncode == 3, "the forgery is not self-consistent"
         assert _offline("audit", "verify", export, "--checkpoint", honest / "checkpoint").returncode == 2
         result = _offline("audit", "verify", export, "--witness", witness)
         assert result.returncode == 2, result

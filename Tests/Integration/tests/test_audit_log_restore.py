@@ -8,7 +8,6 @@ import pytest
 
 from harness.browser import Browser
 from harness.eventually import eventually
-from harness.matrix import Client
 
 from .test_backups import _shipped
 from .test_oauth import PASSWORD, totp_code
@@ -85,7 +84,7 @@ def test_restore_keeps_the_latest_mfa_factors_app_passwords_links_and_locks(cont
     key, target = context.scratch / "recovery", context.scratch / "target"
     node = context.node("old", settings=settings).start()
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
-    Client.register(node.port, "anna", PASSWORD).close()
+    node.create_account("anna", PASSWORD)
     browser = Browser([node.port])
     browser.open(f"{BASE}/_matrix/client/unstable/warbler/account")
     browser.fill(user="anna", password=PASSWORD)

@@ -13,8 +13,6 @@ from harness.matrix import Client, Refused
 from harness.wire import BrokenResponse
 
 REQUESTS_MIN = 20_000
-#: Browsers open this route, so it reports errors as an HTML page.
-PAGE = "/login/sso/redirect"
 THREADS = 4
 MEMORY_GROWTH_MAX = 1.10
 SETTLE_SECONDS = 20
@@ -149,8 +147,6 @@ class Walk:
         fault = None
         if response.status >= 500:
             fault = f"{response.status} {response.body[:200]!r}"
-        elif PAGE in request.path and response.body.startswith(b"<!doctype html>"):
-            pass
         elif response.status >= 400:
             try:
                 if not isinstance(response.json().get("errcode"), str) and response.status != 401:

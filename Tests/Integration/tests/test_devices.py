@@ -139,7 +139,7 @@ class Inbox:
 
 @pytest.mark.timeout(180)
 def test_to_device_messages_and_one_time_keys_arrive_exactly_once_during_leader_kills(context):
-    cluster = Cluster(context, 3, FEW)
+    cluster = Cluster(context, 3, FEW | {"rate_limits": {"key_claim_burst": 1_000_000}})
     ports = [node.port for node in cluster.nodes.values()]
     ben = Device(Client.register(ports[0], "ben"), ports)
     ben.publish()

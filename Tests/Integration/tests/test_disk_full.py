@@ -115,7 +115,7 @@ def test_writes_are_refused_below_the_disk_reserve_and_resume_above_it(context):
             eventually(lambda: "E-DISK-CRITICAL" in node.log_text(), "the node logs E-DISK-CRITICAL", 30)
             page_to_start(anna, room)
             # The reserve is for commands that free space, and for their audit entries.
-            node.cli("media", "purge", upload)
+            node.cli("media", "purge", upload, "--yes")
             line(node, "media.purge", outcome="succeeded", files_removed="1")
             assert [one["outcome"] for one in lines(node, "user.create")] == ["failed"]
             _free_space(more)

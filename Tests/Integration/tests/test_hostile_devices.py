@@ -211,7 +211,8 @@ def test_signatures_of_a_device_are_deleted_with_the_device(context):
 
 @pytest.mark.timeout(120)
 def test_claimed_keys_count_against_the_daily_write_quota(context):
-    (mallory,) = register_users(context, "mallory", settings={"limits": {"written_mebibytes_per_user_per_day": 1}})
+    settings = {"limits": {"written_mebibytes_per_user_per_day": 1}, "rate_limits": {"key_claim_burst": 50}}
+    (mallory,) = register_users(context, "mallory", settings=settings)
     request = {mallory.device: "a"}
     for number in range(10):
         login(mallory, str(number)).post(API + "/keys/upload", {"fallback_keys": {"a:f": "x" * 4_000}})
@@ -303,3 +304,18 @@ def test_media_replication_respects_the_disk_reserve(context):
     assert media.download(mallory.clone(cluster.nodes["b"].port), file) == b"file"
     assert status(media.download, mallory.clone(full.port), file) == 503
     assert not list(full.data.glob("media/??/*"))
+
+
+@pytest.mark.timeout(120)
+def test_one_user_cannot_use_up_the_one_time_keys_of_another(context):
+    alice, bob, mallory = register_users(context, "alice", "bob", "mallory")
+    keys = {"one_time_keys": {f"a:{number}": "k" for number in range(50)}, "fallback_keys": {"a:fallback": "k"}}
+    alice.post(API + "/keys/upload", keys)
+
+    def claim(client):
+        response = client.post(API + "/keys/claim", {"one_time_keys": {alice.user: {alice.device: "a"}}})
+        (name,) = response["one_time_keys"][alice.user][alice.device]
+        return name
+
+    assert [claim(mallory) for _ in range(60)][-1] == "a:fallback"
+    assert claim(bob) != "a:fallback"

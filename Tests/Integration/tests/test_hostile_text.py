@@ -223,7 +223,7 @@ def test_watchdog_logs_the_command_and_account_that_stalled_a_node(context):
     mallory = Client.register(cluster.nodes["a"].port, "mallory")
     path = mallory.room_path(mallory.create_room(), "send/m.room.message/1")
     # The response never arrives, so the request is only written. The connection stays open.
-    body = b'{"body": "stall the leader"}'
+    body = b'{"msgtype": "m.text", "body": "stall the leader"}'
     head = f"PUT {path} HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {mallory.token}\r\nContent-Length: {len(body)}"
     mallory.connection.socket.sendall(head.encode() + b"\r\n\r\n" + body)
     exits = [os.pidfd_open(node.pid) for node in cluster.nodes.values()]

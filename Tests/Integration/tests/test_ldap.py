@@ -100,6 +100,7 @@ def test_ldap_login_accepts_only_the_directory_password(context):
         node.write_config()
         node.start()
         carl = node.create_account("carl", "a password of his own")
+        node.create_account("erin", "a password of her own")
 
         ada = Client.login(node.port, "ada", ADA["password"])
         assert ada.user == "@ada:warbler.test", ada.user
@@ -139,6 +140,7 @@ def test_ldap_login_accepts_only_the_directory_password(context):
         assert browser.send(do="linkDirectory", user="carl", password="wrong").status == 400
         assert browser.send(do="linkDirectory", user="carl", password="c").status == 200
         assert Client.login(node.port, "carl", "c").user == carl
+        assert _refusal(node.port, "carl", "a password of his own")[0] == 403, "the link must disable the password"
 
         # User-interactive authentication also checks the LDAP password.
         device = f"/_matrix/client/v3/devices/{ada.device}"
@@ -149,8 +151,7 @@ def test_ldap_login_accepts_only_the_directory_password(context):
 
         directory.stop()
         assert _refusal(node.port, "ada", ADA["password"])[0] == 503
-        assert Client.login(node.port, "carl", "a password of his own").user == carl
-        assert not _is_locked(Client.login(node.port, "carl", "a password of his own"))
+        assert not _is_locked(Client.login(node.port, "erin", "a password of her own"))
         eventually(lambda: "LDAP server is unreachable" in _status(node), "the status reports the outage", 90)
         directory.start()
         eventually(lambda: _status(node) == "ok", "the status is healthy", 90)
@@ -192,3 +193,30 @@ def test_user_removed_from_ldap_is_locked_and_keeps_the_session_when_added_back(
         assert not any(map(_is_locked, heads))
         directory.move("staff", True)
         eventually(lambda: not any(map(_is_locked, staff)), "all staff are unlocked", 90)
+
+
+@pytest.mark.timeout(120)
+def test_ldap_outage_does_not_reveal_whether_a_local_password_is_correct(context):
+    ldap = {"uris": ["ldaps://127.0.0.1:1"], "base": USERS}
+    node = context.node(settings={"ldap": ldap, "partitions": {"count": 4}})
+    node.settings["server"] = {"public_base_url": node.url}
+    node.write_config()
+    node.start()
+    node.create_account("olga", "a password of her own")
+    # An owner needs a second factor, so a password login must not confirm the password.
+    node.cli("role", "assign", "olga", "owner")
+    right, wrong = (_refusal(node.port, "olga", password)[0] for password in ("a password of her own", "wrong"))
+    assert right == wrong, (right, wrong)
+
+
+@pytest.mark.timeout(120)
+def test_ldap_users_with_any_name_get_an_account_that_follows_the_directory(context):
+    names = {"张三": "=e5=bc=a0=e4=b8=89", "o'brien": "o=27brien", "sam@a.example": "sam", "sam@b.example": "sam=40b.example"}
+    with LDAPServer(context.scratch / "directory", [{"uid": name, "password": "secret"} for name in names]) as directory:
+        node = context.node(settings={"ldap": directory.settings(), "partitions": {"count": 4}}).start()
+        for name, localpart in names.items():
+            for typed in (name, localpart):
+                assert Client.login(node.port, typed, "secret").user == f"@{localpart}:warbler.test"
+        directory.rename("o'brien", "Miles O'Brien")
+        miles = Client.login(node.port, "o'brien", "secret")
+        assert miles.get(f"/_matrix/client/v3/profile/{miles.user}")["displayname"] == "Miles O'Brien"

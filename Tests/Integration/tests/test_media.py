@@ -60,7 +60,7 @@ def test_uploaded_file_is_replicated_and_survives_the_loss_of_any_node(context):
     eventually(lambda: len(_files(c.data / "media")) > len(files), "c has all files")
     # Two are a majority.
     c.kill()
-    a.cli("media", "purge", f"mxc://{picture}")
+    a.cli("media", "purge", f"mxc://{picture}", "--yes")
     for number in range(3):
         data = content(700_000, 100 + number)
         files[upload(anna, data)] = digest(data)
@@ -97,7 +97,9 @@ def test_restore_brings_back_all_media_except_purged_files(context):
     eventually(lambda: _files(target / "media") == _files(node.data / "media"), "the backup contains all files")
     kept = len(_files(target / "media"))
     assert kept == len(files) + 1
-    node.cli("media", "purge", f"mxc://{purged}")
+    assert node.cli("media", "purge", f"mxc://{purged}", input="no\n", check=False).returncode == 1
+    download(anna, purged)
+    node.cli("media", "purge", f"mxc://{purged}", input="yes\n")
     _refused(404, lambda: download(anna, purged))
     eventually(lambda: len(_files(target / "media")) == kept - 1, "the purged file leaves the backup")
     eventually(lambda: len(_files(node.data / "media")) == kept - 1, "the purged file leaves the node")
@@ -330,7 +332,7 @@ def test_thumbnails_are_generated_once_and_cached(context):
     scaled, kind = thumbnail(anna, media_id, 300, 200)
     assert (kind, png_size(scaled)) == ("image/png", (320, 240))
     cropped, _ = thumbnail(anna, media_id, 60, 60, "crop")
-    assert png_size(cropped) == (96, 96)
+    assert png_size(cropped) == (60, 60)
     small, _ = thumbnail(anna, upload(anna, png(50, 40)), 600, 600)
     assert png_size(small) == (50, 40), "a small image was scaled up"
     before = time.monotonic()

@@ -87,7 +87,7 @@ def test_nheko_logs_in_by_single_sign_on(context):
         address = window.log_in_by_browser(node.url, anna.user)
         browser = Browser([port])
         # The first URL redirects to the login page.
-        assert browser.open(address).status == 303, browser.page.body
+        assert browser.open(address).status == 302, browser.page.body
         redirect = urlsplit(browser.log_in(browser.page.headers["location"], "anna", "a long password"))
         with Connection(redirect.port) as connection:
             connection.request("GET", f"{redirect.path}?{redirect.query}")

@@ -148,7 +148,7 @@ def test_bot_logs_in_with_an_app_password_when_mfa_is_required(context):
     port = free_port()
     server = {"public_base_url": f"http://127.0.0.1:{port}", "mfa_required_for": "all"}
     node = context.node("node", settings={**FEW, "server": server}, port=port).start()
-    Client.register(port, "anna", PASSWORD).close()
+    node.create_account("anna", PASSWORD)
     browser = Browser([port])
     assert browser.open(f"http://127.0.0.1:{port}/_matrix/client/unstable/warbler/account").status == 200
     browser.fill(user="anna", password=PASSWORD)

@@ -89,3 +89,12 @@ def test_presence_reaches_room_members_on_every_node_and_expires_with_a_dead_nod
     desktop.get("/_matrix/client/v3/sync?set_presence=online")
     restarted_watcher = Watcher(bert.clone(first.port))
     restarted_watcher.wait_for(anna.user, DELIVERY_SECONDS, presence="online")
+
+
+@pytest.mark.timeout(180)
+def test_own_presence_reaches_other_devices_and_nodes(context):
+    first, second, _ = Cluster(context, 3, {"partitions": {"count": 8}}).nodes.values()
+    phone = Client.register(first.port, "anna")
+    desktop = Watcher(Client.login(second.port, "anna"))
+    phone.put(f"/_matrix/client/v3/presence/{phone.user}/status", {"presence": "online", "status_msg": "at lunch"})
+    desktop.wait_for(phone.user, DELIVERY_SECONDS, presence="online", status_msg="at lunch")

@@ -15,6 +15,7 @@ from harness.node import free_port
 from harness.web import SERVER, Web
 from harness.wire import Connection, is_listening
 
+from .test_ldap import _is_locked
 from .test_login_page import allow, log_in
 from .test_oauth import PASSWORD, App, device_of
 from .test_snapshots import FEW
@@ -52,7 +53,8 @@ def test_oidc_login_logout_and_provider_outage_work_with_lemonldap(context):
     with provider:
         three = Cluster(context, 3, settings)
         ports = [node.port for node in three.nodes.values()]
-        Client.register(ports[0], "rtyler", PASSWORD).close()
+        for name in ("rtyler", "local"):
+            Client.register(ports[0], name, PASSWORD).close()
 
         # A new user gets an account. Each step uses a different node.
         app = App(ports[:], "PIGEON")
@@ -89,12 +91,12 @@ def test_oidc_login_logout_and_provider_outage_work_with_lemonldap(context):
         assert b'name="password"' in browser.page.body
         assert device_of(ports[2], tokens["access_token"]) == "PIGEON"
 
-        # During a provider outage, existing sessions and password logins still work.
+        # During a provider outage, existing sessions and local accounts still work.
         provider.stop()
         eventually(lambda: _reports_outage(browser, app, provider), "the login page reports the provider's outage")
         assert browser.follow("").status == 503, browser.page.body
         assert browser.fill().status == 200
-        assert browser.fill(user="rtyler", password=PASSWORD).status == 200, browser.page.body
+        assert browser.fill(user="local", password=PASSWORD).status == 200, browser.page.body
         assert browser.fill().status == 303, browser.page.body
         assert device_of(ports[0], app.refresh(tokens["refresh_token"])["access_token"]) == "PIGEON"
 
@@ -145,3 +147,42 @@ def test_cross_site_oidc_callback_works_only_in_the_browser_that_started_it(cont
         web.look(window, "provider-back")
         tokens = app.exchange(redirect_parameters(allow(window, app))["code"])
         assert device_of(web.node.port, tokens["access_token"]) == "PIGEON"
+
+
+def _my_account(ports, base, provider):
+    """Signs in to My account through the provider and returns the browser."""
+    browser = Browser(ports)
+    browser.open(f"{base}{PAGES}/account")
+    _visit(browser, provider, "dwho")
+    assert browser.follow("").status == 200, browser.page.body
+    return browser
+
+
+@pytest.mark.timeout(120)
+def test_oidc_user_can_neither_set_a_password_nor_unlink(context):
+    base = f"http://127.0.0.1:{free_port()}"
+    with Lemonldap(context.scratch / "provider", free_port(), f"{base}{PAGES}/callback/company") as provider:
+        node = context.node(settings={**FEW, "server": {"public_base_url": base}, **_company(provider.issuer)}).start()
+        browser = _my_account([node.port], base, provider)
+        changed = browser.send(do="changePassword", new=PASSWORD).status
+        unlinked = browser.send(do="unlink", provider="company", subject="dwho").status
+        assert (changed, unlinked) == (403, 403)
+
+
+@pytest.mark.timeout(240)
+def test_user_whom_the_provider_refuses_is_locked_until_the_next_sign_in(context):
+    base = f"http://127.0.0.1:{free_port()}"
+    with Lemonldap(context.scratch / "provider", free_port(), f"{base}{PAGES}/callback/company") as provider:
+        settings = {**FEW, "server": {"public_base_url": base}, "login": {"oidc_revalidation_seconds": 1}}
+        three = Cluster(context, 3, {**settings, **_company(provider.issuer)})
+        ports = [node.port for node in three.nodes.values()]
+        page = _my_account(ports, base, provider).send(do="addAppPassword", name="bot")
+        bot = Client.login(ports[1], "dwho", page.body.decode().split("<code>")[-1].partition("<")[0])
+        eventually(lambda: provider.token_requests() > 2, "the provider has revalidated the user twice")
+        assert not _is_locked(bot)
+        provider.end_sessions()
+        eventually(lambda: _is_locked(bot), "the account is locked", 90)
+        _my_account(ports, base, provider)
+        eventually(lambda: not _is_locked(bot), "the account is unlocked")
+        actions = three.nodes["c"].cli("audit", "list", "--json").stdout
+        assert "oidc.lock" in actions, actions

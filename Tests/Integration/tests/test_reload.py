@@ -102,6 +102,10 @@ def test_sighup_loads_a_valid_certificate_and_keeps_open_connections(context):
     }
     node.listen = [listener]
     node.write_config()
+    key.chmod(0o644)
+    node.launch()
+    assert node.process.wait(30) == 78 and "server.key is accessible to other users" in node.log_text()
+    key.chmod(0o600)
     node.launch()
     _wait_ready(node)
     old = TLSConnection(node.port)
@@ -120,7 +124,9 @@ def test_sighup_loads_a_valid_certificate_and_keeps_open_connections(context):
     assert new.certificate == expected, "the server did not present the new certificate"
     assert old.get("/_matrix/client/versions") == 200, "the old connection was closed"
 
-    # Three invalid cases: a mismatched key, a malformed certificate and a missing file.
+    # Four invalid cases: an exposed key, a mismatched key, a malformed certificate and a missing file.
+    key.chmod(0o644)
+    send_sighup("TLS certificate reload failed", "accessible to other users")
     shutil.copy(first[1], key)
     send_sighup("TLS certificate reload failed", "E-TLS")
     shutil.copy(second[1], key)

@@ -149,7 +149,7 @@ def test_ldap_groups_assign_roles_but_neither_make_an_owner_nor_lock_the_last(co
 
 @pytest.mark.timeout(120)
 def test_password_reset_does_not_allow_erasing_the_account_as_its_user(context):
-    node = context.node(settings=SETTINGS).start()
+    node = context.node(settings={**SETTINGS, "approvals": {"self_service_erasure": False}}).start()
     olga = RemoteUser(context, node, "olga").create_with_role("owner").log_in()
     sam = RemoteUser(context, node, "sam").create_with_role("support").log_in()
     anna, ben, carl = (RemoteUser(context, node, name).create_with_role("user") for name in ("anna", "ben", "carl"))

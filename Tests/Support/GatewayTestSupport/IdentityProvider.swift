@@ -13,6 +13,15 @@ package final class IdentityProvider: Sendable {
         /// The claims for each authorisation code. A code can be used once.
         var codes: [String: JSONValue] = [:]
         var isDown = false
+        /// The subject of each refresh token. A token can be used once.
+        var refreshTokens: [String: String] = [:]
+        var issuedCount = 0
+
+        mutating func refreshToken(for subject: String) -> JSONValue {
+            issuedCount += 1
+            refreshTokens["r\(issuedCount)"] = subject
+            return .string("r\(issuedCount)")
+        }
     }
 
     private let state = Mutex(State())
@@ -81,16 +90,21 @@ package final class IdentityProvider: Sendable {
 
     package func setDown(_ isDown: Bool) { state.withLock { $0.isDown = isDown } }
 
+    /// Revokes a user's refresh tokens, as a provider does when the user is disabled.
+    package func disable(_ subject: String) {
+        state.withLock { $0.refreshTokens = $0.refreshTokens.filter { $0.value != subject } }
+    }
+
     private func response(_ request: HTTPRequest) -> HTTPResponse {
-        let isDown = state.withLock { $0.isDown }
+        if state.withLock({ $0.isDown }) { return HTTPResponse(status: 503, json: []) }
         let body: JSONValue? =
             switch request.parameters["path"] ?? "" {
-            case _ where isDown: nil
             case ".well-known/openid-configuration":
                 [
                     "issuer": .string(issuer), "authorization_endpoint": .string(issuer + "/login"),
                     "token_endpoint": .string(issuer + "/token"),
                     "jwks_uri": .string(issuer + "/keys"),
+                    "scopes_supported": ["openid", "offline_access"],
                 ]
             case "keys":
                 [
@@ -103,9 +117,18 @@ package final class IdentityProvider: Sendable {
                 ]
             case "token":
                 state.withLock { state -> JSONValue? in
-                    let code = (try? request.formItems)?.first { $0.name == "code" }?.value ?? ""
-                    return state.codes.removeValue(forKey: code)
-                        .map { ["id_token": .string(Self.sign($0))] }
+                    let fields = (try? request.formItems) ?? []
+                    if let token = fields.first(where: { $0.name == "refresh_token" })?.value {
+                        guard let subject = state.refreshTokens.removeValue(forKey: token) else {
+                            return nil
+                        }
+                        let next = state.refreshToken(for: subject)
+                        return ["access_token": "a", "refresh_token": next]
+                    }
+                    let code = fields.first { $0.name == "code" }?.value ?? ""
+                    guard let claims = state.codes.removeValue(forKey: code) else { return nil }
+                    let token = state.refreshToken(for: claims["sub"]?.string ?? "")
+                    return ["id_token": .string(Self.sign(claims)), "refresh_token": token]
                 }
             default: nil
             }

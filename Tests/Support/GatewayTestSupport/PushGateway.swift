@@ -110,7 +110,8 @@ package final class PushGateway: Sendable {
 extension TestServer {
     /// Returns a push service for this server's users, which runs until it is stopped.
     package func pushing(
-        _ settings: PushService.Settings = PushService.Settings()
+        _ settings: PushService.Settings = PushService.Settings(),
+        report: @escaping @Sendable (any Error) -> Void = { _ in }
     ) -> PushService {
         var egress = EgressClient.Settings()
         egress.timeoutMilliseconds = 60_000
@@ -123,6 +124,7 @@ extension TestServer {
             client: EgressClient(egress),
             leads: { Set(node.partitions().filter(\.isLeader).map(\.partition)) },
             isSingleNode: { true },
+            report: report,
             perform: { (try? await gateway.perform($0, in: $1)) != nil }
         )
     }

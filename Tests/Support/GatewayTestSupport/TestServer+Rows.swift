@@ -1,6 +1,7 @@
 import Homeserver
 import KeyValue
 import Keyspace
+package import MatrixModel
 import MultiRaft
 import Partitions
 package import Primitives
@@ -61,6 +62,19 @@ extension TestServer {
             return true
         }
         return rows
+    }
+
+    /// Damages the stored authentication factors of a user, so that they cannot be decrypted.
+    package func corruptFactors(of user: UserID) async throws {
+        try await settle()
+        let key = node.view().reader(node.map.partition(of: user)).keys.factors(user).bytes
+        guard var row = try state.get(key, in: .state) else {
+            throw ClientError(message: "\(user) has no stored factors")
+        }
+        row[row.count - 1] ^= 1
+        var batch = WriteBatch()
+        batch.put(key, row, in: .state)
+        try state.write(batch, sync: false)
     }
 
     /// Returns the applied index of each partition. Every applied log entry changes the result.

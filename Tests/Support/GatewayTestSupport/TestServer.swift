@@ -239,6 +239,8 @@ package final class TestServer: Sendable {
     }
 
     /// Registers a user with the password `secret-NAME` and returns a client for that user.
+    ///
+    /// If the user needs a second factor, the client has no token.
     package func user(
         _ name: String,
         auth: String = #"{"type":"m.login.dummy"}"#
@@ -251,7 +253,8 @@ package final class TestServer: Sendable {
         return TestUser(
             server: self,
             id: try #require(response["user_id"]?.string),
-            token: try #require(response["access_token"]?.string)
+            token: gateway.settings.secondFactorFor == .allUsers
+                ? "" : try #require(response["access_token"]?.string)
         )
     }
 }
