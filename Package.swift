@@ -152,6 +152,11 @@ let package = Package(
         pure("Encryption", in: "Store", ["Primitives", "CCipher"]),
         pure("MessageLog", in: "Store", ["Primitives", "KeyValue", "Encryption"]),
         pure("Projections", in: "Store", ["Primitives", "KeyValue", "Keyspace"]),
+        pure(
+            "RaftSnapshots",
+            in: "Store",
+            ["Primitives", "KeyValue", "Keyspace", "Encryption", "MessageLog", "Projections"]
+        ),
         .target(
             name: "CRocksDB",
             path: "Sources/Store/CRocksDB",
@@ -170,6 +175,7 @@ let package = Package(
             "Partitions",
             in: "Cluster",
             [
+                "RaftSnapshots",
                 "Primitives", "Raft", "MatrixModel", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "MessageLog", "Projections",
             ]
@@ -183,6 +189,7 @@ let package = Package(
             "MultiRaft",
             in: "Cluster",
             [
+                "RaftSnapshots",
                 "Primitives", "Raft", "MatrixModel", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "MessageLog", "Projections", "Partitions", "Platform", "ChangeFeeds",
             ]
@@ -315,14 +322,17 @@ let package = Package(
             "Backups",
             in: "Server",
             [
+                "RaftSnapshots",
                 "Primitives", "Encryption", "KeyFiles", "MessageLog", "AdminProtocol", "Platform",
-                "Blobs", "Homeserver", "AuditLog", "Egress", crypto,
+                "Blobs", "Homeserver", "AuditLog", "Egress", "Keyspace", "MatrixModel",
+                "Projections", crypto,
             ]
         ),
         effectful(
             "NodeRuntime",
             in: "Server",
             [
+                "RaftSnapshots",
                 "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Backups",
                 "Blobs", "ChangeFeeds", "Configuration", "Egress", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "LogFiles",
@@ -335,6 +345,7 @@ let package = Package(
             "BackupService",
             in: "Server",
             [
+                "RaftSnapshots",
                 "Primitives", "AdminProtocol", "AuditLog", "Backups", "Blobs", "Configuration",
                 "Encryption", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "MatrixModel",
                 "MessageLog", "MultiRaft", "NodeRuntime", "Observability", "Partitions", "Platform",
@@ -345,7 +356,7 @@ let package = Package(
             "AdminAPI",
             in: "Server",
             [
-                "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail",
+                "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Blobs",
                 "BackupService", "Backups", "Configuration", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "Identity", "KeyFiles", "KeyValue", "Keyspace",
                 "LogFiles", "MatrixModel", "Media", "MessageLog", "MultiRaft", "NodeRuntime",
@@ -382,6 +393,7 @@ let package = Package(
             "Simulator",
             in: "Tools",
             [
+                "RaftSnapshots",
                 "Primitives", "Raft", "MatrixModel", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft", "Identity",
                 "Queries", "AuditLog", "ChangeFeeds",
@@ -567,8 +579,9 @@ let package = Package(
             "BackupsTests",
             at: "Server/BackupsTests",
             [
-                "Backups", "Blobs", "Encryption", "Homeserver", "MessageLog", "Primitives",
-                "TestLiterals",
+                "Backups", "Blobs", "Encryption", "Homeserver", "KeyValue", "Keyspace",
+                "MessageLog",
+                "Primitives", "Projections", "RaftSnapshots", "TestLiterals",
             ]
         ),
         tests("ArchitectureTests", at: "Architecture", []),
@@ -584,7 +597,7 @@ let package = Package(
             [
                 "Primitives", "Raft", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace",
                 "KeyValue", "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft",
-                "RocksKeyValue", "Platform", "TestLiterals",
+                "RocksKeyValue", "Platform", "RaftSnapshots", "TestLiterals",
             ]
         ),
         tests(

@@ -74,6 +74,11 @@ enum ModuleTable {
         Module("Store/Encryption", .pure, ["Primitives", "CCipher"]),
         Module("Store/MessageLog", .pure, ["Primitives", "KeyValue", "Encryption"]),
         Module("Store/Projections", .pure, ["Primitives", "KeyValue", "Keyspace"]),
+        Module(
+            "Store/RaftSnapshots",
+            .pure,
+            ["Primitives", "KeyValue", "Keyspace", "Encryption", "MessageLog", "Projections"]
+        ),
         Module("Store/CRocksDB", .foreign),
         Module("Store/RocksKeyValue", .effectful, ["Primitives", "KeyValue", "CRocksDB"]),
         Module("Store/Blobs", .effectful, ["Primitives", "Encryption"]),
@@ -89,6 +94,7 @@ enum ModuleTable {
             "Cluster/Partitions",
             .pure,
             [
+                "RaftSnapshots",
                 "Primitives", "Raft", "MatrixModel", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "MessageLog", "Projections",
             ]
@@ -103,6 +109,7 @@ enum ModuleTable {
             "Cluster/MultiRaft",
             .effectful,
             [
+                "RaftSnapshots",
                 "Primitives", "Raft", "MatrixModel", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "MessageLog", "Projections", "Partitions", "Platform", "ChangeFeeds",
             ]
@@ -228,8 +235,10 @@ enum ModuleTable {
             "Server/Backups",
             .effectful,
             [
+                "RaftSnapshots",
                 "Primitives", "Encryption", "KeyFiles", "MessageLog", "AdminProtocol", "Platform",
-                "Blobs", "Homeserver", "AuditLog", "Egress", "Crypto",
+                "Blobs", "Homeserver", "AuditLog", "Egress", "Keyspace", "MatrixModel",
+                "Projections", "Crypto",
             ],
             // Crypto's functions take Foundation's `Data`.
             system: world + ["FoundationEssentials"]
@@ -238,6 +247,7 @@ enum ModuleTable {
             "Server/NodeRuntime",
             .effectful,
             [
+                "RaftSnapshots",
                 "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Backups",
                 "Blobs", "ChangeFeeds", "Configuration", "Egress", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "LogFiles",
@@ -250,6 +260,7 @@ enum ModuleTable {
             "Server/BackupService",
             .effectful,
             [
+                "RaftSnapshots",
                 "Primitives", "AdminProtocol", "AuditLog", "Backups", "Blobs", "Configuration",
                 "Encryption", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "MatrixModel",
                 "MessageLog", "MultiRaft", "NodeRuntime", "Observability", "Partitions", "Platform",
@@ -260,7 +271,7 @@ enum ModuleTable {
             "Server/AdminAPI",
             .effectful,
             [
-                "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail",
+                "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Blobs",
                 "BackupService", "Backups", "Configuration", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "Identity", "KeyFiles", "KeyValue", "Keyspace",
                 "LogFiles", "MatrixModel", "Media", "MessageLog", "MultiRaft", "NodeRuntime",
@@ -297,6 +308,7 @@ enum ModuleTable {
             "Tools/Simulator",
             .pure,
             [
+                "RaftSnapshots",
                 "Primitives", "Raft", "MatrixModel", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft", "Identity",
                 "Queries", "AuditLog", "ChangeFeeds",

@@ -108,6 +108,8 @@ def test_logload_appends_to_three_nodes(server_programs, load_generators, contex
         "crowds",
         "cluster drain restart join",
         "backups ship sends",
+        "storage live",
+        "storage expired",
         "regions zone",
         "regions region failover",
     ],

@@ -36,6 +36,7 @@ struct SimulationTests {
         let report = try run(seed)
         #expect(report.isSettled)
         #expect(report.requests > 0)
+        #expect(report.snapshots > 0)
     }
 
     @Test(

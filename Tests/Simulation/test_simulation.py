@@ -21,7 +21,10 @@ REGION_SEEDS_PER_TEST = 100
 #: The options for the planted bugs in code that only some kinds of cluster run.
 BUG_OPTIONS = {
     "own-write-ignored": REGION_OPTIONS,
-    "discard-not-stored": ("--nodes", 3, "--no-members"),
+    "damage-truncated": ("--nodes", 3, "--no-members", "--minutes", 0.5),
+    "discard-not-stored": ("--nodes", 3, "--no-members", "--minutes", 0.5),
+    "installation-not-stored": ("--nodes", 3),
+    "installation-keeps-sessions": ("--nodes", 3, "--no-members"),
     "promoted-without-files": ("--nodes", 1, "--members", "--minutes", 0.5),
 }
 #: The CPU time within which the simulator must find a planted bug.

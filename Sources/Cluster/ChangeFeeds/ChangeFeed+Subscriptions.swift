@@ -4,7 +4,7 @@ package import Primitives
 import Synchronization
 
 /// A handle for one user's subscription to the change feed. It is valid until the user has been
-/// idle for `ChangeFeed.idleLimit`.
+/// idle for `ChangeFeed.idleLimit`, or until a Raft snapshot replaces the account's partition.
 package struct FeedSubscription: Sendable, Hashable {
     let id: Int
     let generation: UInt32
@@ -67,6 +67,8 @@ package struct FeedWaiter: Sendable, Hashable {
 extension ChangeFeed {
     struct Subscription {
         let userID: UserID
+        /// The partition of the user's account.
+        let partition: PartitionID
         let generation: UInt32
         var rooms: [Int] = []
         var serial: UInt64 = 0
@@ -197,6 +199,7 @@ extension ChangeFeed.State {
         generation &+= 1
         let made = ChangeFeed.Subscription(
             userID: userID,
+            partition: account,
             generation: generation,
             account: AccountFloors(published(account)),
             lastUsed: now
@@ -242,10 +245,16 @@ extension ChangeFeed.State {
             guard let subscription = subscriptions[id], subscription.waiters.isEmpty,
                 subscription.lastUsed.adding(milliseconds: ChangeFeed.idleLimit) < now
             else { continue }
-            for slot in subscription.rooms { removeSubscriber(id, from: slot) }
-            subscriptionIDs[subscription.userID] = nil
-            subscriptions[id] = nil
-            freeSubscriptions.append(id)
+            drop(id)
         }
+    }
+
+    /// Removes a subscription that has no waiters.
+    mutating func drop(_ id: Int) {
+        guard let subscription = subscriptions[id] else { return }
+        for slot in subscription.rooms { removeSubscriber(id, from: slot) }
+        subscriptionIDs[subscription.userID] = nil
+        subscriptions[id] = nil
+        freeSubscriptions.append(id)
     }
 }

@@ -203,7 +203,7 @@ extension Change {
         switch self {
         case .keysDestroyed, .tokensRevoked, .deactivated, .locked, .media, .user(_, .memberships):
             true
-        case .role, .initialOwner, .profile: true
+        case .role, .initialOwner, .profile, .partitionReplaced: true
         case .ipRules, .pendingIPRuleChange: true
         default: false
         }
@@ -337,9 +337,25 @@ extension ChangeFeed {
                 // A request that is waiting with a revoked token must be woken.
                 guard let id = subscriptionIDs[userID] else { break }
                 notify(subscription: id, &woken)
+            case .partitionReplaced: forgetChanges(of: partition, upTo: applied, &woken)
             case .ipRules, .pendingIPRuleChange: break
             case .messagesDropped(let count): messagesDropped += count
             case .outbox, .keyBlock, .keysDestroyed, .media, .role, .initialOwner, .profile: break
+            }
+        }
+
+        /// Records that the changes up to `applied` are unknown, and wakes all waiters.
+        private mutating func forgetChanges(
+            of partition: PartitionID,
+            upTo applied: LogIndex,
+            _ woken: inout [Wake]
+        ) {
+            setPublished(partition, applied)
+            floors[partition.feedIndex] = positions[partition.feedIndex]
+            for id in subscriptions.indices {
+                notify(subscription: id, &woken)
+                // The user's rooms and account may have changed, and a new subscription reads both.
+                if subscriptions[id]?.partition == partition { drop(id) }
             }
         }
 

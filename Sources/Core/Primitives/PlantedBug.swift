@@ -34,6 +34,12 @@ package enum PlantedBug: String, CaseIterable, Sendable {
     case discardNotStored = "discard-not-stored"
     /// A learner becomes a voter before it has copied the uploaded files.
     case promotedWithoutFiles = "promoted-without-files"
+    /// A log is truncated up to the applied index instead of the index of its Raft snapshot.
+    case truncatedPastSnapshot = "truncated-past-snapshot"
+    /// A replica installs a Raft snapshot, but does not store it as its current one.
+    case installationNotStored = "installation-not-stored"
+    /// A node keeps its cached sessions when it installs a Raft snapshot.
+    case installationKeepsSessions = "installation-keeps-sessions"
 
     /// The enabled bug. Only the simulator sets it, before anything else runs.
     package nonisolated(unsafe) static var active: PlantedBug?

@@ -129,6 +129,8 @@ extension RaftNode {
     /// ticks.
     package var isQuiesced: Bool { storage.isQuiesced }
     package func status() -> RaftStatus { storage.status() }
+    /// Returns whether the log contains this entry, durable or not.
+    package func contains(_ entry: EntryID) -> Bool { core.log.matches(entry) }
 }
 
 // MARK: - Input

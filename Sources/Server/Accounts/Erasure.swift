@@ -11,17 +11,34 @@ extension Gateway {
     /// Destroys the key of a deactivated account and the keys of its server notice rooms.
     /// Everything encrypted with them becomes unreadable on every replica and in every log and
     /// backup.
-    func erase(_ account: AccountView) async throws(MatrixError) {
+    ///
+    /// - Throws: `ErasureDeferred` if a room that is under a legal hold needs the key.
+    func erase(_ account: AccountView) async throws {
         let noticeKeyIDs: [UInt64]
         do {
             noticeKeyIDs = try await noticeKeys(of: account.userID)
         } catch {
             throw matrixError(of: error, "notice")
         }
-        _ = try await perform(.destroyKeys(DestroyKeys([account.keyID] + noticeKeyIDs)), in: .keys)
+        do {
+            try await destroyKeys([account.keyID] + noticeKeyIDs) { holds in
+                try checkErasure(of: account, against: holds)
+                return true
+            }
+        } catch let deferred as ErasureDeferred {
+            try await record(AuditEvent("hold.defer-erasure", subject: account.userID))
+            throw deferred
+        }
         // The user's files can no longer be decrypted. If this call fails, each partition's leader
         // removes them later.
         _ = try? await removeMedia(of: account.userID)
+    }
+
+    /// Throws `ErasureDeferred` if a held room needs the key of an account.
+    func checkErasure(of account: AccountView, against holds: LegalHoldView) throws {
+        guard !reading.isErased(account), let room = try holds.room(needingKeyOf: account.userID)
+        else { return }
+        throw ErasureDeferred(by: room)
     }
 
     /// Records the start of an erasure that needs no approval, and runs its steps. If they are
@@ -94,12 +111,17 @@ extension AccountCall {
         }
         guard erase else { return try await close(erasing: false) }
         guard settings.selfErasureNeedsApproval else {
-            return try await gateway.erasing(subject) {
-                try await close(erasing: true)
-                if let account = try await gateway.account(user) {
-                    try await gateway.erase(account)
+            do {
+                try await gateway.erasing(subject) {
+                    try await close(erasing: true)
+                    if let account = try await gateway.account(user) {
+                        try await gateway.erase(account)
+                    }
                 }
+            } catch is ErasureDeferred {
+                // The response must not reveal the hold to the user.
             }
+            return
         }
         // The request is stored first, because a deactivated user cannot try again.
         let roles = RoleAdministration(accounts, by: user)

@@ -29,7 +29,7 @@ package struct AdminCommands: Sendable {
     let shipper: BackupShipper
     let drills: BackupDrills
     /// The LDAP sync, or nil if LDAP is not configured.
-    let ldapSync: ProviderSync?
+    let providerSync: ProviderSync?
 
     package init(
         node: RocksNode,
@@ -45,7 +45,7 @@ package struct AdminCommands: Sendable {
         source: SnapshotSource,
         shipper: BackupShipper,
         drills: BackupDrills,
-        ldapSync: ProviderSync?
+        providerSync: ProviderSync?
     ) {
         self.node = node
         self.accountService = accountService
@@ -60,7 +60,7 @@ package struct AdminCommands: Sendable {
         self.source = source
         self.shipper = shipper
         self.drills = drills
-        self.ldapSync = ldapSync
+        self.providerSync = providerSync
     }
 
     var gateway: Gateway { accountService.gateway }
@@ -121,10 +121,14 @@ package struct AdminCommands: Sendable {
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> ShredRoomResponse {
         let room = try request.room()
-        let (_, erasure) = try trackingErasure(progress) { () throws(AdminFailure) in
-            try waiting { [gateway] in try await RoomAdministration(gateway).shred(room) }
+        let erasure = try trackingErasure(progress) { [gateway] in
+            try await RoomAdministration(gateway).shred(room)
         }
-        return .init(roomID: room.raw, erasure: erasure.state, pendingNodes: erasure.pendingNodes)
+        return ShredRoomResponse(
+            roomID: room.raw,
+            erasure: erasure?.state ?? Self.deferredErasure,
+            pendingNodes: erasure?.pendingNodes
+        )
     }
 
     func rebuild(_ progress: (AdminValue) -> Void) throws(AdminFailure) -> RebuildResponse {

@@ -52,6 +52,15 @@ package struct CommandHandlers: Sendable {
         add(\.reportList) { try $0.server.listReports() }
         add(\.reportClose) { try $0.server.closeReport($1) }
         add(\.roomShow) { try $0.server.showRoom($1) }
+        add(\.holdPlace) { try $0.server.placeHold($1) }
+        add(\.holdLift) { try $0.server.liftHold($1) }
+        add(\.holdList) { try $0.server.listHolds() }
+        add(\.holdExport) { .completed(try $0.server.beginHoldExport($1, by: $0.caller)) }
+        add(\.holdRead) { try $0.server.readHeldContent($1, by: $0.caller) }
+        add(\.retentionStatus) { try $0.server.retentionStatus($0.progress) }
+        add(\.retentionPreview) { try $0.server.previewRetention($1, $0.progress) }
+        add(\.retentionSet) { .completed(try $0.server.setRetention($1)) }
+        add(\.retentionResume) { try $0.server.resumeExpiry() }
         add(\.accessList) { try $0.server.listIPRules(by: $0.caller) }
         add(\.accessChange) { try $0.server.changeIPRules($1, by: $0.caller) }
         add(\.accessConfirm) { try $0.server.confirmIPRules(by: $0.caller) }
@@ -74,6 +83,8 @@ package struct CommandHandlers: Sendable {
         add(\.backupStart) { try $0.server.startBackup($1) }
         add(\.backupStatus) { try $0.server.backupStatus() }
         add(\.backupStop) { .completed(try $0.server.stopBackup($1)) }
+        add(\.backupPreview) { try $0.server.previewBackupWindow($1) }
+        add(\.backupKeep) { .completed(try $0.server.setBackupWindow($1)) }
         add(\.backupDrill) { try $0.server.drill($1, $0.progress) }
         add(\.backupNoteDrill) { try $0.server.recordDrill($1) }
         add(\.backupReport) { try $0.server.drillReport($1) }
@@ -160,7 +171,7 @@ package struct CommandContext {
 
     func clusterStatus() throws -> ClusterStatusResponse {
         var status = try view.status()
-        status.ldap = ready?.ldapSync?.statusText
+        status.ldap = ready?.providerSync?.statusText
         return status
     }
 }

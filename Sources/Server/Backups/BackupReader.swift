@@ -1,39 +1,42 @@
-import AdminProtocol
-package import Blobs
 import Dispatch
 import Encryption
+package import Homeserver
 import MessageLog
 package import Primitives
 import Synchronization
 import Platform
 
-/// A restore source that reads a backup target up to its newest manifest.
+/// A restore source that reads a backup target: the keys, one base backup, and the log objects
+/// after that base backup.
 package struct BackupReader: RestoreSource {
     package var manifest: SnapshotManifest { newest.state }
     package var stall: BackupStall? { newest.stall }
-    package let newest: BackupManifest
-    private let target: BackupTarget
-    private let credentials: ArchiveCredentials
+    /// The manifest of the timeline that is read.
+    package var newest: BackupManifest { plan.timeline }
+    /// The time at which the base backup that is read was taken.
+    package var baseTime: WallTime { newest.bases[plan.baseIndex].takenAt }
+    let plan: BackupReadPlan
+    /// The target's newest manifest.
+    let last: BackupManifest
+    let target: BackupTarget
+    let credentials: ArchiveCredentials
     private var order: ItemOrderValidator
     private var auditVerifier: BackupAuditVerifier
     /// The unread frames of the current object, in reverse order. Frames are large, so each is
     /// released once it has been read.
     private var frames: [[UInt8]] = []
     /// The next object, which is decrypted in the background.
-    private var prefetched: BackgroundResult<DecryptedObject>?
+    private var prefetched: BackgroundResult<BackupObjectContents>?
     private var name = ""
-    /// The chains that remain to be read, in order.
-    private var remaining: [(kind: BackupTarget.Kind, chain: BackupManifest.Chain)]
-    /// The part of the first remaining chain that has been read.
-    private var read: BackupManifest.Chain
-    private var objects: UInt64 = 0
+    /// The objects of the plan, followed by those of later timelines.
+    private let objects: [BackupObject]
+    /// The number of objects in `objects` that belong to the plan.
+    private let planCount: Int
+    /// The index in `objects` of the next object.
+    private var position = 0
+    package private(set) var bytesRead = 0
     /// The point in time to restore, or nil to restore everything.
     private let pointInTime: HybridTimestamp?
-    /// Whether this history was ended by a restore, so that nothing follows its last entry.
-    package let isSuperseded: Bool
-    /// The objects that were written after that restore. They are read only to find users who have
-    /// since lost access.
-    private var later: [String] = []
     package private(set) var isReadingLaterHistory = false
     /// The time up to which all data has been read.
     private var completeUntil = HybridTimestamp.zero
@@ -44,111 +47,137 @@ package struct BackupReader: RestoreSource {
     /// The destroyed keys that are to be restored.
     private var revived: [UInt64: SnapshotKey] = [:]
     package private(set) var revivedIDs: Set<UInt64> = []
+    let tolerance: DamageTolerance
+    private let damagedBases: Set<BackupObject>
+    /// The data that was passed. It is valid only after all items have been read.
+    package internal(set) var loss = BackupLoss()
+    /// The keys that replace the key objects if any of these is damaged.
+    private var salvagedKeys: [SnapshotKey]?
+    private var hasReturnedSalvagedKeys = false
+    private var gapFiller = GapFiller()
+    /// The partitions whose restored rows differ from the original rows.
+    private var alteredPartitions: Set<PartitionID> = []
+    private(set) var files: BackupFiles
+    /// Other targets, from which missing or corrupt uploaded files are copied.
+    package var otherTargets: [BackupTarget] = []
 
     /// Opens the backup in `target`.
     ///
     /// - Parameter pointInTime: The time whose state to restore. If the cluster was restored
     ///   after that time, the history from before that restore is read.
-    /// - Parameter keysTime: Restores the keys that were destroyed after this time, if the backup
-    ///   still contains them.
+    /// - Parameter keysTime: Restores the keys that were destroyed and the files that were purged
+    ///   after this time, if the backup still contains them.
+    /// - Parameter damaged: Objects whose base backups must not be used.
+    /// - Throws: `ArchiveError.outsideWindow` if the backup does not cover `pointInTime`.
     package init(
         _ target: BackupTarget,
         with credentials: ArchiveCredentials,
         at pointInTime: WallTime? = nil,
-        keysOf keysTime: WallTime? = nil
+        keysOf keysTime: WallTime? = nil,
+        tolerating tolerance: DamageTolerance = .strict,
+        avoiding damaged: Set<BackupObject> = []
     ) throws {
-        let found = try target.newestManifest(
-            signedBy: credentials.signer,
-            isStrict: pointInTime == nil
-        )
+        let found: BackupManifest?
+        var manifestError: String?
+        do {
+            found = try target.newestManifest(signedBy: credentials.signer, isStrict: true)
+        } catch ArchiveError.corrupt(let reason) where tolerance != .strict {
+            found = try target.newestManifest(signedBy: credentials.signer)
+            manifestError = reason
+        }
         guard let last = found else {
             throw ArchiveError.unrecognized("the target contains no backup")
         }
-        var newest = last
-        if let branch = last.branches.first(where: {
-            $0.pointInTime < pointInTime ?? .zero && pointInTime ?? .zero < $0.at
-        }) {
-            let earlier = try target.newestManifest(
-                signedBy: credentials.signer,
-                before: branch.term,
-                isStrict: true
-            )
-            guard let earlier else {
-                throw ArchiveError.unrecognized(
-                    "the backup no longer contains the history from before the earlier "
-                        + "restore"
+        let clock = pointInTime.map { HybridTimestamp($0, counter: .max) }
+        let plan = try BackupReadPlan(last, at: clock, avoiding: damaged, before: keysTime)
+        if case .recovery(let key) = credentials.key,
+            try key.recipient.fingerprint != last.recipient
+        {
+            throw ArchiveError.wrongKey(wanted: last.recipient.description)
+        }
+        self.init(target, with: credentials, plan, of: last, at: clock, tolerance, damaged)
+        if let manifestError {
+            loss.causes.append(manifestError)
+            loss.gaps.append(.init(counts: last.ends.mapValues { _ in 0 }, start: last.latestClock))
+        }
+        if tolerance == .dataLoss { salvagedKeys = try salvageKeys() }
+        // Erased data stays erased, even when an earlier history is restored.
+        if plan.isSuperseded || keysTime != nil {
+            var (found, count) = (Set<UInt64>(), UInt64(0))
+            let nextKeyID = manifest.nextKeyID
+            func note(_ key: SnapshotKey) {
+                if key.live == nil { found.insert(key.id) }
+                if key.id < nextKeyID { count += 1 }
+            }
+            if let salvagedKeys {
+                salvagedKeys.forEach(note)
+            } else {
+                for object in last.keys.objects { try readKeys(object, note) }
+            }
+            guard count >= plan.keyCountMin || salvagedKeys != nil else {
+                throw ArchiveError.outsideWindow(
+                    "the backup no longer contains all keys from before the earlier restore; "
+                        + "specify another time"
                 )
             }
-            newest = earlier
-            later = last.objects(behind: branch)
-        }
-        guard newest.state.clock > .zero else {
-            throw ArchiveError.corrupt("the first backup to this target did not complete")
-        }
-        if case .recovery(let key) = credentials.key,
-            try key.recipient.fingerprint != newest.recipient
-        {
-            throw ArchiveError.wrongKey(wanted: newest.recipient.description)
-        }
-        self.newest = newest
-        isSuperseded = newest.term != last.term
-        self.pointInTime = pointInTime.map { HybridTimestamp($0, counter: .max) }
-        self.target = target
-        self.credentials = credentials
-        order = ItemOrderValidator(partitions: newest.state.partitions)
-        auditVerifier = BackupAuditVerifier(checkpoint: newest.checkpoint)
-        remaining = [(.keys, newest.keys), (.merged, newest.merged), (.log, newest.log)]
-        read = .init(from: newest.keys.first)
-        // Erased data stays erased, even when an earlier history is restored.
-        if newest.term != last.term || keysTime != nil {
-            var found: Set<UInt64> = []
-            try readKeys(last.keys) { if $0.live == nil { found.insert($0.id) } }
             destroyed = found
         }
-        if let keysTime { try readOldKeys(of: keysTime, last) }
+        if let keysTime { try undoErasures(after: keysTime) }
     }
 
-    private func readKeys(
-        _ chain: BackupManifest.Chain,
-        _ body: (SnapshotKey) -> Void
-    ) throws {
-        var found = BackupManifest.Chain(from: chain.first)
-        while found.last < chain.last {
-            let term = chain.term(of: found.last + 1)
-            let name = BackupTarget.object(.keys, found.last + 1, term: term)
-            let digest = try get(name) { archive in
-                while var frame = try archive.next() {
-                    defer { Cipher.wipe(&frame) }
-                    if case .keys(let keys) = try SnapshotItem(frame) { keys.forEach(body) }
-                }
-            }
-            found.add(digest, term: term)
-        }
-        guard found == chain else {
-            throw ArchiveError.corrupt("the objects in keys/ do not match the backup manifest")
-        }
+    private init(
+        _ target: BackupTarget,
+        with credentials: ArchiveCredentials,
+        _ plan: BackupReadPlan,
+        of last: BackupManifest,
+        at pointInTime: HybridTimestamp?,
+        _ tolerance: DamageTolerance,
+        _ damagedBases: Set<BackupObject>
+    ) {
+        self.target = target
+        self.credentials = credentials
+        self.plan = plan
+        self.last = last
+        self.pointInTime = pointInTime
+        self.tolerance = tolerance
+        self.damagedBases = damagedBases
+        objects = plan.objects + plan.laterObjects
+        planCount = plan.objects.count
+        files = BackupFiles(until: pointInTime)
+        order = ItemOrderValidator(partitions: plan.timeline.state.partitions)
+        auditVerifier = BackupAuditVerifier(checkpoint: plan.timeline.checkpoint)
+        guard !plan.partitionsWithGaps.isEmpty else { return }
+        readError = "log entries were truncated before the target received them"
     }
 
-    /// Reads all key chains that were replaced after `pointInTime`, because a key may have been
-    /// created and destroyed between two replacements.
-    private mutating func readOldKeys(of pointInTime: WallTime, _ last: BackupManifest) throws {
-        let old = last.replacedKeys.filter { $0.at > pointInTime && $0.chain.count > 0 }
-        guard !old.isEmpty else {
+    /// Prepares to restore the keys that were destroyed and the files that were purged after
+    /// `time`.
+    private mutating func undoErasures(after time: WallTime) throws {
+        guard
+            try last.replacedKeys.contains(where: { $0.at > time && $0.chain.count > 0 })
+                || target.purgeMarkers().values.contains(where: { $0 > time })
+        else {
             throw ArchiveError.unrecognized(
-                "the backup contains no keys that were destroyed after the time given "
-                    + "to --restore-keys-as-of; destroyed keys are retained for 7 days"
+                "the backup contains no keys that were destroyed and no files that were purged "
+                    + "after the time given to --restore-keys-as-of; both are retained for 7 days"
             )
         }
-        var (found, destroyed) = ([UInt64: SnapshotKey](), self.destroyed)
-        for replaced in old {
-            try readKeys(replaced.chain) {
-                if $0.live != nil, destroyed.contains($0.id) { found[$0.id] = $0 }
-            }
-        }
-        revived = found
-        destroyed.subtract(found.keys)
-        self.destroyed = destroyed
+        revived = try oldKeys(of: time, among: destroyed)
+        destroyed.subtract(revived.keys)
+        let stored = Set(try target.media().keys)
+        files = BackupFiles(until: pointInTime, undoingAfter: time, stored: stored)
     }
+
+    /// Whether this history was ended by a restore, so that nothing follows its last entry.
+    package var isSuperseded: Bool { plan.isSuperseded }
+
+    package var partitionsWithGaps: Set<PartitionID> {
+        plan.partitionsWithGaps.union(loss.partitions)
+    }
+
+    package var laterPurges: [PartitionID: [Fact]] { files.laterPurges }
+    /// The number of files whose purge has been undone so far.
+    package var revivedFileCount: Int { files.revivedCount }
 
     package var auditError: String? {
         readError.map { "the newest entries of the audit log may be missing: \($0)" }
@@ -156,205 +185,193 @@ package struct BackupReader: RestoreSource {
     }
 
     package func laterHistory() throws -> BackupReader? {
-        // Time zero precedes every restore, so this selects the newest history and reads as much of
-        // it as is intact.
-        isSuperseded ? try BackupReader(target, with: credentials, at: .zero) : nil
+        guard isSuperseded || plan.isInterruptedLater else { return nil }
+        // At time zero, the reader returns as much of the newest history as is intact.
+        let plan = try BackupReadPlan(last, at: nil, avoiding: damagedBases)
+        var reader = BackupReader(
+            target,
+            with: credentials,
+            plan,
+            of: last,
+            at: .zero,
+            tolerance,
+            damagedBases
+        )
+        reader.salvagedKeys = salvagedKeys
+        return reader
     }
 
     package var progress: Double {
-        let all = newest.keys.count + newest.merged.count + newest.log.count
-        return Double(objects) / Double(max(all, 1))
+        // The objects in `base` and `merged` are far larger than the others.
+        func weight(_ objects: ArraySlice<BackupObject>) -> Int {
+            objects.reduce(0) { $0 + ($1.kind == .base || $1.kind == .merged ? 100 : 1) }
+        }
+        return Double(weight(objects[..<position])) / Double(max(weight(objects[...]), 1))
     }
 
     package mutating func next() throws -> SnapshotItem? {
+        if let salvagedKeys, !hasReturnedSalvagedKeys {
+            hasReturnedSalvagedKeys = true
+            position = objects.firstIndex { $0.kind != .keys } ?? objects.count
+            return try accept(.keys(salvagedKeys))
+        }
         while true {
             if let item = try nextItem() { return item }
-            guard let (kind, chain) = remaining.first else {
-                guard isReadingLaterHistory || order.ends == newest.ends else {
-                    throw ArchiveError.corrupt(
-                        "the backup does not contain all log entries that its manifest "
-                            + "lists"
+            if position == planCount, !isReadingLaterHistory {
+                if order.ends != newest.ends, newest.interruption == nil {
+                    try passGap(
+                        upTo: newest.ends,
+                        at: nil,
+                        "the backup does not contain all log entries that its manifest lists"
                     )
                 }
                 isReadingLaterHistory = true
-                guard !later.isEmpty else { return nil }
-                name = later.removeFirst()
-                frames = try openInBackground(name, nil).value().frames.reversed()
-                continue
             }
-            guard read.last == chain.last else {
-                guard try openObject(kind, read.last + 1, of: chain) else { return nil }
-                continue
-            }
-            guard read == chain else {
-                throw ArchiveError.corrupt(
-                    "the objects in \(kind)/ do not match the backup manifest"
-                )
-            }
-            remaining.removeFirst()
-            read = .init(from: remaining.first?.chain.first ?? 1)
+            guard position < objects.count else { return nil }
+            try openNextObject()
         }
     }
 
-    package func copyMedia(
-        to directory: BlobDirectory,
-        _ progress: (_ percent: Int) -> Void
-    ) throws -> Int {
-        let files = try target.media()
-        let totalBytes = files.values.reduce(1, +)
-        var (done, corruptCount) = (0, 0)
-        for (blob, bytes) in files {
-            // A failed transfer fails the whole restore, which is then retried. A corrupt file must
-            // not prevent everything else from being restored.
-            do { try target.copy(blob, to: directory) } catch let error as BlobError
-                where error.cause == .corrupt
-            { corruptCount += 1 }
-            done += bytes
-            progress(done * 100 / totalBytes)
-        }
-        return corruptCount
-    }
-
-    /// Loads the frames of an object. Returns false if the object is corrupt but all requested data
-    /// has already been read.
-    private mutating func openObject(
-        _ kind: BackupTarget.Kind,
-        _ number: UInt64,
-        of chain: BackupManifest.Chain
-    ) throws -> Bool {
-        let term = chain.term(of: number)
-        name = BackupTarget.object(kind, number, term: term)
+    /// Loads the frames of the next object, or skips a damaged log object if the tolerance allows.
+    private mutating func openNextObject() throws {
+        let (index, object) = (position, objects[position])
+        let opened = prefetched.take() ?? openInBackground(index)
+        (name, position) = (object.name, index + 1)
+        let isLog = object.kind == .merged || object.kind == .log
+        let contents: BackupObjectContents
         do {
-            let object = try (prefetched ?? openInBackground(name, objectAfter(kind, number)?.name))
-                .value()
-            prefetched = objectAfter(kind, number).map { next in
-                openInBackground(next.name, objectAfter(next.kind, next.number)?.name)
-            }
-            frames = object.frames.reversed()
-            read.add(object.digest, term: term)
-            objects += 1
-            return true
-        } catch ArchiveError.corrupt(let reason) where completeUntil > .zero {
-            let known = utc(completeUntil.wallTime)
-            guard let pointInTime, pointInTime <= completeUntil else {
-                throw ArchiveError.corrupt(
-                    "\(reason). The backup is intact up to \(known). To restore the "
-                        + "intact part, specify an earlier time with --to."
-                )
-            }
-            (readError, remaining, prefetched) = (reason, [], nil)
-            return false
+            contents = try opened.value()
+        } catch let damage as DamagedObject where isLog && tolerance == .dataLoss {
+            loss.causes.append(damage.description)
+            // The positions of the next object show the gap, except in a later timeline.
+            guard isReadingLaterHistory else { return }
+            let counts = newest.ends.mapValues { _ in UInt64(0) }
+            return loss.gaps.append(.init(counts: counts, start: completeUntil))
         }
+        if position < objects.count { prefetched = openInBackground(position) }
+        frames = contents.frames.reversed()
+        bytesRead += contents.byteCount
+        guard !isReadingLaterHistory else { return }
+        let summary = contents.summary
+        if isLog, summary.starts.contains(where: { $1 > order.ends[$0] ?? .zero }) {
+            let isInterrupted = plan.isInterruptedLater || newest.interruption != nil
+            guard !isInterrupted || !loss.causes.isEmpty else {
+                isReadingLaterHistory = true
+                return
+            }
+            let end = summary.clock > .zero ? summary.clock : nil
+            let reason = "\(name): log entries before the object are missing"
+            try passGap(upTo: summary.starts, at: end, reason)
+            gapFiller.ends = summary.starts
+        }
+        completeUntil = max(completeUntil, summary.clock)
     }
 
-    /// Starts reading and decrypting an object in the background.
-    ///
-    /// - Parameter nextName: The object to prefetch after this one.
-    private func openInBackground(
-        _ name: String,
-        _ nextName: String?
-    ) -> BackgroundResult<DecryptedObject> {
+    /// Records that the entries up to `ends` are missing, or throws if that is not tolerated.
+    private mutating func passGap(
+        upTo ends: [PartitionID: LogIndex],
+        at time: HybridTimestamp?,
+        _ reason: String
+    ) throws {
+        var gap = BackupLoss.Gap(counts: [:], start: completeUntil, end: time)
+        for (partition, end) in ends where end > order.ends[partition] ?? .zero {
+            gap.counts[partition] = end.raw - (order.ends[partition] ?? .zero).raw
+        }
+        guard tolerance == .dataLoss, !gap.counts.isEmpty else {
+            throw ArchiveError.corrupt(reason)
+        }
+        loss.gaps.append(gap)
+        alteredPartitions.formUnion(gap.counts.keys)
+    }
+
+    /// Starts reading and decrypting the object at an index of `objects` in the background.
+    private func openInBackground(_ index: Int) -> BackgroundResult<BackupObjectContents> {
         BackgroundResult { [self] in
-            var frames: [[UInt8]] = []
-            let digest = try get(name) { archive in
-                if let nextName { target.storage.prefetch(nextName) }
-                while let frame = try archive.next() {
-                    if archive.canDecrypt { frames.append(frame) }
-                }
-            }
-            return DecryptedObject(frames: frames, digest: digest)
+            try get(objects[index], prefetching: objects.dropFirst(index + 1).first)
         }
     }
 
-    /// Reads an object to its end and returns its signed digest.
-    private func get(
-        _ name: String,
-        _ body: (inout ArchiveReader) throws -> Void
-    ) throws -> Digest {
+    func get(
+        _ object: BackupObject,
+        prefetching next: BackupObject? = nil
+    ) throws -> BackupObjectContents {
         do {
-            return try target.storage.get(name) { path in
-                var archive = try ArchiveReader(path, as: name, with: credentials)
-                try body(&archive)
-                return archive.digest
-            }
-        } catch let error as RcloneError where !error.message.contains("not found") {
-            throw ArchiveError.unreachable("\(name): \(error)")
-        } catch { throw ArchiveError.corrupt("\(name): \(error)") }
+            return try target.read(object, with: credentials, prefetching: next)
+        } catch ArchiveError.corrupt(let reason) {
+            throw DamagedObject(object: object, description: reason)
+        }
     }
 
     /// Returns the next item of the current object.
     private mutating func nextItem() throws -> SnapshotItem? {
+        if let empty = gapFiller.next(after: order.ends) { return try accept(empty) }
         while var frame = frames.popLast() {
             defer { Cipher.wipe(&frame) }
             let written: SnapshotItem
             do { written = try SnapshotItem(frame) } catch {
                 throw ArchiveError.corrupt("\(name): \(error)")
             }
-            if case .keys(let keys) = written, !revived.isEmpty {
-                for key in keys where key.live == nil && revived[key.id] != nil {
-                    revivedIDs.insert(key.id)
-                }
-            }
-            if case .end(_, let clock) = written { completeUntil = max(completeUntil, clock) }
-            if isReadingLaterHistory {
-                guard case .records = written else { continue }
-                return written
-            }
-            guard let item = take(written) else { continue }
-            guard order.take(item) else {
-                throw ArchiveError.corrupt(
-                    "\(name): the object contains keys or log entries that are out of "
-                        + "sequence"
-                )
-            }
-            if case .records(.audit, let entries) = item { try auditVerifier.take(entries) }
-            return item
+            if let item = try accept(written) { return item }
         }
         return nil
     }
 
-    /// Returns the object that is read after the given one.
-    private func objectAfter(
-        _ kind: BackupTarget.Kind,
-        _ number: UInt64
-    ) -> (name: String, kind: BackupTarget.Kind, number: UInt64)? {
-        let chains = remaining.drop { $0.kind != kind }
-        guard let chain = chains.first?.chain else { return nil }
-        if number < chain.last {
-            let name = BackupTarget.object(kind, number + 1, term: chain.term(of: number + 1))
-            return (name, kind, number + 1)
+    /// Validates an item and returns what is to be restored of it.
+    private mutating func accept(_ written: SnapshotItem) throws -> SnapshotItem? {
+        if case .keys(let keys) = written, !revived.isEmpty {
+            for key in keys where key.live == nil && revived[key.id] != nil {
+                revivedIDs.insert(key.id)
+            }
         }
-        return chains.dropFirst().first { $0.chain.count > 0 }.map { kind, chain in
-            let name = BackupTarget.object(kind, chain.first, term: chain.term(of: chain.first))
-            return (name, kind, chain.first)
+        guard var item = take(written) else { return nil }
+        if case .records(let partition, var entries) = item {
+            if try files.take(&entries, of: partition, isLater: isReadingLaterHistory) {
+                alteredPartitions.insert(partition)
+            }
+            if alteredPartitions.contains(partition) { Self.removeSeals(from: &entries) }
+            item = .records(partition, entries)
+        }
+        if isReadingLaterHistory { return item }
+        guard order.take(item) else {
+            throw ArchiveError.corrupt(
+                "\(name): the object contains keys or log entries that are out of sequence"
+            )
+        }
+        if case .records(.audit, let entries) = item { try auditVerifier.take(entries) }
+        if case .raftSnapshotChunk(_, _, let bytes) = item { try files.take(chunk: bytes) }
+        gapFiller.note(item)
+        try loss.noteKeyOwners(in: item)
+        return item
+    }
+
+    /// Removes the digests of Raft snapshots, which the restored rows would no longer match.
+    private static func removeSeals(from entries: inout [LogEntry]) {
+        for index in entries.indices
+        where entries[index].kind == .facts
+            && EntryBody.firstKind(of: entries[index].body) == SnapshotSealed.kind
+        {
+            entries[index].body = []
         }
     }
 
-    /// Returns the part of an item that belongs to this history, with revived keys substituted.
+    /// Returns the part of an item that is new, with revived keys substituted.
     private func take(_ item: SnapshotItem) -> SnapshotItem? {
         switch item {
         case .end, .manifest, .blob: return nil
+        case .raftSnapshot, .raftSnapshotChunk: return item
         case .keys(let keys):
-            guard !revived.isEmpty || !destroyed.isEmpty else { return item }
+            guard isSuperseded || !revived.isEmpty || !destroyed.isEmpty else { return item }
             return .keys(
-                keys.map { key in
+                keys.filter { $0.id < manifest.nextKeyID }.map { key in
                     if destroyed.contains(key.id) { return SnapshotKey(id: key.id, live: nil) }
                     return key.live == nil ? revived[key.id] ?? key : key
                 }
             )
-        case .records(let partition, let entries):
-            guard remaining.first?.kind == .merged, !newest.branches.isEmpty else { return item }
-            let end = newest.end(of: partition, in: read.last)
-            let kept = entries.prefix { $0.index <= end }
-            return kept.isEmpty ? nil : .records(partition, Array(kept))
+        case .records:
+            // A later timeline has other entries at the same indexes.
+            return position > planCount ? item : order.withoutKnownEntries(item)
         }
     }
-}
-
-/// The plaintext frames and the digest of a verified object.
-private struct DecryptedObject: Sendable {
-    var frames: [[UInt8]]
-    var digest: Digest
 }
 
 /// A value that is computed on a background queue.

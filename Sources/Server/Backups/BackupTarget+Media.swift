@@ -1,7 +1,8 @@
 package import Blobs
 package import Encryption
+import Glibc
 import KeyFiles
-import Primitives
+package import Primitives
 
 /// Operations on the uploaded files in a target.
 ///
@@ -10,10 +11,41 @@ import Primitives
 extension BackupTarget {
     private static let chunkBytes = 1 << 20
 
-    private static func name(of blob: Digest) -> String { "\(Kind.media)/\(blob)" }
+    /// The directory that records since when each purged file has been unused.
+    private static let purged = "purged"
 
-    /// Creates the target's `media` directory if it is missing.
-    package func prepareMedia() throws { try storage.prepare([Kind.media.rawValue]) }
+    /// Returns the name of an uploaded file in the target.
+    package static func name(of blob: Digest) -> String { "\(Kind.media)/\(blob)" }
+
+    /// Creates the target's directories for uploaded files if they are missing.
+    package func prepareMedia() throws { try storage.prepare([Kind.media.rawValue, Self.purged]) }
+
+    /// Returns the files that the server has purged and the target still keeps, with the time of
+    /// each purge.
+    package func purgeMarkers() throws -> [Digest: WallTime] {
+        var found: [Digest: WallTime] = [:]
+        for (name, _) in try storage.files(in: Self.purged) {
+            let parts = name.split(separator: "-", omittingEmptySubsequences: false)
+            guard parts.count == 2, let digest = hexadecimalBytes(parts[0]),
+                digest.count == Digest.count, let time = UInt64(parts[1])
+            else { continue }
+            found[Digest(digest)] = WallTime(milliseconds: time)
+        }
+        return found
+    }
+
+    package func writePurgeMarker(of blob: Digest, at time: WallTime) throws {
+        // Some remotes cannot store empty files.
+        try storage.write([UInt8(ascii: "\n")], as: Self.marker(of: blob, at: time))
+    }
+
+    package func removePurgeMarker(of blob: Digest, at time: WallTime) throws {
+        try removeIfPresent(Self.marker(of: blob, at: time))
+    }
+
+    private static func marker(of blob: Digest, at time: WallTime) -> String {
+        "\(purged)/\(blob)-\(time.milliseconds)"
+    }
 
     /// Returns the uploaded files in the target, with their sizes in bytes.
     package func media() throws -> [Digest: Int] {
@@ -43,26 +75,42 @@ extension BackupTarget {
         }
     }
 
-    /// Reads a file from the target and returns whether it matches its digest.
+    /// Reads a file from the target and returns whether it exists and matches its digest.
     package func isIntact(_ blob: Digest) throws -> Bool {
-        try storage.get(Self.name(of: blob)) { try BlobFile($0).digest() == blob }
+        do {
+            return try storage.get(Self.name(of: blob)) { try BlobFile($0).digest() == blob }
+        } catch is BlobError {
+            return false
+        } catch let error as RcloneError where error.message.contains("not found") { return false }
     }
 
-    package func remove(_ blob: Digest) throws {
-        do { try storage.remove(Self.name(of: blob)) } catch let error as RcloneError
+    package func remove(_ blob: Digest) throws { try removeIfPresent(Self.name(of: blob)) }
+
+    /// Removes a file of any kind, which need not exist.
+    package func removeIfPresent(_ name: String) throws {
+        do { try storage.remove(name) } catch let error as RcloneError
             where error.message.contains("not found")
         { return }
     }
 
-    /// Copies a file from the target. Throws if the file is corrupt.
-    package func copy(_ blob: Digest, to directory: BlobDirectory) throws {
-        try storage.get(Self.name(of: blob)) { path in
-            var stream = try FileStream(path)
-            var copy = try directory.copy(blob)
-            while stream.position < stream.count {
-                try copy.append(try stream.read(Self.chunkBytes))
+    /// Copies a file from the target. Returns false and stores nothing if the file is missing or
+    /// corrupt there.
+    package func copy(_ blob: Digest, to directory: BlobDirectory) throws -> Bool {
+        do {
+            try storage.get(Self.name(of: blob)) { path in
+                var stream = try FileStream(path)
+                var copy = try directory.copy(blob)
+                while stream.position < stream.count {
+                    try copy.append(try stream.read(Self.chunkBytes))
+                }
+                try copy.finish()
             }
-            try copy.finish()
-        }
+            return true
+        } catch let error as BlobError where error.cause == .corrupt {
+            return false
+        } catch let error as SystemFailure where error.code == ENOENT || error.code == EIO {
+            // Errors of the destination are of the type `BlobError`.
+            return false
+        } catch let error as RcloneError where error.message.contains("not found") { return false }
     }
 }

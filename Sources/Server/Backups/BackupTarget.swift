@@ -7,21 +7,28 @@ import Platform
 ///
 /// - `backup-id`: Identifies the target, because a different disk may be mounted at the same path.
 /// - `manifests/TERM-NUMBER`: The last few signed manifests, which list the valid objects.
-/// - `merged/NUMBER-TERM`: Large objects with the log entries of all partitions, kept permanently.
+/// - `manifest-copy`: A second copy of the newest manifest.
+/// - `erased-keys`: The IDs of all destroyed keys.
+/// - `base/NUMBER-TERM`: The objects of the base backups.
+/// - `merged/NUMBER-TERM`: Large objects with the log entries after the oldest base backup.
 /// - `log/NUMBER-TERM`: Small objects with newer entries, deleted some days after they are merged.
 /// - `keys/NUMBER-TERM`: Keys. Replaced objects are deleted after a week.
-/// - `media/SHA-256`: Encrypted uploaded files, deleted after they are removed from the server.
+/// - `media/SHA-256`: Encrypted uploaded files, deleted a week after they are purged.
+/// - `purged/SHA-256-TIME`: The time at which an uploaded file was purged.
+///
+/// Files with other names are ignored.
 package struct BackupTarget: Sendable {
     package let storage: any BackupStorage
 
     private static let retainedManifests = 16
-    private static let identity = "backup-id"
+    package static let identity = "backup-id"
+    package static let manifestCopy = "manifest-copy"
 
     package init(_ storage: any BackupStorage) { self.storage = storage }
 
     /// The kind of an object. The raw value is the name of its directory.
     package enum Kind: String, Sendable, CaseIterable {
-        case manifests, merged, log, keys, media
+        case manifests, base, merged, log, keys, media
     }
 
     /// Pads a number with zeros, so that names sort in numeric order.
@@ -34,10 +41,7 @@ package struct BackupTarget: Sendable {
         "\(kind)/\(padded(number))-\(padded(term))"
     }
 
-    /// Returns the term of the leader that wrote the named manifest.
-    private static func term(of name: String) -> UInt64 { UInt64(name.prefix { $0 != "-" }) ?? 0 }
-
-    private static func name(of manifest: BackupManifest) -> String {
+    package static func name(of manifest: BackupManifest) -> String {
         "\(Kind.manifests)/\(padded(manifest.term))-\(padded(manifest.number))"
     }
 
@@ -72,7 +76,7 @@ package struct BackupTarget: Sendable {
         try storage.write(Array((hexadecimal(id) + "\n").utf8), as: Self.identity)
     }
 
-    private func readIdentity() throws -> [UInt8]? {
+    func readIdentity() throws -> [UInt8]? {
         try storage.read(Self.identity).flatMap {
             hexadecimalBytes(String(decoding: $0, as: UTF8.self).filter { !$0.isNewline })
         }
@@ -94,69 +98,124 @@ package struct BackupTarget: Sendable {
     /// Returns the newest readable manifest, or nil if the target has no backup. Throws if
     /// manifests exist but none is valid for this cluster.
     ///
-    /// - Parameter term: If not nil, only manifests of earlier terms are considered.
     /// - Parameter isStrict: Whether to throw instead of falling back to an older manifest, which
     ///   would omit the newest data.
     package func newestManifest(
         signedBy signer: BackupSigner.PublicKey?,
-        before term: UInt64? = nil,
         isStrict: Bool = false
     ) throws -> BackupManifest? {
-        var firstError: ArchiveError?
+        var corrupt: (name: String, error: ArchiveError)?
         var older: ArchiveError?
-        for (name, _) in try storage.files(in: Kind.manifests.rawValue).reversed()
-        where term.map({ Self.term(of: name) < $0 }) ?? true {
-            let manifest: BackupManifest
+        var newest: BackupManifest?
+        for name in try manifestNames().reversed() where newest == nil {
+            // Fall back to an older manifest if this one is corrupt, but not if its transfer
+            // failed.
             do {
-                guard let bytes = try storage.read("\(Kind.manifests)/\(name)") else {
+                guard let found = try manifest(named: name, signedBy: signer) else {
                     throw RcloneError(message: "the manifest \(name) is listed but cannot be read")
                 }
-                try BackupManifest.checkVersion(of: bytes)
-                manifest = try BackupManifest(bytes, signedBy: signer)
                 // A manifest that was copied to another name must not pass as a newer one.
-                guard Self.name(of: manifest) == "\(Kind.manifests)/\(name)" else { continue }
+                if Self.name(of: found) == name { newest = found }
             } catch let error as ArchiveError {
                 if case .olderVersion = error { older = older ?? error }
-                // Fall back to an older manifest if this one is corrupt, but not if its transfer
-                // failed.
-                firstError = firstError ?? .corrupt("\(Kind.manifests)/\(name): \(error)")
-                continue
+                corrupt = corrupt ?? (name, .corrupt("\(name): \(error)"))
             }
-            guard isStrict, let firstError else { return manifest }
-            let time = utc(manifest.state.clock.wallTime)
-            throw ArchiveError.corrupt(
-                "\(firstError). The backup is intact up to \(time). To restore the "
-                    + "intact part, specify an earlier time with --to."
-            )
         }
-        if let firstError { throw older ?? firstError }
-        return nil
+        if newest == nil, let older { throw older }
+        do {
+            if let copy = try manifest(named: Self.manifestCopy, signedBy: signer) {
+                let name = Self.name(of: copy)
+                if name > newest.map(Self.name(of:)) ?? "" { newest = copy }
+                if name >= corrupt?.name ?? "" { corrupt = nil }
+            }
+        } catch let error as ArchiveError {
+            if newest == nil {
+                corrupt = corrupt ?? ("", .corrupt("\(Self.manifestCopy): \(error)"))
+            }
+        }
+        guard let error = corrupt?.error else { return newest }
+        guard let newest else { throw error }
+        guard isStrict else { return newest }
+        let time = utc(newest.state.clock.wallTime)
+        throw ArchiveError.corrupt("\(error). The backup is intact up to \(time)")
+    }
+
+    /// Returns the paths of the files whose names are those of manifests, oldest first.
+    func manifestNames() throws -> [String] {
+        try storage.files(in: Kind.manifests.rawValue).compactMap { name, _ in
+            let numbers = name.split(separator: "-").compactMap { UInt64($0) }
+            guard numbers.count == 2, numbers.map(Self.padded).joined(separator: "-") == name
+            else { return nil }
+            return "\(Kind.manifests)/\(name)"
+        }
+    }
+
+    /// Reads a manifest, or returns nil if the file does not exist.
+    ///
+    /// - Throws: `ArchiveError` if the manifest is invalid.
+    func manifest(
+        named name: String,
+        signedBy signer: BackupSigner.PublicKey?
+    ) throws
+        -> BackupManifest?
+    {
+        guard let bytes = try storage.read(name) else { return nil }
+        try BackupManifest.checkVersion(of: bytes)
+        return try BackupManifest(bytes, signedBy: signer)
     }
 
     package func write(_ manifest: BackupManifest, signedBy signer: BackupSigner) throws {
-        try storage.write(try manifest.signed(by: signer), as: Self.name(of: manifest))
+        let bytes = try manifest.signed(by: signer)
+        try storage.write(bytes, as: Self.name(of: manifest))
+        // Without the copy, damage to one file would lose the newest data.
+        try storage.write(bytes, as: Self.manifestCopy)
         // Prune only occasionally, because remote targets are slow.
         guard manifest.number.isMultiple(of: UInt64(Self.retainedManifests)) else { return }
-        let names = try storage.files(in: Kind.manifests.rawValue).map(\.name)
-        for (era, names) in Dictionary(grouping: names, by: { Self.term(of: $0) >> 32 }) {
-            // Keep the last manifest of each earlier era, so that the history from before a restore
-            // remains available.
-            let isOwn = era == manifest.era
-            for name in names.dropLast(isOwn ? Self.retainedManifests : 1) {
-                try storage.remove("\(Kind.manifests)/\(name)")
+        for name in try manifestNames().dropLast(Self.retainedManifests) {
+            try removeIfPresent(name)
+        }
+    }
+
+    /// A file whose name is that of an object.
+    package struct ObjectFile: Hashable, Sendable {
+        package let kind: Kind
+        package let number: UInt64
+        package let term: UInt64
+
+        init(kind: Kind, number: UInt64, term: UInt64) {
+            self.kind = kind
+            self.number = number
+            self.term = term
+        }
+
+        package init(_ object: BackupObject) {
+            self.init(kind: object.kind, number: object.number, term: object.writer.term)
+        }
+
+        package var name: String { BackupTarget.object(kind, number, term: term) }
+
+        /// Returns whether one of the chains contains this file.
+        package func isListed(in chains: [BackupChain]) -> Bool {
+            chains.contains { $0.kind == kind && $0.object(number)?.writer.term == term }
+        }
+    }
+
+    /// Returns the objects that a manifest does not list, because they have expired or were
+    /// abandoned. It omits the objects of later writer terms and all files with other names.
+    package func unlisted(by manifest: BackupManifest) throws -> [ObjectFile] {
+        let listed = Set(manifest.objects.map(ObjectFile.init))
+        return try [Kind.keys, .base, .merged, .log].flatMap { kind in
+            try storage.files(in: kind.rawValue).compactMap { name, _ -> ObjectFile? in
+                let numbers = name.split(separator: "-").compactMap { UInt64($0) }
+                guard numbers.count == 2, numbers[1] <= manifest.term else { return nil }
+                let file = ObjectFile(kind: kind, number: numbers[0], term: numbers[1])
+                return file.name == "\(kind)/\(name)" && !listed.contains(file) ? file : nil
             }
         }
     }
 
-    /// Removes up to `countMax` objects with numbers below `first`. Returns whether no such object
-    /// remains.
-    package func remove(_ kind: Kind, below first: UInt64, countMax: Int) throws -> Bool {
-        let old = try storage.files(in: kind.rawValue).prefix { name, _ in
-            UInt64(name.prefix { $0 != "-" }).map { $0 < first } ?? false
-        }
-        for (name, _) in old.prefix(countMax) { try storage.remove("\(kind)/\(name)") }
-        return old.count <= countMax
-    }
+    /// Deletes an object. It is not an error if the object no longer exists.
+    package func remove(_ file: ObjectFile) throws { try removeIfPresent(file.name) }
 
     /// The total size of the target's objects, in bytes.
     package var size: Int {

@@ -18,6 +18,8 @@ package enum ArchiveError: Error, Sendable, CustomStringConvertible {
     case unreachable(String)
     /// The snapshot or backup has an older format version, which is no longer supported.
     case olderVersion(UInt16)
+    /// The backup does not cover the requested point in time.
+    case outsideWindow(String)
 
     /// The catalogue code of `error` if it reports an older format version; otherwise nil.
     package static func versionCode(of error: any Error) -> String? {
@@ -29,7 +31,7 @@ package enum ArchiveError: Error, Sendable, CustomStringConvertible {
         case .unrecognized(let reason): reason
         case .wrongKey(let wanted):
             "the data is encrypted for a different recovery key (fingerprint \(wanted))"
-        case .corrupt(let reason), .unreachable(let reason): reason
+        case .corrupt(let reason), .unreachable(let reason), .outsideWindow(let reason): reason
         case .olderVersion(let version):
             "the data was written by an older version of Warbler (format version \(version)) "
                 + "and can be used only with that version"
@@ -41,7 +43,7 @@ package enum ArchiveError: Error, Sendable, CustomStringConvertible {
 /// for one recovery key. See `Specs/Reference/Formats/Snapshot.md`.
 enum ArchiveFormat {
     static let magic = Array("WBLSNAP1".utf8)
-    static let version: UInt16 = 4
+    static let version: UInt16 = 5
     static let suite = HPKE.Ciphersuite.XWingMLKEM768X25519_SHA256_AES_GCM_256
     static let prefixCount = 18
     static let encapsulatedCount = 1_120

@@ -1,7 +1,9 @@
 import Glibc
 package import Homeserver
+package import Keyspace
 package import MessageLog
 package import Primitives
+import Projections
 
 /// A collector of the audit entries that were still in outboxes when a history ended.
 ///
@@ -22,6 +24,25 @@ package struct PendingAuditEntries {
     package var isConsistentCut = true
 
     package init() {}
+
+    /// Processes the next row of a partition's Raft snapshot, which precedes its log entries.
+    package mutating func take(
+        rowOf table: Table,
+        _ key: inout KeyParser,
+        _ value: ArraySlice<UInt8>,
+        of partition: PartitionID
+    ) throws {
+        switch table {
+        case .outboxRow:
+            guard key.u16() == PartitionID.audit.raw, let sequence = key.u64() else { return }
+            add(Array(value), numbered: sequence, of: partition)
+        case .outboxNext, .outboxFloor:
+            guard table == .outboxFloor || key.u16() == PartitionID.audit.raw else { return }
+            let last = max(sources[partition]?.last ?? 0, try Counter(Array(value)).value)
+            sources[partition, default: Source()].last = last
+        default: break
+        }
+    }
 
     /// Processes the next log entry of a partition.
     package mutating func take(_ entry: LogEntry, of partition: PartitionID) throws {

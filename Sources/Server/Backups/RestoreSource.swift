@@ -1,6 +1,6 @@
 package import Blobs
 import Encryption
-import MessageLog
+package import Homeserver
 package import Primitives
 
 /// A source of a cluster's log entries and keys, which it returns in an order in which they can be
@@ -12,6 +12,8 @@ package protocol RestoreSource: ~Copyable {
     var stall: BackupStall? { get }
     /// The fraction that has been read, from 0 to 1.
     var progress: Double { get }
+    /// The size of the keys, Raft snapshots and log entries that have been read, in bytes.
+    var bytesRead: Int { get }
     /// The end of the data on which all nodes agreed, if the source contains more than that.
     var agreed: AgreedEnd? { get }
     /// Whether nothing ever followed the end of this history, so that any later point in time gives
@@ -24,6 +26,14 @@ package protocol RestoreSource: ~Copyable {
     var readError: String? { get }
     /// The IDs of the destroyed keys that have been restored so far.
     var revivedIDs: Set<UInt64> { get }
+    /// The partitions of which log entries are missing, so that sign-outs may have been lost. It is
+    /// valid only after all items have been read.
+    var partitionsWithGaps: Set<PartitionID> { get }
+    /// The purges of uploaded files after the restore point. They are valid only after all items
+    /// have been read.
+    var laterPurges: [PartitionID: [Fact]] { get }
+    /// Whether the source is a snapshot file, which contains nothing that followed its export.
+    var isSnapshotFile: Bool { get }
     /// A description of any mismatch between the audit log and its signed checkpoint. It is valid
     /// only after all items have been read.
     var auditError: String? { get }
@@ -32,19 +42,23 @@ package protocol RestoreSource: ~Copyable {
     func laterHistory() throws -> BackupReader?
     /// Returns the pending audit entries that cannot be derived from the source's log entries.
     func pendingAuditEntries() throws -> PendingAuditEntries
-    /// Returns the next keys or log entries, or nil at the end. Throws if data is missing, corrupt
-    /// or out of sequence.
+    /// Returns the next item, or nil at the end. Throws if data is missing, corrupt or out of
+    /// sequence.
     mutating func next() throws -> SnapshotItem?
     /// Copies the uploaded files that are stored separately from the log entries. Returns the
-    /// number of corrupt files.
+    /// number of missing and corrupt files.
     func copyMedia(
         to directory: BlobDirectory,
         _ reportProgress: (_ percent: Int) -> Void
-    ) throws -> Int
+    ) throws -> FileDamage
 }
 
 extension RestoreSource where Self: ~Copyable {
     package var revivedIDs: Set<UInt64> { [] }
+    package var partitionsWithGaps: Set<PartitionID> { [] }
+    package var bytesRead: Int { 0 }
+    package var laterPurges: [PartitionID: [Fact]] { [:] }
+    package var isSnapshotFile: Bool { false }
     package var stall: BackupStall? { nil }
     package var agreed: AgreedEnd? { nil }
     package var isSuperseded: Bool { false }
@@ -56,8 +70,8 @@ extension RestoreSource where Self: ~Copyable {
     package func copyMedia(
         to directory: BlobDirectory,
         _ reportProgress: (_ percent: Int) -> Void
-    ) throws -> Int {
-        0
+    ) throws -> FileDamage {
+        FileDamage()
     }
 }
 
@@ -69,37 +83,5 @@ package struct AgreedEnd: Sendable {
     package init(pointInTime: HybridTimestamp, ends: [PartitionID: LogIndex]) {
         self.pointInTime = pointInTime
         self.ends = ends
-    }
-}
-
-/// A validator that checks that items arrive in sequence, with no log entry or key missing or
-/// duplicated.
-struct ItemOrderValidator {
-    let partitions: UInt16
-    private(set) var records: UInt64 = 0
-    private(set) var ends: [PartitionID: LogIndex] = [:]
-    private var keyID: UInt64 = 0
-
-    init(partitions: UInt16) { self.partitions = partitions }
-
-    /// Accepts the next item, or returns false if it is out of sequence.
-    mutating func take(_ item: SnapshotItem) -> Bool {
-        switch item {
-        case .keys(let keys):
-            for key in keys {
-                guard key.id > keyID else { return false }
-                keyID = key.id
-            }
-        case .records(let partition, let entries):
-            guard let first = entries.first, let last = entries.last,
-                first.index == (ends[partition] ?? .zero).next,
-                partition.raw <= partitions || partition == .audit
-            else { return false }
-            ends[partition] = last.index
-            records += UInt64(entries.count)
-        case .blob: break
-        case .manifest, .end: return false
-        }
-        return true
     }
 }

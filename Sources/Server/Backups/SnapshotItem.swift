@@ -1,6 +1,7 @@
 package import Encryption
 package import MessageLog
 package import Primitives
+package import RaftSnapshots
 
 /// The metadata of a snapshot, which is stored as its first item.
 package struct SnapshotManifest: Hashable, Sendable {
@@ -120,6 +121,11 @@ package enum SnapshotItem: Sendable {
     /// The next chunk of an uploaded file, as stored on the nodes. Chunks of different files are
     /// not interleaved.
     case blob(Digest, isLast: Bool, [UInt8])
+    /// The description of the Raft snapshot with which a partition begins. Its chunks follow, and
+    /// then the log entries after it.
+    case raftSnapshot(RaftSnapshot)
+    /// A chunk of a partition's Raft snapshot. Chunks are numbered from 0.
+    case raftSnapshotChunk(PartitionID, number: Int, [UInt8])
 
     private static let version: UInt8 = 1
 
@@ -129,6 +135,8 @@ package enum SnapshotItem: Sendable {
         case records = 3
         case end = 4
         case blob = 5
+        case raftSnapshot = 6
+        case raftSnapshotChunk = 7
     }
 
     /// The encoded item. The caller must wipe it if it contains keys.
@@ -175,6 +183,14 @@ package enum SnapshotItem: Sendable {
             writer.raw(name.bytes)
             writer.bool(isLast)
             writer.blob(bytes)
+        case .raftSnapshot(let snapshot):
+            writer.u8(Tag.raftSnapshot.rawValue)
+            writer.blob(snapshot.withVersion())
+        case .raftSnapshotChunk(let partition, let number, let bytes):
+            writer.u8(Tag.raftSnapshotChunk.rawValue)
+            writer.u16(partition.raw)
+            writer.varint(number)
+            writer.blob(bytes)
         }
         return writer.bytes
     }
@@ -183,7 +199,8 @@ package enum SnapshotItem: Sendable {
         switch self {
         case .manifest, .end: 512
         case .keys(let keys): 16 + keys.count * (SecretKey.count + 16)
-        case .blob(_, _, let bytes): 64 + bytes.count
+        case .blob(_, _, let bytes), .raftSnapshotChunk(_, _, let bytes): 64 + bytes.count
+        case .raftSnapshot(let snapshot): 128 + snapshot.chunks.count * Digest.count
         case .records(_, let entries): 32 + entries.reduce(0) { $0 + $1.byteSize + 24 }
         }
     }
@@ -203,6 +220,13 @@ package enum SnapshotItem: Sendable {
             self = .blob(
                 Digest(try reader.raw(Digest.count)),
                 isLast: try reader.bool(),
+                Array(try reader.blob())
+            )
+        case .raftSnapshot: self = .raftSnapshot(try RaftSnapshot(versioned: try reader.blob()))
+        case .raftSnapshotChunk:
+            self = .raftSnapshotChunk(
+                PartitionID(try reader.u16()),
+                number: try reader.count(limit: RaftSnapshot.chunksMax),
                 Array(try reader.blob())
             )
         case nil: throw .unknownKind(UInt64(rawTag))

@@ -17,7 +17,11 @@ package struct SnapshotReader: ~Copyable, RestoreSource {
         archive = opened
     }
 
+    package var isSnapshotFile: Bool { true }
+
     package var progress: Double { Double(archive.position) / Double(max(archive.count, 1)) }
+
+    package var bytesRead: Int { archive.position }
 
     package mutating func next() throws -> SnapshotItem? {
         let offset = archive.position

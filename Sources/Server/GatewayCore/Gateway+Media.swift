@@ -4,12 +4,25 @@ package import MatrixModel
 package import Primitives
 package import Queries
 
+/// The treatment of files that a legal hold preserves when their removal is requested.
+package enum HeldFilePolicy: Sendable {
+    /// The removal fails.
+    case refuse
+    /// The held files are quarantined, and are removed after the hold is lifted.
+    case removeLater
+    /// The held files are skipped.
+    case keep
+    /// No file is removed while any room is held.
+    case keepAll
+}
+
 /// Removes uploaded files, either for one user or after erasure or expiry.
 extension Gateway {
     /// Removes the files of a user that match `shouldRemove`, and returns how many were removed.
     @discardableResult
     package func removeMedia(
         of user: UserID,
+        ifHeld policy: HeldFilePolicy = .keep,
         where shouldRemove: @Sendable (MediaListItem) -> Bool = { _ in true }
     ) async throws -> Int {
         var (last, count) = ("", 0)
@@ -20,12 +33,40 @@ extension Gateway {
             last = end.id.text
             let ids = files.filter(shouldRemove).map(\.id.text)
             guard !ids.isEmpty else { continue }
-            _ = try await perform(
-                .removeMedia(RemoveMedia(userID: user, mediaIDs: ids)),
-                in: node.map.partition(of: user)
-            )
-            count += ids.count
+            count += try await removeFiles(ids, of: user, ifHeld: policy)
         }
+    }
+
+    /// Removes up to `RemoveMedia.countMax` files of a user, and returns how many were removed.
+    package func removeFiles(
+        _ ids: [String],
+        of user: UserID,
+        ifHeld policy: HeldFilePolicy
+    ) async throws -> Int {
+        let partition = node.map.partition(of: user)
+        var count = 0
+        try await checkingHolds(toDeleteIn: partition) { holds, index in
+            guard policy != .keepAll || holds.holds.isEmpty else { return }
+            let held = try holds.rooms(preserving: ids, of: user)
+            if policy == .refuse, !held.isEmpty {
+                throw MatrixError.forbidden(
+                    """
+                    Cannot delete files of \(user) that a legal hold preserves. Block them with \
+                    `warbler media quarantine`, or lift the hold first.
+                    """
+                )
+            }
+            if policy == .removeLater, !held.isEmpty {
+                let command = DeferMediaPurge(userID: user, mediaIDs: held.keys.sorted().map(\.raw))
+                _ = try await perform(.deferMediaPurge(command), in: partition)
+            }
+            let free = ids.filter { held[ByteString($0)] == nil }
+            guard !free.isEmpty else { return }
+            let command = RemoveMedia(userID: user, mediaIDs: free, checkedAt: index)
+            _ = try await perform(.removeMedia(command), in: partition)
+            count = free.count
+        }
+        return count
     }
 
     /// Returns the media IDs of room avatars, which are exempt from the retention limit.
@@ -33,7 +74,8 @@ extension Gateway {
         try await reading.latestOfAll().roomAvatars()
     }
 
-    /// Removes the files of erased users and the files that are older than the retention limit.
+    /// Removes the files of erased users, the files whose removal a legal hold had deferred, and
+    /// the files that are older than the retention limit.
     ///
     /// - Parameter partition: A partition that this node leads.
     /// - Parameter cutoff: Files created before this time are removed. Nil if files are kept
@@ -46,13 +88,17 @@ extension Gateway {
     ) async throws {
         for user in try reading.usersWithMedia(in: partition) {
             guard let account = try await account(user) else { continue }
+            let deferred = try reading.deferredPurges(of: user)
+            if !deferred.isEmpty {
+                try await removeMedia(of: user) { deferred.contains(ByteString($0.id.text)) }
+            }
             if reading.isErased(account) {
                 try await removeMedia(of: user)
             } else if let cutoff {
                 let view = try await reading.latest([user])
                 guard try view.hasMedia(of: user, before: cutoff) else { continue }
                 let avatar = try view.avatarMediaIDs(of: user)
-                try await removeMedia(of: user) { file in
+                try await removeMedia(of: user, ifHeld: .keepAll) { file in
                     let id = ByteString(file.id.text)
                     return file.row.createdAt < cutoff && !spared.contains(id)
                         && !avatar.contains(id)

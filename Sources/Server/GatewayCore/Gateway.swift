@@ -94,6 +94,7 @@ package final class Gateway: Sendable {
         reading.whenLocked { [sessions] user in
             sessions.remove(user, devices: nil)
         }
+        reading.whenPartitionReplaced { [sessions] in sessions.removeAll(in: $0) }
         do { try roles.follow(reading) } catch { report(error, "roles") }
         publishPresence()
     }

@@ -180,6 +180,8 @@ package struct LogDatabase<Rows: KeyValueReader>: Sendable {
             betweenSteps()
             try copy.recordCorruptEntries(findings, recovery)
         }
+        try LogRecovery(log: copy.store, rows: rows, watermark: watermark)
+            .removeCorruptSnapshots(from: copy.store)
         betweenSteps()
         let kept = quarantinePath
         try copy.replaceOriginal(keepingItAt: kept, betweenSteps: betweenSteps)

@@ -5,6 +5,7 @@ import MessageLog
 import MultiRaft
 package import Partitions
 import Primitives
+import Projections
 import RocksKeyValue
 
 /// An error that prevents the node from starting, with a code from the error catalogue and an exit
@@ -105,9 +106,18 @@ package struct StartFailure: Error, CustomStringConvertible {
             self.init(
                 "E-LOG-TRUNCATED",
                 "The log of partition \(error.partition) starts after entry \(error.base), "
-                    + "but the state store has not applied all entries up to that point",
+                    + "but the state store lacks earlier entries and there is no intact Raft "
+                    + "snapshot",
                 remedy: Self.restoreRemedy,
                 exitStatus: 74
+            )
+        case let error as UnknownSnapshotLayout:
+            self.init(
+                "E-NODE-VERSION",
+                "The Raft snapshot of partition \(error.partition) has row layout "
+                    + "\(error.layout), but this release reads layout \(error.expected). Nothing "
+                    + "was changed. Start the release that wrote the data directory.",
+                exitStatus: 78
             )
         case let error as UnreadableChange:
             self.init(

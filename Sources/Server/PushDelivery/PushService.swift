@@ -56,6 +56,8 @@ package final class PushService: @unchecked Sendable {
         var backlog: [BacklogEntry] = []
         /// The CPU time for which the user has not been throttled yet.
         var spentNanoseconds: UInt64 = 0
+        /// Whether the change feed has skipped events since the session was loaded.
+        var hasMissedChanges = false
     }
 
     private let settings: Settings
@@ -236,6 +238,9 @@ package final class PushService: @unchecked Sendable {
         var session =
             before ?? Session(partition: readService.map.partition(of: user), reader: reader)
         session.reader = reader
+        let hasMissedChanges = session.hasMissedChanges
+        session.hasMissedChanges = false
+        if hasMissedChanges { session.rooms = [] }
         // The account's partition may not know of a recent join yet.
         session.rooms.formUnion(try view.pushRooms(of: user))
         session.pushers = [:]
@@ -244,19 +249,22 @@ package final class PushService: @unchecked Sendable {
             guard let content = try? JSONValue(parsing: pusher.content, limits: .stored),
                 let configuration = PusherConfiguration(content)
             else { continue }
-            if let known = before?.pushers[pusher.id], known.setAt == pusher.setAt {
+            let known = before?.pushers[pusher.id].flatMap { $0.setAt == pusher.setAt ? $0 : nil }
+            if let known, !hasMissedChanges {
                 session.pushers[pusher.id] = known
                 continue
             }
-            let pushed = try view.pushed(to: pusher.id, of: user)
+            let pushed = try known?.queued ?? view.pushed(to: pusher.id, of: user)
             serials += 1
-            var made = Pusher(
-                pusher.id,
-                serial: serials,
-                configuration,
-                setAt: pusher.setAt,
-                pushed: pushed
-            )
+            var made =
+                known
+                ?? Pusher(
+                    pusher.id,
+                    serial: serials,
+                    configuration,
+                    setAt: pusher.setAt,
+                    pushed: pushed
+                )
             do {
                 let since = max(pusher.setAt, oldest)
                 let missed = try view.missedNotifications(to: reader, after: pushed, since: since)
@@ -280,7 +288,7 @@ package final class PushService: @unchecked Sendable {
             switch change {
             case .user(_, .pushers): true
             case .user(_, .pushSettings), .room, .receipts, .membership, .tokensRevoked,
-                .deactivated, .locked, .redaction, .keysDestroyed:
+                .deactivated, .locked, .redaction, .keysDestroyed, .partitionReplaced:
                 isNeeded
             default: false
             }
@@ -344,6 +352,13 @@ package final class PushService: @unchecked Sendable {
             for user in users.keys {
                 sessions[user]?.counts = [:]
                 lowerBadge(of: user)
+            }
+        case .partitionReplaced:
+            for user in Array(sessions.keys) {
+                sessions[user]?.counts = [:]
+                sessions[user]?.hasMissedChanges = true
+                lowerBadge(of: user)
+                load(user)
             }
         case .room(let room, let position): handleEvent(in: room, at: position)
         case .receipts(let room, let index):

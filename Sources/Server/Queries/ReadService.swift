@@ -106,7 +106,7 @@ package final class ReadService: Sendable {
         // The reference is weak to avoid a retain cycle between the node and its readers.
         feed.observe { [weak caches] change in
             switch change {
-            case .keysDestroyed: caches?.removeAll()
+            case .keysDestroyed, .partitionReplaced: caches?.removeAll()
             case .profile(let userID), .deactivated(let userID): caches?.users.invalidate(userID)
             default: break
             }
@@ -115,6 +115,7 @@ package final class ReadService: Sendable {
             feed.observe { [weak presence] change in
                 switch change {
                 case .user(let userID, .memberships): presence?.invalidateRooms(of: userID)
+                case .partitionReplaced: presence?.invalidateAllRooms()
                 case .tokensRevoked(let userID, let devices):
                     presence?.end(userID, devices: devices)
                 case .deactivated(let userID): presence?.end(userID, devices: nil)
@@ -303,6 +304,17 @@ package final class ReadService: Sendable {
     package func whenLocked(_ body: @escaping @Sendable (_ userID: UserID) -> Void) {
         feed.observe { change in
             if case .locked(let user) = change { body(user) }
+        }
+    }
+
+    /// Calls `body` when a Raft snapshot has replaced the rows of a partition. The other observers
+    /// are not called for the changes that the snapshot contains, such as revoked tokens.
+    package func whenPartitionReplaced(_ body: @escaping @Sendable (PartitionID) -> Void) {
+        feed.observe { change in
+            #if PLANTED_BUGS
+            if PlantedBug.installationKeepsSessions.isActive { return }
+            #endif
+            if case .partitionReplaced(let partition) = change { body(partition) }
         }
     }
 

@@ -214,7 +214,7 @@ final class Service: Sendable {
             source,
             partitions: { maintenance.partitions },
             drills: drills,
-            retrySeconds: configuration.testing.backupRetrySeconds,
+            settings: configuration.testing,
             broadcast: { report in
                 cluster.send(cluster.reachable.map { ($0.node, .backupErrors(report)) })
             },
@@ -247,14 +247,14 @@ final class Service: Sendable {
                     health: health,
                     keyRings: keyRings,
                     blobReplicator: replicator,
-                    ldapSync: directory
+                    providerSync: directory
                 ),
                 keyRings: keyRings,
                 audit: audit,
                 source: source,
                 shipper: shipper,
                 drills: drills,
-                ldapSync: directory
+                providerSync: directory
             )
         }
         maintenance.start()
@@ -264,6 +264,8 @@ final class Service: Sendable {
         shipper.start()
         let approvals = ApprovalMonitor(accounts, maintenance, logger)
         approvals.start()
+        let expiry = ExpiryService(node, gateway, configuration.testing, logger)
+        expiry.start()
         directory?.start()
         revalidation?.start()
         frontend.open(gateway) { [mode] router in
@@ -298,6 +300,7 @@ final class Service: Sendable {
         seeds?.stop()
         conflicts?.stop()
         approvals.stop()
+        expiry.stop()
         audit.stop()
         directory?.stop()
         revalidation?.stop()
@@ -341,9 +344,8 @@ final class Service: Sendable {
                     feed.publish(one.changes, partition: one.partition, applied: one.applied)
                     if one.partition == .control { cluster.membersMayHaveChanged() }
                     for case .keysDestroyed in one.changes { keysErased.withLock { $0 }() }
-                    for case .media in one.changes {
+                    if one.changes.contains(where: \.mayAffectMedia) {
                         replicator.withLock { $0 }?.partitionChanged(at: one.partition)
-                        break
                     }
                 }
             },

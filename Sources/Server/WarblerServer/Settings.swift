@@ -194,6 +194,10 @@ extension NodeSettings {
         accounts.devices = configuration.limits.devicesPerUser
         accounts.filters = configuration.limits.filtersPerUser
         accounts.mediaBytes = UInt64(configuration.media.bytesPerUser)
+        scheduler.snapshots.logBytes = configuration.testing.snapshotLogBytes
+        scheduler.snapshots.intervalSeconds = configuration.testing.snapshotIntervalSeconds
+        scheduler.snapshots.truncationWaitSeconds = configuration.testing.truncationWaitSeconds
+        accounts.resultMilliseconds = UInt64(configuration.testing.commandResultSeconds) * 1_000
     }
 }
 

@@ -136,13 +136,16 @@ struct Warblerd: ParsableCommand {
             "With --restore: also restore the encryption keys that were destroyed "
                 + "after this time (UTC), which makes all messages that were erased since then "
                 + "readable again. You do not need --to, which would discard all later writes. "
-                + "Deleted media files are not restored. An erased user remains deactivated "
+                + "Purged files are restored too. An erased user remains deactivated "
                 + "even with --to, because a restore applies later deactivations again. A backup "
-                + "target retains destroyed keys for 7 days.",
+                + "target retains destroyed keys and purged files for 7 days.",
             valueName: "time"
         )
     )
     var restoreKeysAsOf: String?
+
+    @Flag(help: "With --restore: restore a damaged backup although some data is lost.")
+    var acceptLoss = false
 
     @Option(
         help: ArgumentHelp(
@@ -214,7 +217,8 @@ struct Warblerd: ParsableCommand {
                     recoveryFile: restore,
                     location: from,
                     restorePoint: to,
-                    keysOf: restoreKeysAsOf
+                    keysOf: restoreKeysAsOf,
+                    acceptsLoss: acceptLoss
                 ).run()
             } else if let offline {
                 guard try runOffline(offline, loaded, mode) else { throw ExitCode(1) }

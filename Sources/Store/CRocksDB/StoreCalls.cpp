@@ -249,6 +249,18 @@ wdb_snapshot* wdb_snapshot_new(wdb* store) {
     return snapshot;
 }
 
+void wdb_sequence_numbers(wdb* store, uint64_t* latest, uint64_t* oldest_snapshot) {
+    if (store->closed.load(std::memory_order_acquire)) return;
+    std::shared_lock lock(store->close_mutex);
+    if (store->db == nullptr) return;
+    *latest = *oldest_snapshot = store->db->GetLatestSequenceNumber();
+    std::lock_guard guard(store->snapshot_mutex);
+    for (const wdb_snapshot* one : store->snapshots) {
+        const uint64_t sequence = one->snapshot->GetSequenceNumber();
+        if (sequence < *oldest_snapshot) *oldest_snapshot = sequence;
+    }
+}
+
 void wdb_snapshot_free(wdb* store, wdb_snapshot* snapshot) {
     if (snapshot == nullptr) return;
     std::shared_lock lock(store->close_mutex);

@@ -48,6 +48,8 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     case auditCheckpoint = "warbler/audit/checkpoint/1"
     /// The MAC key with which the audit log detects a changed secret in the configuration.
     case auditFingerprint = "warbler/audit/fingerprint/1"
+    /// The key that authenticates the tickets of an approved export of a held room.
+    case holdExportTicket = "warbler/hold-export-ticket/1"
 
     // MARK: =
 

@@ -38,6 +38,10 @@ package protocol KeyValueStore: KeyValueReader {
     /// released.
     func view() -> View
 
+    /// Returns the sequence number of the last write, and that of the oldest view, which equals the
+    /// former if there is no view. A compaction keeps the rows that were deleted after that view.
+    func sequenceNumbers() -> (latest: UInt64, oldestView: UInt64)
+
     /// Applies a batch atomically. A store without a write-ahead log ignores `sync`.
     ///
     /// After any error other than `.invalid`, the store must not be written again.
@@ -81,6 +85,11 @@ package protocol KeyValueStore: KeyValueReader {
     /// Flushes all data that is not durable and releases the files. Later operations throw
     /// `.closed`, but a second close has no effect.
     func close() throws(StoreError)
+}
+
+extension KeyValueStore {
+    /// The default for a store whose views retain no disk space.
+    package func sequenceNumbers() -> (latest: UInt64, oldestView: UInt64) { (0, 0) }
 }
 
 extension KeyValueReader {

@@ -16,6 +16,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case commandResult = 0x06
     case outboxFloor = 0x07
     case group = 0x08
+    case snapshot = 0xD0
     // Rooms
     case roomByID = 0x10
     case roomHead = 0x11
@@ -32,6 +33,8 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case relationBy = 0x1D
     case relationSummary = 0x1E
     case threadOrder = 0x1F
+    case relationTargets = 0xD5
+    case pendingMember = 0xD6
     // Accounts
     case account = 0x20
     case device = 0x21
@@ -61,9 +64,12 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case node = 0x50
     case joinToken = 0x51
     case backupPlan = 0x52
+    case backupWindow = 0xDF
     case backupDrill = 0x53
     case restoration = 0x54
     case placement = 0x55
+    case retentionPolicy = 0xD3
+    case expiryPause = 0xD4
     case role = 0xA0
     case approval = 0xA1
     case invitation = 0xB8
@@ -93,6 +99,10 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case mediaOfUser = 0x81
     case mediaCounts = 0x82
     case blobLog = 0x83
+    // Legal holds: room tables, then an account table
+    case legalHold = 0xD9
+    case heldOriginal = 0xDA
+    case deferredPurge = 0xDB
     // Audit partition
     case auditEntry = 0x90
     case auditTree = 0x91
@@ -180,6 +190,9 @@ package struct KeyParser {
         defer { position += count }
         return Array(bytes[position..<(position + count)])
     }
+
+    /// Returns the bytes that have not been parsed yet.
+    package mutating func rest() -> [UInt8] { raw(bytes.count - position) ?? [] }
 
     package mutating func text() -> String? {
         var found: [UInt8] = []

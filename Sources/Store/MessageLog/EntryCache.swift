@@ -68,12 +68,6 @@ struct EntryCache: Sendable {
         byteSize = 0
     }
 
-    mutating func blank(_ index: LogIndex) {
-        guard let position = position(of: index) else { return }
-        byteSize -= slots[position].entry.body.count
-        slots[position].entry.blank()
-    }
-
     /// Evicts the oldest entries while the cache exceeds its limit. Entries after `durable` are
     /// never evicted.
     mutating func shrink(durable: LogIndex) {

@@ -10,9 +10,9 @@ package struct LogEntry: Hashable, Sendable {
     package var retention: RetentionClass
     package var clock: HybridTimestamp
     package var body: [UInt8]
-    /// Whether the body was pruned, or lost with the loss accepted. Applying such an entry only
-    /// advances the applied index.
-    package private(set) var isBlank: Bool
+    /// Whether the body was lost and the loss accepted. Applying such an entry only advances the
+    /// applied index.
+    package var isBlank: Bool { kind == .lost }
 
     package init(
         term: Term,
@@ -28,24 +28,17 @@ package struct LogEntry: Hashable, Sendable {
         self.retention = retention
         self.clock = clock
         self.body = body
-        isBlank = kind == .lost
     }
 
-    init(_ header: RecordHeader, body: [UInt8]?) {
+    init(_ header: RecordHeader, body: [UInt8]) {
         self.init(
             term: header.term,
             index: header.index,
             kind: header.kind,
             retention: header.retention,
             clock: header.clock,
-            body: body ?? []
+            body: body
         )
-        if body == nil { isBlank = true }
-    }
-
-    mutating func blank() {
-        body = []
-        isBlank = true
     }
 
     /// The bytes charged for an entry in addition to its body when batches and the cache are
@@ -146,8 +139,7 @@ package struct LogRecord: Hashable, Sendable {
     package let header: RecordHeader
     /// The chain value up to and including this entry.
     package let chain: Digest
-    /// The body, or nil if the entry is blank.
-    package let body: [UInt8]?
+    package let body: [UInt8]
 
     package var entry: LogEntry { LogEntry(header, body: body) }
     var tail: LogTail {

@@ -6,13 +6,14 @@ package import Primitives
 package enum LogFamilies {
     /// Headers, chain values and permanent bodies, keyed by partition and index.
     package static let records = ColumnFamily(id: 1, name: "records")
-    /// Compactable bodies, under the same keys. A separate family keeps pruned data apart from
-    /// permanent data.
+    /// Compactable bodies, under the same keys.
     package static let compactable = ColumnFamily(id: 2, name: "passing")
     /// The hard state, base and accepted losses of each partition, and the node's clock floor.
     package static let meta = ColumnFamily(id: 3, name: "meta")
+    /// The Raft snapshots of the data partitions. See `RaftSnapshotStore`.
+    package static let snapshots = ColumnFamily(id: 4, name: "snapshots")
 
-    package static let all = [records, compactable, meta]
+    package static let all = [records, compactable, meta, snapshots]
 }
 
 /// The keys of the `log` database (`Specs/Reference/Formats/LogRecord.md`). They are big-endian, so

@@ -41,7 +41,7 @@ extension MessageLog {
     /// is not verified.
     package func record(at index: LogIndex) throws(LogError) -> LogRecord {
         try check(index)
-        if let entry = cache.entry(at: index), let chain = cache.chain(at: index), !entry.isBlank {
+        if let entry = cache.entry(at: index), let chain = cache.chain(at: index) {
             return LogRecord(
                 header: RecordHeader(entry, in: partition),
                 chain: chain,
@@ -54,8 +54,7 @@ extension MessageLog {
     /// Returns as many entries of `range` as fit into `maxBytes`, measured by `byteSize`, but at
     /// least one.
     ///
-    /// Every body read from the store is verified against its header. Entries without a body have
-    /// `isBlank` set.
+    /// Every body read from the store is verified against its header.
     package func entries(
         _ range: Range<LogIndex>,
         maxBytes: Int
@@ -132,20 +131,20 @@ extension MessageLog {
 
     /// Loads the body of a row and verifies it.
     func complete(_ row: StoredRow) throws(LogError) -> LogRecord {
-        let body: [UInt8]?
+        let body: [UInt8]
         switch row.location {
         case .here: body = Array(row.body)
-        case .pruned: body = nil
         case .compactable:
             let key = LogKeys.record(partition, row.header.index)
-            do throws(StoreError) { body = try store.get(key, in: LogFamilies.compactable) } catch {
+            let found: [UInt8]?
+            do throws(StoreError) { found = try store.get(key, in: LogFamilies.compactable) } catch
+            {
                 throw .store(error)
             }
-            guard body != nil else {
-                throw corruptionError(row.header.index, "its body is missing")
-            }
+            guard let found else { throw corruptionError(row.header.index, "its body is missing") }
+            body = found
         }
-        if let body, !row.header.matches(body[...]) {
+        if !row.header.matches(body[...]) {
             throw corruptionError(row.header.index, "its body does not match its digest")
         }
         return LogRecord(header: row.header, chain: row.chain, body: body)

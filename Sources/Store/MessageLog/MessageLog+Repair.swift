@@ -150,7 +150,9 @@ extension MessageLog {
     /// Returns the entry that replaces the lost entry after `before`.
     private func placeholder(following before: LogTail, _ identity: LogIdentity?) -> LogEntry {
         let index = before.index.next
-        let beginning = index == firstIndex ? identity?.beginning : nil
+        // The membership of a truncated data partition is in its Raft snapshot.
+        let isBeginning = index == firstIndex && (base.index == .zero || partition == .keys)
+        let beginning = isBeginning ? identity?.beginning : nil
         return LogEntry(
             term: before.term,
             index: index,

@@ -13,7 +13,7 @@ package struct MessageLogSettings: Sendable {
 }
 
 /// The hash-chained Raft log of one partition on one node. It supports appending, reading,
-/// verifying, pruning and trimming.
+/// verifying and truncating.
 ///
 /// The Raft scheduler owns this value. Changes are visible immediately, and are added to a batch
 /// that the scheduler passes to the storage thread. A vote or acknowledgement that depends on them

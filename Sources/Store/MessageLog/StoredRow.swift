@@ -4,15 +4,12 @@ internal import Primitives
 /// A row of the `records` column family: the header, the chain value, the location of the body and,
 /// for a permanent entry, the body.
 struct StoredRow {
-    /// The location of an entry's body. The hash chain does not cover it, because it changes when
-    /// the body is pruned.
+    /// The location of an entry's body. It follows from the retention class in the header.
     enum BodyLocation: UInt8 {
         /// The body follows this byte.
         case here = 0
         /// The body is in the compactable family, under the same key.
         case compactable = 1
-        /// The body was pruned, so the entry is blank.
-        case pruned = 2
     }
 
     static let fixedCount = RecordHeader.count + Digest.count + 1
@@ -43,10 +40,6 @@ struct StoredRow {
             guard header.retention == .compactable, body.isEmpty else {
                 throw .invalid("a permanent entry is stored as a compactable entry")
             }
-        case .pruned:
-            guard body.isEmpty, header.bodyCount > 0 else {
-                throw .invalid("a pruned entry still has a body or is not compactable")
-            }
         }
     }
 
@@ -65,10 +58,5 @@ struct StoredRow {
         writer.u8(location.rawValue)
         writer.raw(inline)
         return (writer.bytes, chain)
-    }
-
-    /// The encoding of this row without its body.
-    var blanked: [UInt8] {
-        headerBytes + chain.bytes + [BodyLocation.pruned.rawValue]
     }
 }

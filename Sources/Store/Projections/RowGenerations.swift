@@ -10,7 +10,9 @@ package struct RowLayout: Hashable, Sendable, CustomStringConvertible {
     ///
     /// Increase it when the same facts produce different rows or keys. Each node then replays its
     /// logs at the next start. `Specs/Reference/Formats/Keyspace.md` lists the versions.
-    package static let current = RowLayout(7)
+    package static let current = RowLayout(8)
+    /// The pseudo-layout of a generation into which a downloaded Raft snapshot is being loaded.
+    package static let incomplete = RowLayout(0)
     package var description: String { String(raw) }
 }
 
@@ -58,11 +60,15 @@ package struct RowGenerations: Row {
         return generation
     }
 
-    /// Removes all generations except one, and returns those removed.
-    package mutating func keepOnly(_ generation: Generation) -> [Generation] {
-        let others = layouts.map(\.generation).filter { $0 != generation }
-        layouts.removeAll { $0.generation != generation }
-        return others
+    /// Makes a generation the newest one with this layout.
+    package mutating func complete(_ generation: Generation, as layout: RowLayout) {
+        remove(generation)
+        layouts.append(Layout(generation: generation, layout: layout))
+    }
+
+    /// Removes a generation from the list, so that its number can be reused.
+    package mutating func remove(_ generation: Generation) {
+        layouts.removeAll { $0.generation == generation }
     }
 
     package func encode(into writer: inout ByteWriter) {

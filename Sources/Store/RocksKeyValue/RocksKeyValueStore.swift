@@ -53,6 +53,12 @@ package final class RocksKeyValueStore: KeyValueStore, Sendable {
 
     package func view() -> RocksView { RocksView(of: database) }
 
+    package func sequenceNumbers() -> (latest: UInt64, oldestView: UInt64) {
+        var (latest, oldest) = (UInt64(0), UInt64(0))
+        wdb_sequence_numbers(database.pointer, &latest, &oldest)
+        return (latest, oldest)
+    }
+
     package func write(_ batch: WriteBatch, sync: Bool) throws(StoreError) {
         try check(wdb_write(database.pointer, batch.rep, batch.rep.count, sync))
     }

@@ -9,13 +9,19 @@ package struct BackupStatusResponse: Codable, Sendable {
     package let healthy: Bool
     package let restoredUntil: Int64?
     package let nextStep: String?
+    package let windowDays: Int64
     package let historyStartsAt: Int64?
+    package let contentRemoval: ContentRemoval
     package let targets: [Target]
+    package let checks: [Check]?
     package let drills: [Drill]?
     package init(
-        healthy: Bool, restoredUntil: Int64? = nil, nextStep: String? = nil,
-        historyStartsAt: Int64? = nil, targets: [Target], drills: [Drill]? = nil
+        healthy: Bool, restoredUntil: Int64? = nil, nextStep: String? = nil, windowDays: Int64,
+        historyStartsAt: Int64? = nil, contentRemoval: ContentRemoval, targets: [Target],
+        checks: [Check]? = nil, drills: [Drill]? = nil
     ) {
+        self.checks = checks
+        (self.windowDays, self.contentRemoval) = (windowDays, contentRemoval)
         (self.healthy, self.restoredUntil, self.nextStep) = (healthy, restoredUntil, nextStep)
         (self.historyStartsAt, self.targets, self.drills) = (historyStartsAt, targets, drills)
     }
@@ -23,6 +29,7 @@ package struct BackupStatusResponse: Codable, Sendable {
     /// The state of a backup target. The size of remote storage is nil.
     package struct Target: Codable, Sendable {
         package let target: String
+        package var historyStartsAt: Int64?
         @Nullable package var restorableUntil: Int64?
         package let lagSeconds, pendingEntries, pendingFiles, lostFiles: Int64
         @Nullable package var sizeBytes: Int64?
@@ -36,6 +43,19 @@ package struct BackupStatusResponse: Codable, Sendable {
             (self.lagSeconds, self.pendingEntries) = (lagSeconds, pendingEntries)
             (self.pendingFiles, self.lostFiles) = (pendingFiles, lostFiles)
             (self.sizeBytes, self.healthy, self.error) = (sizeBytes, healthy, error)
+        }
+    }
+
+    /// The result of the background check of a backup target.
+    package struct Check: Codable, Sendable {
+        package let target: String
+        @Nullable package var lastCheckAt: Int64?
+        package let damagedFilesFound, lostObjects: Int64
+        package init(
+            target: String, lastCheckAt: Int64?, damagedFilesFound: Int64, lostObjects: Int64
+        ) {
+            (self.target, self.lastCheckAt) = (target, lastCheckAt)
+            (self.damagedFilesFound, self.lostObjects) = (damagedFilesFound, lostObjects)
         }
     }
 
@@ -64,11 +84,12 @@ package struct BackupStartResponse: Codable, Sendable {
     package let target: String
     package let recoveryKeyRequired: Bool?
     package let nextStep: String?
-    package let restoredUntil, historyStartsAt: Int64?
+    package let restoredUntil, windowDays, historyStartsAt: Int64?
     package let targets: [BackupStatusResponse.Target]?
     package let drills: [BackupStatusResponse.Drill]?
     package init(target: String, status: BackupStatusResponse?, nextStep: String? = nil) {
         (self.target, self.nextStep) = (target, nextStep ?? status?.nextStep)
+        windowDays = status?.windowDays
         recoveryKeyRequired = status == nil ? true : nil
         (healthy, targets, drills) = (status?.healthy, status?.targets, status?.drills)
         (restoredUntil, historyStartsAt) = (status?.restoredUntil, status?.historyStartsAt)

@@ -91,6 +91,28 @@ package struct CommandCatalogue: Sendable {
     package let roomShow = AdminCommand<RoomRequest, RoomDetailsResponse>(
         "room.show", .moderateRooms, .read)
 
+    package let retentionStatus = AdminCommand<NoArguments, RetentionResponse>(
+        "retention.status", .readCluster, .unaudited)
+    package let retentionPreview = AdminCommand<RetentionRequest, RetentionResponse>(
+        "retention.preview", .manageRetention, .unaudited)
+    package let retentionSet = AdminCommand<RetentionRequest, Approvable<RetentionResponse>>(
+        "retention.set", .manageRetention, .write,
+        audited: ["default_lifetime", "room_min", "room_max", "ignore_rooms", "shorten"])
+    package let retentionResume = AdminCommand<NoArguments, RetentionResponse>(
+        "retention.resume", .manageRetention, .write)
+
+    package let holdList = AdminCommand<NoArguments, LegalHoldListResponse>(
+        "hold.list", .readHolds, .read)
+    package let holdPlace = AdminCommand<RoomRequest, LegalHoldResponse>(
+        "hold.place", .manageHolds, .write)
+    package let holdLift = AdminCommand<RoomRequest, LegalHoldResponse>(
+        "hold.lift", .manageHolds, .write)
+    package let holdExport = AdminCommand<RoomRequest, Approvable<HoldExportResponse>>(
+        "hold.export", .exportHolds, .write)
+    /// It needs a ticket from `hold.export`, which is audited.
+    package let holdRead = AdminCommand<HoldReadRequest, HoldReadResponse>(
+        "hold.read", .manageHolds, .unaudited)
+
     package let mediaList = AdminCommand<NameRequest, MediaListResponse>(
         "media.list", .moderateRooms, .read)
     package let mediaQuarantine = AdminCommand<MediaQuarantineRequest, MediaQuarantineResponse>(
@@ -127,6 +149,10 @@ package struct CommandCatalogue: Sendable {
         "backup.drill", .manageCluster, .write)
     package let backupStop = AdminCommand<BackupStopRequest, Approvable<BackupStopResponse>>(
         "backup.stop", .stopBackups, .write)
+    package let backupPreview = AdminCommand<BackupKeepRequest, BackupKeepResponse>(
+        "backup.preview", .stopBackups, .unaudited)
+    package let backupKeep = AdminCommand<BackupKeepRequest, Approvable<BackupKeepResponse>>(
+        "backup.keep", .stopBackups, .write, audited: ["days", "shorten"])
     package let backupStart = AdminCommand<BackupStartRequest, BackupStartResponse>(
         "backup.start", .exportData, .write)
     package let backupNoteDrill = AdminCommand<DrillResultRequest, DrillResponse>(

@@ -9,6 +9,8 @@ package struct LogVerifyResponse: Codable, Sendable {
     package let intactEntries: Int64
     package let corrupt: [Loss]
     package let corruptFiles: [String]
+    /// The partitions whose Raft snapshot is corrupt or missing, or nil if there are none.
+    package var corruptSnapshots: [String]?
     package init(intactEntries: Int64, corrupt: [Loss], corruptFiles: [String]) {
         (self.intactEntries, self.corrupt) = (intactEntries, corrupt)
         self.corruptFiles = corruptFiles

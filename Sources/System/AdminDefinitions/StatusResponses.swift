@@ -13,6 +13,8 @@ package struct StatusResponse: Codable, Sendable {
     /// True while a cluster that a recovery separated from this one is running, otherwise nil.
     package var splitBrain: Bool?
     package var unavailablePartitions: [Fault]?
+    /// The partitions whose last Raft snapshot failed on this node, or nil if there are none.
+    package var failedSnapshots: [Fault]?
     @FlattenedIfPresent package var node: Node?
     package var backup: Backup?
     package var cluster: Cluster?
@@ -26,7 +28,7 @@ package struct StatusResponse: Codable, Sendable {
         }
     }
 
-    /// A partition that is unavailable on this node.
+    /// A problem with one partition on this node.
     package struct Fault: Codable, Sendable {
         package let partition, code, reason: String
         package init(partition: String, code: String, reason: String) {
@@ -148,13 +150,16 @@ package struct StatusResponse: Codable, Sendable {
         package let partition: String
         package let leader: Bool
         package let term, lastIndex, commitIndex, appliedIndex: Int64
+        /// The index of the Raft snapshot, and the index up to which the log has left the disk.
+        package let snapshotIndex, compactedIndex: Int64
         package init(
             partition: String, leader: Bool, term: Int64, lastIndex: Int64, commitIndex: Int64,
-            appliedIndex: Int64
+            appliedIndex: Int64, snapshotIndex: Int64, compactedIndex: Int64
         ) {
             (self.partition, self.leader, self.term) = (partition, leader, term)
             (self.lastIndex, self.commitIndex) = (lastIndex, commitIndex)
             self.appliedIndex = appliedIndex
+            (self.snapshotIndex, self.compactedIndex) = (snapshotIndex, compactedIndex)
         }
     }
 

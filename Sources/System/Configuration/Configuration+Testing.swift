@@ -3,8 +3,8 @@ extension Configuration {
     /// Test-only settings that shorten long intervals, so that integration tests do not wait for them.
     ///
     /// The default of each setting is also its maximum. A shorter interval causes more background work,
-    /// but it does not affect security or durability. Do not add an interval that does, such as the
-    /// watchdog's timeout.
+    /// and a shorter retention period deletes old data sooner. Do not add an interval that affects
+    /// the safety of acknowledged writes, such as the watchdog's timeout.
     ///
     /// Generated files omit the section. If a value differs from its default, `warbler config show`
     /// prints the section, and the startup log and `warbler status` contain a warning.
@@ -12,6 +12,13 @@ extension Configuration {
         package var presenceIntervalMilliseconds = 5_000
         package var clockCheckSeconds = 30
         package var backupRetrySeconds = 10
+        package var snapshotLogBytes = 4 << 20
+        package var snapshotIntervalSeconds = 7 * 86_400
+        package var truncationWaitSeconds = 7 * 86_400
+        package var backupDaySeconds = 86_400
+        package var backupCheckSeconds = 86_400
+        package var expiryIntervalSeconds = 60
+        package var commandResultSeconds = 86_400
     }
 
     /// A warning for the operator if a test-only setting differs from its default.
@@ -45,6 +52,48 @@ extension ConfigurationSchema {
                 \.testing.backupRetrySeconds,
                 1...Configuration.Testing().backupRetrySeconds,
                 "The delay before a node retries a backup target that failed."
+            ),
+            .integer(
+                "testing.snapshot_log_bytes",
+                \.testing.snapshotLogBytes,
+                1_024...Configuration.Testing().snapshotLogBytes,
+                "The log size of a partition below which its growth causes no Raft snapshot."
+            ),
+            .integer(
+                "testing.snapshot_interval_seconds",
+                \.testing.snapshotIntervalSeconds,
+                1...Configuration.Testing().snapshotIntervalSeconds,
+                "The longest time for which a partition that has changed goes without a Raft snapshot."
+            ),
+            .integer(
+                "testing.truncation_wait_seconds",
+                \.testing.truncationWaitSeconds,
+                0...Configuration.Testing().truncationWaitSeconds,
+                "The longest time for which log truncation waits for a backup target or a replica."
+            ),
+            .integer(
+                "testing.backup_day_seconds",
+                \.testing.backupDaySeconds,
+                1...Configuration.Testing().backupDaySeconds,
+                "The length of a day in the backup window and in the retention of deleted keys and files."
+            ),
+            .integer(
+                "testing.backup_check_seconds",
+                \.testing.backupCheckSeconds,
+                1...Configuration.Testing().backupCheckSeconds,
+                "The time within which the background check reads every object of a backup."
+            ),
+            .integer(
+                "testing.expiry_interval_seconds",
+                \.testing.expiryIntervalSeconds,
+                1...Configuration.Testing().expiryIntervalSeconds,
+                "The interval at which a leader deletes expired messages, tokens and command results."
+            ),
+            .integer(
+                "testing.command_result_seconds",
+                \.testing.commandResultSeconds,
+                1...Configuration.Testing().commandResultSeconds,
+                "The longest time for which the result of a command is kept for a retry."
             ),
         ]
     )

@@ -19,6 +19,19 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
+            "E-BACKUP-DAMAGED",
+            "Files in the backup target were missing or corrupt",
+            """
+            The background check found damage in the target. The server uploads the files again, \
+            or supersedes them with a new base backup or key set. Earlier points in time that \
+            depend on a superseded object may no longer be restorable.
+            """,
+            """
+            Run `warbler backup status` to follow the repair, and check the storage of the \
+            target. If the damage recurs, add another target with `warbler backup start TARGET`.
+            """
+        ),
+        Entry(
             "E-BACKUP-DRILL",
             "A restore drill failed",
             """
@@ -29,8 +42,9 @@ extension ErrorCatalogue {
             """,
             """
             Run `warbler backup status` for details, and check the storage of the target. If the \
-            target was only unreachable, run `warbler backup drill` again. Otherwise, start a new \
-            backup with `warbler backup start NEW-TARGET`, and test it with \
+            target was only unreachable, run `warbler backup drill` again. The server repairs \
+            damaged files by itself, and then repeats the drill. If the drill still fails, start a \
+            new backup with `warbler backup start NEW-TARGET`, and test it with \
             `warbler backup drill NEW-TARGET`. Keep the old backup, because it may still restore \
             to an earlier time. See Specs/HowTo/BackUp.md.
             """
@@ -89,7 +103,8 @@ extension ErrorCatalogue {
             If the backup has moved, specify its location: \
             `warbler setup --restore RECOVERY-FILE --from SOURCE`. Check a snapshot with \
             `warbler snapshot check FILE`, or a backup with `warbler backup verify`. If it is \
-            corrupt, use another copy. See Specs/HowTo/DisasterRecovery.md.
+            corrupt, use another copy. If the message lists lost data, `--accept-loss` restores \
+            the remaining data. See Specs/HowTo/DisasterRecovery.md.
             """
         ),
         Entry(

@@ -41,6 +41,36 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
+            "E-LOG-SNAPSHOT",
+            "A Raft snapshot could not be written",
+            """
+            The node could not read the rows of a partition, could not read its new Raft snapshot \
+            back, or had too little disk space. The node keeps the previous snapshot and the log, \
+            so no data is lost. The log grows, and deleted content stays on this node, until a \
+            snapshot succeeds. The node tries again within an hour.
+            """,
+            """
+            If the disk is nearly full, add space. A snapshot needs about as much space as the \
+            rows of its partition. Otherwise check the disk with `dmesg` and `smartctl`.
+            """
+        ),
+        Entry(
+            "E-LOG-DIVERGED",
+            "The replicas of a partition have different rows",
+            """
+            All replicas take a Raft snapshot at the same log entry and compare digests. The \
+            digest of this node differs from that of the majority, or there is no majority for any \
+            digest. The cause is faulty hardware or a defect in Warbler. This node keeps its log, \
+            but may return wrong data for the partition.
+            """,
+            """
+            Run `warbler rebuild`, which compares the rows with the last agreed snapshot and the \
+            log. Run it on every node if there was no majority. If it reports differences, keep \
+            its output for a defect report, stop the node and move the `state` directory out of \
+            the data directory. The next start rebuilds it. Test the memory of the machine.
+            """
+        ),
+        Entry(
             "E-NODE-WATERMARK",
             "The durability watermark is missing or corrupt",
             exit: 74,

@@ -195,7 +195,22 @@ extension MetricName {
         labels: ["peer", "lane"],
         "Number of bytes sent to the peer, measured before encryption. The lane label is the "
             + "traffic class: liveness (heartbeats and votes), log (replication), requests "
-            + "(forwarded requests) or blobs (media files)."
+            + "(forwarded requests) or blobs (media files and Raft snapshots)."
+    )
+    package static let snapshotsInstalled = MetricName(
+        .counter,
+        "warbler_raft_snapshots_installed_total",
+        "Number of Raft snapshots that this node downloaded from other nodes and installed."
+    )
+    package static let snapshotSentBytes = MetricName(
+        .counter,
+        "warbler_raft_snapshot_sent_bytes_total",
+        "Number of bytes of Raft snapshots that this node sent, measured before compression."
+    )
+    package static let snapshotReceivedBytes = MetricName(
+        .counter,
+        "warbler_raft_snapshot_received_bytes_total",
+        "Number of bytes of Raft snapshots that this node received, measured after decompression."
     )
     package static let peerSendQueueBytes = MetricName(
         .gauge,
@@ -227,6 +242,37 @@ extension MetricName {
         "warbler_partition_committed_index",
         labels: ["partition"],
         "Index of the last log entry of the partition that this node knows to be committed."
+    )
+    package static let partitionSnapshot = MetricName(
+        .gauge,
+        "warbler_partition_snapshot_index",
+        labels: ["partition"],
+        "Index of the last log entry that the partition's Raft snapshot on this node includes, "
+            + "or 0 if there is none."
+    )
+    package static let partitionCompacted = MetricName(
+        .gauge,
+        "warbler_partition_compacted_index",
+        labels: ["partition"],
+        "Index up to which the log of a data partition has been truncated and removed from this "
+            + "node's disk. It stays below the snapshot index while truncation waits for a backup "
+            + "target or a replica."
+    )
+    package static let raftSnapshots = MetricName(
+        .counter,
+        "warbler_raft_snapshots_total",
+        "Number of Raft snapshots that the replicas on this node have taken."
+    )
+    package static let raftSnapshotBytes = MetricName(
+        .gauge,
+        "warbler_raft_snapshot_bytes",
+        "Total size of the current Raft snapshots on this node, before compression."
+    )
+    package static let raftSnapshotProblems = MetricName(
+        .gauge,
+        "warbler_raft_snapshot_failed_partitions",
+        "Number of partitions whose last Raft snapshot failed on this node (E-LOG-SNAPSHOT, "
+            + "E-LOG-DIVERGED). Their logs are not truncated."
     )
     package static let partitionApplied = MetricName(
         .gauge,
@@ -265,6 +311,27 @@ extension MetricName {
         "1 if the continuous backup to the target is working, 0 if its last attempt failed. "
             + "Only the node that uploads the backup exports this metric."
     )
+    package static let backupCheckTime = MetricName(
+        .gauge,
+        "warbler_backup_check_timestamp_seconds",
+        labels: ["target"],
+        "The Unix time at which the background check last finished reading the target, or 0. "
+            + "Only the node that uploads the backup exports this metric."
+    )
+    package static let backupDamageFound = MetricName(
+        .counter,
+        "warbler_backup_damaged_files_total",
+        labels: ["target"],
+        "The number of missing or corrupt files that the background check has found in the "
+            + "target. Only the node that uploads the backup exports this metric."
+    )
+    package static let backupLostObjects = MetricName(
+        .gauge,
+        "warbler_backup_lost_objects",
+        labels: ["target"],
+        "The number of damaged objects that could not be uploaded again and have not expired. "
+            + "Only the node that uploads the backup exports this metric."
+    )
     package static let backupDrillTime = MetricName(
         .gauge,
         "warbler_backup_drill_timestamp_seconds",
@@ -293,9 +360,12 @@ extension MetricName {
         logSyncs, logEntries, logAppendedBytes, replayEntriesRemaining,
         partitionsUnavailable, splitBrain,
         auditDivergentNodes, peerUp, peerRoundTripSeconds, peerSentBytes, peerSendQueueBytes,
-        peerDroppedMessages,
+        peerDroppedMessages, snapshotsInstalled, snapshotSentBytes, snapshotReceivedBytes,
         placementGoalMet, partitionIsLeader, partitionTerm, partitionCommitted, partitionApplied,
+        partitionSnapshot, partitionCompacted,
+        raftSnapshots, raftSnapshotBytes, raftSnapshotProblems,
         diskFreeBytes, diskState, keyEpoch,
-        backupHealthy, backupDrillTime, backupDrillSeconds, backupDrillSuccess,
+        backupHealthy, backupCheckTime, backupDamageFound, backupLostObjects,
+        backupDrillTime, backupDrillSeconds, backupDrillSuccess,
     ]
 }

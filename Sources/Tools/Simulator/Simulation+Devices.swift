@@ -68,6 +68,10 @@ extension Simulation {
         case .refused(let error) where isForSpace(error):
             return send(number, after: population.retryDelay())
         case .refused(let error):
+            if case .receipt(let event, _) = request.work, retention.expired.contains(event) {
+                devices.all[number].request = nil
+                return events.add(.device(number), at: now + devices.pause())
+            }
             throw Violation(
                 "permitted requests are not rejected",
                 "\(request.user) on \(request.name): \(request.work) was rejected: \(error.message)"
@@ -175,10 +179,7 @@ extension Simulation {
         in roomID: RoomID,
         _ response: JSONView
     ) throws {
-        guard let rows = nodes[present[0]].process?.node.view(),
-            let room = population.rooms.first(where: { $0.id == roomID })
-        else { return }
-        let timeline = try timeline(of: room, rows.reader(room.partition))
+        let timeline = retention.timeline(of: roomID)
         let items = response["rooms"]?["join"]?[roomID.raw]?["ephemeral"]?["events"]
         let stored = items?.elements.first { $0["type"]?.string == "m.receipt" }
         let receipt = stored?["content"]?.members.first { $0.value["m.read"]?[user.raw] != nil }

@@ -247,6 +247,7 @@ extension Simulation {
     func runStep(_ number: Int, _ step: () throws -> Void) throws -> Bool {
         do {
             try step()
+            try nodes[number].disk.noteDurableWrites()
             return true
         } catch let violation as Violation {
             throw violation

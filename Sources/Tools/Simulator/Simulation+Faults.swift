@@ -46,6 +46,8 @@ extension Simulation {
             guard node.isUp else { return }
             note("\(fault) on node \(node.id)")
             try crash(target)
+            // The state store is disposable. The node rebuilds it from its Raft snapshots and logs.
+            if fault.choice >> 44 & 3 == 0, node.disk.isHealthy { node.disk.state.lose() }
             effect = .down(node: target)
         case .isolation: effect = cut(links(between: [target], and: others(than: target)))
         case .outboundIsolation: effect = cut(others(than: target).map { DirectedLink(target, $0) })

@@ -67,12 +67,17 @@ extension Simulation {
                 responds[number] && responds[other] && network.isIntact(between: number, and: other)
             }
             for slot in histories.indices {
-                // The node counts the voters that it knows, which may be out of date.
-                let known = node.disk.durable[slot].members(at: node.applied[slot])
+                // The node counts the voters that it knows, which may be out of date. While it
+                // installs a Raft snapshot, it knows later voters than it has applied.
+                let known =
+                    [node.disk.durable[slot].members(at: node.applied[slot])]
+                    + histories[slot].members(after: node.applied[slot])
                 // They may include the node's own former replica, which is lost.
                 let own = node.disk.durable[slot].replica
-                let hasQuorum = known.isMajority {
-                    reached[$0.machine] && ($0.machine != number || $0 == own)
+                let hasQuorum = known.allSatisfy { members in
+                    members.isMajority {
+                        reached[$0.machine] && ($0.machine != number || $0 == own)
+                    }
                 }
                 guard !hasQuorum || !responds[number] else { continue }
                 localReads.recordOutage(of: .init(node: number, slot: slot), at: now)

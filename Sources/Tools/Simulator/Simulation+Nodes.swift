@@ -27,11 +27,13 @@ extension Simulation {
                 cluster,
                 RandomStreams(options.seed, .secrets, UInt64(number) << 32 | node.processEpoch),
                 peers: present.filter { $0 != number }.map { nodes[$0].id },
-                awaySeconds: options.awaySeconds
+                awaySeconds: options.awaySeconds,
+                snapshots: options.snapshots
             )
         } catch {
             throw Violation("a node starts from any disk state", "node \(node.id): \(error)")
         }
+        try node.disk.noteDurableWrites()
         for finding in node.process?.stepped.findings ?? [] {
             note("node \(node.id) checked \(finding.partition) at startup: \(finding.result)")
         }
@@ -52,6 +54,7 @@ extension Simulation {
         settleDiscard(at: node)
         try node.crash(keeping: kept)
         try checkHardStates(of: node)
+        try checkSnapshots(on: node)
         // Sometimes the machine is still reachable and refuses connections, so peers learn of the
         // exit immediately.
         for other in nodes.indices where now.isMultiple(of: 2) && other != number {
@@ -162,15 +165,18 @@ extension Simulation {
         for (partition, index) in output.applied {
             let slot = slots[partition]
             let before = histories[slot].membersSince
+            let rows = node.disk.state.digest(of: partition)
             try histories[slot].apply(
                 // A rebuilt replica starts from the beginning of the log.
                 from: index < node.applied[slot] ? .zero : node.applied[slot],
                 to: index,
-                rows: node.disk.state.digest(of: partition),
+                rows: rows,
                 at: node.id,
                 nodes.map { $0.disk.durable[slot] },
                 own: number
             )
+            try extendReference(slot)
+            try references[slot].check(rows: rows, at: index, on: node.id)
             node.applied[slot] = index
             if histories[slot].membersSince != before {
                 note("members of \(partition): \(histories[slot].members)")
@@ -179,6 +185,7 @@ extension Simulation {
                 try checkRegionGoal()
             }
         }
+        for partition in output.replaced { observeInstallation(of: partition, at: number) }
         try checkClosedTimestamps(at: number)
         for read in output.reads { try check(read, at: number) }
         for read in output.localReads { try check(read, at: number) }
@@ -296,6 +303,7 @@ extension Simulation {
         if write.mustSync {
             guard try runStep(number, { try node.disk.sync() }) else { return }
             try checkHardStates(of: node)
+            try checkSnapshots(on: node)
             try checkOutboxes()
             for slot in histories.indices {
                 try histories[slot].checkElectable(nodes.map { $0.disk.durable[slot] })

@@ -1,5 +1,6 @@
 import Homeserver
 import Keyspace
+import MatrixModel
 import MultiRaft
 import Partitions
 import Primitives
@@ -62,6 +63,7 @@ extension Simulation {
         let withheld = nodes[syncClient.node].process?.node.view().withheld ?? []
         let user = population.clients[number].user
         let missing = writes.missing.filter { write in
+            if case .event(let event, _) = write, retention.expired.contains(event) { return false }
             let home =
                 switch write {
                 case .event(_, let room), .room(let room): map.partition(of: room)

@@ -47,6 +47,8 @@ package final class Simulation {
         indirect case deviceResponse(DeviceResponse)
         /// A read starts on a node.
         case read(node: Int)
+        /// Messages expire, and legal holds change.
+        case retention
         /// Records which nodes are cut off.
         case sampleConnectivity
         case heal
@@ -70,6 +72,8 @@ package final class Simulation {
     var network: Network
     var nodes: [SimulatedNode] = []
     var histories: [ReplicaHistory]
+    var references: [ReferenceLog]
+    var retention = RetentionChecker()
     /// The observer of all writes to all disks.
     let observer = LogEntryObserver()
     var population: Population
@@ -95,6 +99,7 @@ package final class Simulation {
     var fingerprint: UInt64 = 0
     var diskRandom: RandomStreams
     var machineRandom: RandomStreams
+    var retentionRandom: RandomStreams
     /// The last node whose disk lost data.
     var lastNodeWithLoss: Int?
     /// The time at which the last full disk has free space again.
@@ -113,6 +118,7 @@ package final class Simulation {
         faultPhaseEnd = Span.seconds(options.seconds)
         diskRandom = RandomStreams(options.seed, .disks)
         machineRandom = RandomStreams(options.seed, .machines)
+        retentionRandom = RandomStreams(options.seed, .retention)
         let usual = FaultPlan.draw(
             options.faults,
             until: faultPhaseEnd,
@@ -167,6 +173,9 @@ package final class Simulation {
             RandomStreams(options.seed, .devices)
         )
         histories = slots.partitions.map { ReplicaHistory($0) }
+        references = slots.partitions.map { [map] in
+            ReferenceLog($0, isData: map.all.contains($0))
+        }
         try bootstrap()
     }
 
@@ -206,6 +215,7 @@ package final class Simulation {
         for device in devices.all.indices {
             events.add(.device(device), at: Span.seconds(3) + devices.pause())
         }
+        events.add(.retention, at: Span.seconds(4))
         events.add(.heal, at: faultPhaseEnd)
     }
 
@@ -224,11 +234,16 @@ package final class Simulation {
             RowDigests.mix(time, into: &fingerprint)
             try handle(event)
         }
+        try checkStoredLogs()
         try checkFinalLogs()
+        try checkRetainedEvents()
         try checkSyncClients()
         try checkDevices()
         report.nanoseconds = trueTime.now
         report.leaderChanges = histories.reduce(0) { $0 + $1.leaderChanges }
+        report.snapshots = references.reduce(0) { $0 + $1.snapshotCount }
+        report.dataEntries = slots.data.reduce(0) { $0 + references[$1].entries.count }
+        report.expiredEvents = retention.expired.count
         report.fingerprint = fingerprint
         for node in nodes { node.end() }
     }
@@ -258,6 +273,7 @@ package final class Simulation {
         case .request(let request, let node): serve(request, node)
         case .deviceResponse(let response): try handleResponse(response)
         case .read(let node): try read(node)
+        case .retention: try runRetention()
         case .sampleConnectivity: sampleConnectivity()
         case .heal: try healFaults()
         case .checkConvergence: try checkConvergence()
@@ -302,7 +318,7 @@ package final class Simulation {
         // message.
         if population.isIdle, devices.isIdle(at: now), areMembersSettled, isEqual, areDisksHealthy,
             isAllClosed, placementProblem == nil, finalRoundsLeft > 1 || isAtRest,
-            try areMessagesApplied
+            finalRoundsLeft > 1 || snapshotProblem == nil, try areMessagesApplied
         {
             if report.settledAfter == 0 { report.settledAfter = passed }
             finalRoundsLeft -= 1
@@ -332,6 +348,12 @@ package final class Simulation {
                 )
             }
             try checkPlacementAtDeadline()
+            if isEqual, let problem = snapshotProblem {
+                throw Violation(
+                    "every replica truncates its log after recovery",
+                    "after 120 s without a fault, \(problem)"
+                )
+            }
             guard isAllClosed || !isEqual else {
                 throw Violation(
                     "the closed timestamp covers all entries after recovery",
@@ -420,6 +442,13 @@ package struct SimulationReport: Sendable {
     /// The number of acknowledged writes to the rooms of a region.
     package var regionalWrites = 0
     package var lostRegions = 0
+    /// The number of committed entries in the data partitions.
+    package var dataEntries = 0
+    /// The number of Raft snapshots on which the replicas agreed.
+    package var snapshots = 0
+    /// The number of Raft snapshots that a replica installed from another node.
+    package var installations = 0
+    package var expiredEvents = 0
     /// The time from the end of the faults until convergence, in nanoseconds.
     package var settledAfter: UInt64 = 0
     package var isSettled = false
@@ -430,10 +459,11 @@ package struct SimulationReport: Sendable {
 
     package var minutes: Double { Double(nanoseconds) / 60e9 }
 
-    /// Whether the run had enough requests, faults and leader changes per minute to be meaningful.
+    /// Whether the run had enough requests, faults, leader changes and Raft snapshots to be
+    /// meaningful.
     package var hasEnoughLoad: Bool {
         Double(requests) >= 600 * minutes && Double(faults) >= 6 * minutes
-            && Double(leaderChanges) >= minutes
+            && Double(leaderChanges) >= minutes && snapshots * 100 >= dataEntries
     }
 
     /// Whether a run with regions had enough local reads and regional writes to be meaningful.
@@ -453,6 +483,10 @@ package struct SimulationReport: Sendable {
         sum.localReads += other.localReads
         sum.regionalWrites += other.regionalWrites
         sum.lostRegions += other.lostRegions
+        sum.dataEntries += other.dataEntries
+        sum.snapshots += other.snapshots
+        sum.installations += other.installations
+        sum.expiredEvents += other.expiredEvents
         sum.settledAfter = max(one.settledAfter, other.settledAfter)
         sum.fingerprint = one.fingerprint &* 31 &+ other.fingerprint
         return sum

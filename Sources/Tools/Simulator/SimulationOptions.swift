@@ -1,4 +1,5 @@
 import Identity
+import Partitions
 import Primitives
 
 /// The parameters of a simulation run. The seed determines them all, and each can be overridden.
@@ -31,6 +32,9 @@ package struct SimulationOptions: Sendable {
     var driftPerMillion: UInt64 = 200
     /// The interval between two flushes of a node's state store, in nanoseconds.
     var flushGap: ClosedRange<UInt64> = Span.seconds(2)...Span.seconds(20)
+    var snapshots = SnapshotSettings()
+    /// The time after which messages expire, or nil for a run without expiry, holds and redactions.
+    var lifetimeMilliseconds: UInt64?
 
     /// Draws all parameters from the seed.
     package init(seed: UInt64) {
@@ -66,6 +70,12 @@ package struct SimulationOptions: Sendable {
         clients.roams = random.happens(.perMille(600))
         contact.lostMilliseconds = random.one(of: [2_000, 2_000, 4_000, 10_000])
         faults.kinds += Fault.Kind.rare.filter { _ in random.happens(.perMille(200)) }
+        // Most outages last long enough for the other replicas to truncate their logs.
+        snapshots.logBytes = random.one(of: [2_048, 8_192])
+        snapshots.intervalSeconds = random.one(of: [2, 4, 6])
+        snapshots.truncationWaitSeconds = random.one(of: [0, 0, 1, 3])
+        snapshots.chunkBytes = random.one(of: [4_096, 16_384, 65_536])
+        lifetimeMilliseconds = random.one(of: [nil, 3_000, 10_000])
     }
 
     /// Enables or disables membership changes.
@@ -107,7 +117,9 @@ extension SimulationOptions: CustomStringConvertible {
             \(clients.roams ? ", roaming" : ""); staleness limit \(contact.lostMilliseconds) ms; \
             network delay \(network.delay), loss \(network.lost), duplication \
             \(network.duplicated)\(appendBytes == nil ? "" : ", one entry per append"); \
-            disk \(disk); drift \(driftPerMillion) ppm; faults: \(kinds)
+            disk \(disk); drift \(driftPerMillion) ppm; Raft snapshots every \
+            \(snapshots.intervalSeconds) s in chunks of \(snapshots.chunkBytes) bytes\
+            \(lifetimeMilliseconds.map { "; expiry after \($0) ms" } ?? ""); faults: \(kinds)
             """
     }
 }

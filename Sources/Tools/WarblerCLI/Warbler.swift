@@ -42,7 +42,7 @@ struct Warbler: ParsableCommand {
             SetupCommand.self, LoginCommand.self, LogoutCommand.self,
             UserCommands.self, RoomCommands.self, ReportCommands.self, MediaCommands.self,
             LDAPCommands.self, AuditCommands.self, StatusCommand.self, HealthCommand.self,
-            ClusterCommands.self,
+            ClusterCommands.self, RetentionCommands.self, HoldCommands.self,
             InvitationCommands.self, RoleCommands.self, AccessCommands.self, ApprovalCommands.self,
             BackupCommands.self, SnapshotCommands.self, KeysCommands.self,
             LogCommands.self, RebuildCommand.self, ExplainCommand.self, ConfigCommands.self,

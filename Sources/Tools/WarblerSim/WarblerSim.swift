@@ -128,7 +128,7 @@ struct WarblerSim: ParsableCommand {
         guard total.hasEnoughLoad else {
             printLine(
                 "Too little activity: a simulated minute must average at least 600 requests, "
-                    + "6 faults and 1 leader change."
+                    + "6 faults and 1 leader change, and 100 entries at least 1 Raft snapshot."
             )
             throw ExitCode(2)
         }
@@ -176,6 +176,8 @@ struct WarblerSim: ParsableCommand {
             per simulated minute: \(perMinute(total.requests)) requests, \
             \(perMinute(total.faults)) faults, \(perMinute(total.leaderChanges)) leader changes, \
             \(perMinute(total.restarts)) node starts, \(perMinute(total.iterations)) iterations
+            \(total.snapshots) Raft snapshots in \(total.dataEntries) entries, \
+            \(total.installations) installations, \(total.expiredEvents) expired events
             converged at most \(tenths(Double(total.settledAfter) / 1e9)) s after the last fault; \
             fingerprint \(String(total.fingerprint, radix: 16))\(regions ? regional : "")
             """

@@ -70,6 +70,23 @@ struct ChangeFeedTests {
         )
     }
 
+    @Test("A replaced partition wakes all waiters and makes its earlier activity unknown")
+    func partitionReplaced() {
+        #expect(wait(listen()) != nil)
+        feed.publish([.partitionReplaced(rooms)], partition: rooms, applied: LogIndex(50))
+        #expect(wakeRecorder.woken == ["bell"])
+        let asked = [49, 50].map { (roomID: room, partition: rooms, since: LogIndex($0)) }
+        #expect(feed.activity(of: asked) == [.unknown, .quiet])
+        #expect(
+            feed.changeIndexes(of: room, in: rooms, asOf: LogIndex(50))?.lastRedaction
+                == LogIndex(50)
+        )
+
+        feed.publish([.partitionReplaced(accounts)], partition: accounts, applied: LogIndex(60))
+        let listening = feed.listen(userID: alice, account: accounts, now: 0)
+        #expect(listening.isNew && listening.account.memberships == LogIndex(60))
+    }
+
     @Test("The feed reports the only event between two positions and the index of the last receipt")
     func onlyEvent() {
         func only(_ from: UInt64, _ to: UInt64) -> StreamPosition? {

@@ -73,7 +73,9 @@ final class GrowingCluster {
     var loses: (_ from: NodeID, _ to: NodeID) -> Bool = { _, _ in false }
 
     /// Bootstraps a cluster of one node.
-    init(requiresFilesToVote: Bool = false) throws {
+    init(requiresFilesToVote: Bool = false, snapshots: SnapshotSettings = SnapshotSettings()) throws
+    {
+        host.snapshots = snapshots
         host.downTicks = 100
         host.requiresFilesToVote = requiresFilesToVote
         try start(1)

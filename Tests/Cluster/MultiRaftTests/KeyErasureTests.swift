@@ -603,32 +603,4 @@ struct KeyErasureTests {
             }
         }
     }
-
-    @Test("Server keys survive the pruning of all compactable entries")
-    func pruned() async throws {
-        #expect(KeysCreated.retention == .permanent)
-        let world = KeyWorld()
-        let (node, _) = try world.start()
-        let alice = try await node.createAccount("@alice:test.example")
-        let secrets = try [1, 2, 3, alice.keyID].map(node.secret)
-        let watermark = try #require(world.memory.watermark.found)
-        node.stop()
-        var pruned = 0
-        for partition in try MessageLog.partitions(in: world.memory.log) {
-            var log = try MessageLog.recover(partition, from: world.memory.log, watermark: nil).log
-            guard !log.isEmpty else { continue }
-            var batch = WriteBatch()
-            let compactable = try log.compactableEntries(
-                in: log.firstIndex...log.lastIndex,
-                limit: 1_000
-            )
-            pruned += try log.prune(compactable, into: &batch)
-            try world.memory.log.write(batch, sync: true)
-        }
-        var again = world
-        again.memory = MemoryNode(log: world.memory.log)
-        let rebuilt = try again.memory.start(ring: world.ring.state.current, watermark: watermark)
-        defer { rebuilt.stop() }
-        #expect(try [1, 2, 3, alice.keyID].map(rebuilt.secret) == secrets)
-    }
 }

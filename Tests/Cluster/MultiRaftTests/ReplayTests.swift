@@ -77,6 +77,24 @@ struct ReplayTests {
         #expect(try node.timeline(of: room).count == 303)
     }
 
+    @Test("A long replay, which runs before the scheduler starts, produces the same rows")
+    func longReplay() async throws {
+        let memory = MemoryNode()
+        var node = try memory.start(partitions: 2)
+        let alice = try await node.createAccount("@alice:test.example")
+        let room = try await node.createRoom(by: alice)
+        for number in 0..<1_100 { _ = await node.send("message \(number)", by: alice, in: room) }
+        let before = try node.timeline(of: room)
+        node.stop()
+        memory.crash()
+        node = try memory.start(partitions: 2)
+        defer { node.stop() }
+        #expect(node.replay.entries > 1_000 && node.replay.remaining == 0)
+        #expect(try node.timeline(of: room) == before)
+        _ = await node.send("after", by: alice, in: room)
+        #expect(try node.timeline(of: room).count == before.count + 1)
+    }
+
     @Test("A replay in many passes produces the same rows")
     func manyPasses() async throws {
         let memory = MemoryNode()

@@ -3,6 +3,7 @@ import Homeserver
 import MatrixModel
 import Partitions
 import Primitives
+import Projections
 import Raft
 import TestLiterals
 import Testing
@@ -190,11 +191,34 @@ struct PeerMessageTests {
         ),
         (.blob(BlobMessage(blob, .missing)), "0d01" + blobHex + "05"),
         (.blob(BlobMessage(blob, .abandoned)), "0d01" + blobHex + "06"),
+        (transfer(.request), transferHex + "01"),
+        (transfer(.bytes([1, 2])), transferHex + "02" + "020102"),
+        (transfer(.missing), transferHex + "03"),
         (.filesHeld(FilesHeld(7)), "0e01" + "0000000000000007" + "00"),
         (
             .filesHeld(FilesHeld(7, .init(referenced: 300, missing: 5))),
             "0e01" + "0000000000000007" + "01" + "ac02" + "05"
         ),
+        (
+            .snapshotReport(
+                SnapshotReport(
+                    from: NodeID(2),
+                    layout: RowLayout(8),
+                    replicas: [
+                        PartitionID(1): .init(ReplicaID(2), index: LogIndex(3), .writing),
+                        PartitionID(4): .init(ReplicaID(2), index: LogIndex(5), .missed),
+                        PartitionID(6): .init(
+                            ReplicaID(2),
+                            index: LogIndex(7),
+                            .written(blob, byteCount: 9)
+                        ),
+                    ]
+                )
+            ),
+            "1a01000000020000000803000100000000000000020300000400000000000000020502"
+                + "000600000000000000020701\(blobHex)09"
+        ),
+        (.shippedEnds(ShippedEnds([PartitionID(3): LogIndex(300)])), "1b01010003ac02"),
         (
             .backupErrors(BackupErrors(["/b": "full", "/a": "away"])),
             "0f01" + "02" + "022f61" + "0461776179" + "022f62" + "0466756c6c"
@@ -232,6 +256,22 @@ struct PeerMessageTests {
 
     private static let blob = Digest([UInt8](repeating: 0xAA, count: 32))
     private static let blobHex = String(repeating: "aa", count: 32)
+
+    private static let transferHex =
+        "1c01" + "0007" + "00000003" + blobHex + "00000005" + "0000000000000009"
+
+    private static func transfer(_ content: SnapshotTransferMessage.Content) -> PeerMessage {
+        .snapshotTransfer(
+            SnapshotTransferMessage(
+                PartitionID(7),
+                from: NodeID(3),
+                digest: blob,
+                part: 5,
+                requestedAt: MonotonicTime(nanoseconds: 9),
+                content
+            )
+        )
+    }
 
     private static func replica(_ state: ReplicaHeartbeat.State) -> ReplicaHeartbeat {
         ReplicaHeartbeat(

@@ -524,7 +524,16 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         ),
         GoldenCommand(
             action: .removeMedia(RemoveMedia(userID: alice, mediaIDs: ["m"])),
-            hex: "70010440613a7401016d"
+            hex: "70010440613a7401016d00"
+        ),
+        GoldenCommand(
+            action: .setLegalHold(SetLegalHold(roomID: "!r:t", isHeld: true)),
+            hex: "ee010421723a7401"
+        ),
+        GoldenCommand(action: .fenceDeletions(FenceDeletions()), hex: "ef01"),
+        GoldenCommand(
+            action: .deferMediaPurge(DeferMediaPurge(userID: alice, mediaIDs: ["m"])),
+            hex: "f0010440613a7401016d"
         ),
         GoldenCommand(
             action: .quarantineMedia(QuarantineMedia(mediaID: "m", isQuarantined: false)),
@@ -555,8 +564,8 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "3201000740"
         ),
         GoldenCommand(
-            action: .destroyKeys(DestroyKeys([5, 300])),
-            hex: "33010205ac02"
+            action: .destroyKeys(DestroyKeys([5, 300], checkedAt: LogIndex(7))),
+            hex: "33010205ac020107"
         ),
         GoldenCommand(
             action: .rewrapKeys(RewrapKeys(epoch: 3, limit: 128)),
@@ -626,6 +635,10 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "4901022f620102090801070080d095ffbc31"
         ),
         GoldenCommand(
+            action: .setBackupWindow(SetBackupWindow(days: 7, mayShorten: true)),
+            hex: "f6010701"
+        ),
+        GoldenCommand(
             action: .recordDrill(
                 RecordDrill(BackupDrilled(target: "/b", key: .recovery, drill: .golden))
             ),
@@ -649,6 +662,33 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         ),
         GoldenCommand(action: .setPlacementPolicy(SetPlacementPolicy(nil)), hex: "4b0100"),
         GoldenCommand(action: .pauseLeaderBalancing(PauseLeaderBalancing()), hex: "4c01"),
+        GoldenCommand(
+            action: .setRetentionPolicy(
+                SetRetentionPolicy(
+                    RetentionPolicy(bounds: .init(min: 5, max: 300)),
+                    replacing: RetentionPolicy(defaultLifetime: 7)
+                )
+            ),
+            hex: "e601000105ac020700"
+        ),
+        GoldenCommand(action: .resumeExpiry(ResumeExpiry()), hex: "e701"),
+        GoldenCommand(
+            action: .expireEvents(
+                ExpireEvents(
+                    roomID: "!r:t",
+                    policy: RetentionPolicy(defaultLifetime: 7),
+                    lifetime: 7,
+                    cutoff: 300
+                )
+            ),
+            hex: "e8010421723a74070007ac02"
+        ),
+        GoldenCommand(
+            action: .sweepRows(
+                SweepRows(commands: [CommandID(high: 1, low: 2)], loginTokenMACs: [[9, 8]])
+            ),
+            hex: "e901010000000000000001000000000000000201020908"
+        ),
         GoldenCommand(action: .appendRecord(AppendRecord(bytes: [9, 8])), hex: "5001020908"),
     ]
 }

@@ -2,6 +2,7 @@ import Encryption
 import Homeserver
 import MatrixModel
 import Primitives
+import Projections
 import TestLiterals
 
 private let alice: UserID = "@a:t"
@@ -29,8 +30,6 @@ struct GoldenFact: Sendable, CustomStringConvertible {
         previousEvents: ["$p"],
         authEvents: ["$c", "$l"],
         contentHash: [UInt8](repeating: 0xAA, count: 32),
-        signature: [UInt8](repeating: 0xBB, count: 64),
-        signingKeyID: "ed25519:1",
         clear: Array(#"{"membership":"invite"}"#.utf8),
         senderSealed: [1, 2, 3],
         senderKeyID: 300,
@@ -55,8 +54,6 @@ struct GoldenFact: Sendable, CustomStringConvertible {
         previousEvents: [],
         authEvents: [],
         contentHash: [],
-        signature: [],
-        signingKeyID: "",
         clear: Array("{}".utf8),
         senderSealed: [],
         senderKeyID: 0,
@@ -84,22 +81,28 @@ struct GoldenFact: Sendable, CustomStringConvertible {
         ),
         GoldenFact(
             fact: .eventAppended(EventAppended(roomID: room, event: full)),
-            hex: "02010421723a74010224650d6d2e726f6f6d2e6d656d626572010440623a740440613a"
+            hex: "02010421723a74020224650d6d2e726f6f6d2e6d656d626572010440623a740440613a"
                 + "7480d095ffbc3107010224700202246302246c20aaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
-                + "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa40bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
-                + "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
-                + "bbbbbbbbbbbbbbbbbbbbbbbb09656432353531393a31177b226d656d62657273686970"
+                + "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa177b226d656d62657273686970"
                 + "223a22696e76697465227d03010203ac0201040501086d2e7468726561640524726f6f"
                 + "7401022478010224790103444556010374786e4d"
         ),
         GoldenFact(
             fact: .eventAppended(EventAppended(roomID: room, event: bare)),
-            hex: "02010421723a740102246d0e6d2e726f6f6d2e6d657373616765000440613a74010200"
-                + "00000000027b7d00000000000000000000"
+            hex: "02010421723a740202246d0e6d2e726f6f6d2e6d657373616765000440613a74010200"
+                + "0000027b7d00000000000000000000"
         ),
         GoldenFact(
             fact: .roomPublished(RoomPublished(roomID: room, isPublic: true)),
             hex: "03010421723a7401"
+        ),
+        GoldenFact(
+            fact: .legalHoldSet(LegalHoldSet(roomID: room, hold: LegalHoldRow(placedAt: 300))),
+            hex: "ee010421723a7401ac02"
+        ),
+        GoldenFact(
+            fact: .mediaPurgeDeferred(MediaPurgeDeferred(userID: "@a:t", mediaIDs: ["m"])),
+            hex: "ef010440613a7401016d"
         ),
         GoldenFact(
             fact: .receiptsSet(ReceiptsSet(roomID: room, receipts: [receipt])),
@@ -211,8 +214,8 @@ struct GoldenFact: Sendable, CustomStringConvertible {
                 )
             ),
             hex: "27010440613a740421723a7406696e766974650224650440623a740003000000000000"
-                + "0400010102246d0e6d2e726f6f6d2e6d657373616765000440613a74010200000000"
-                + "00027b7d0000000000000000000001"
+                + "0400010202246d0e6d2e726f6f6d2e6d657373616765000440613a740102000000"
+                + "027b7d0000000000000000000001"
         ),
         GoldenFact(
             fact: .roomForgotten(RoomForgotten(userID: alice, roomID: room)),
@@ -594,6 +597,10 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "5c01022f6200"
         ),
         GoldenFact(
+            fact: .backupWindowSet(BackupWindowSet(BackupWindowRow(days: 7, shortenedAt: 300))),
+            hex: "f60107ac02"
+        ),
+        GoldenFact(
             fact: .backupDrilled(BackupDrilled(target: "/b", key: .recovery, drill: .golden)),
             hex: "5d01022f6202010203040506000700080178"
         ),
@@ -621,6 +628,56 @@ struct GoldenFact: Sendable, CustomStringConvertible {
                 )
             ),
             hex: "5f010102657502027573026575ac02"
+        ),
+        GoldenFact(
+            fact: .snapshotDue(SnapshotDue(layout: RowLayout(8), chunkBytes: 300, time: 5)),
+            hex: "e00100000008ac0205"
+        ),
+        GoldenFact(
+            fact: .snapshotSealed(
+                SnapshotSealed(index: LogIndex(300), digest: .zero, byteCount: 7)
+            ),
+            hex: "e101ac02" + String(repeating: "00", count: 32) + "07"
+        ),
+        GoldenFact(
+            fact: .retentionPolicySet(
+                RetentionPolicySet(
+                    RetentionPolicy(defaultLifetime: 300, bounds: .init(min: 5, max: nil))
+                )
+            ),
+            hex: "e601ac02010500"
+        ),
+        GoldenFact(fact: .expiryPauseSet(ExpiryPauseSet(isPaused: true)), hex: "e70101"),
+        GoldenFact(
+            fact: .eventsExpired(
+                EventsExpired(
+                    roomID: "!r:t",
+                    positions: [StreamPosition(5), StreamPosition(300)],
+                    end: StreamPosition(301)
+                )
+            ),
+            hex: "e8010421723a740205ac02ad02"
+        ),
+        GoldenFact(
+            fact: .rowsSwept(
+                RowsSwept(
+                    SweepRows(commands: [CommandID(high: 1, low: 2)], loginTokenMACs: [[9, 8]]),
+                    before: 300
+                )
+            ),
+            hex: "e901010000000000000001000000000000000201020908ac02"
+        ),
+        GoldenFact(
+            fact: .strippedStateRedacted(
+                StrippedStateRedacted(
+                    roomID: "!r:t",
+                    roomVersion: .v11,
+                    eventID: "$e",
+                    redactionID: "$f",
+                    userIDs: ["@a:t"]
+                )
+            ),
+            hex: "ea010421723a74023131022465022466010440613a74"
         ),
         GoldenFact(fact: .recordAppended(RecordAppended(bytes: [9, 8])), hex: "6401020908"),
         GoldenFact(

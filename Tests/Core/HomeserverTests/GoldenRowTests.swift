@@ -36,7 +36,20 @@ extension ApprovalRow {
 @Suite("Golden rows")
 struct GoldenRowTests {
     private static let eventHex =
-        "0102246d0e6d2e726f6f6d2e6d657373616765000440613a7401020000000000027b7d00000000000000000000"
+        "0202246d0e6d2e726f6f6d2e6d657373616765000440613a740102000000027b7d00000000000000000000"
+
+    @Test(
+        "A stored event packs only a canonical URL-safe hash, and preserves every ID",
+        arguments: [("A", 33), ("8", 33), ("B", 44), ("+", 44), ("AA", 45)]
+    )
+    func packedEventID(ending: String, size: Int) throws {
+        var event = GoldenFact.bare
+        event.eventID = EventID(trusted: "$" + String(repeating: "_", count: 42) + ending)
+        event.previousEvents = [event.eventID]
+        #expect(Int(event.encoded[1]) == size)
+        #expect(try StoredEvent(event.encoded[...]) == event)
+        #expect(try EventRow(event.encoded[...]).eventID == event.eventID)
+    }
 
     private func check<R: Row>(_ row: R, _ golden: String) throws {
         #expect(hexadecimal(row.encoded) == golden)
@@ -109,6 +122,8 @@ struct GoldenRowTests {
         head.lastReceipt = LogIndex(3)
         head.isPublic = true
         head.lastRelated = StreamPosition(300)
+        head.expiredEnd = StreamPosition(301)
+        head.lastExpiry = LogIndex(9)
         head.counts = RoomCounts(
             joined: 4,
             invited: 5,
@@ -120,12 +135,12 @@ struct GoldenRowTests {
         )
         try check(
             head,
-            "03022465ac020000000000000800000000000000000300000004000000"
-                + "05ac0206ad0207ae0201ac02"
+            "04022465ac020000000000000800000000000000000300000004000000"
+                + "05ac0206ad0207ae0201ac02ad0209"
         )
         try check(
             EventLocationRow(room: 1_024, position: StreamPosition(2_048)),
-            "0100000000000004000000000000000800"
+            "0180088010"
         )
         try check(
             StateRow(position: StreamPosition(2_048), event: GoldenFact.bare),
@@ -195,6 +210,14 @@ struct GoldenRowTests {
             "0102090880d095ffbc31"
         )
         try check(PlacementRow(regions: ["eu"], balancingPausedUntil: 300), "010001026575ac02")
+    }
+
+    @Test("The row of the last Raft snapshot matches its golden bytes")
+    func snapshot() throws {
+        var row = SnapshotRow()
+        (row.index, row.time, row.expiredBytes) = (LogIndex(300), 5, 6)
+        (row.isSealed, row.byteCount) = (true, 7)
+        try check(row, "01ac0205060107")
     }
 
     @Test("Role, approval and invitation rows match their golden bytes")

@@ -3,6 +3,7 @@ import Homeserver
 import Keyspace
 import MatrixModel
 import Primitives
+import Projections
 import TestLiterals
 
 /// A generator of random facts of every kind. It uses few distinct IDs, so that facts often affect
@@ -77,6 +78,10 @@ struct RandomFacts {
             return .roomCreated(
                 RoomCreated(roomID: room, version: "11", keyID: 7, creator: user())
             )
+        case 1 where below(2) == 0:
+            let hold = below(3) == 0 ? nil : LegalHoldRow(placedAt: now)
+            return .legalHoldSet(LegalHoldSet(roomID: room, hold: hold))
+        case 5: return retentionFact(in: room)
         case 1: return .roomPublished(RoomPublished(roomID: room, isPublic: below(2) == 0))
         case 2:
             let receipt = Receipt(
@@ -110,6 +115,34 @@ struct RandomFacts {
         }
     }
 
+    private mutating func retentionFact(in room: RoomID) -> Fact {
+        switch below(6) {
+        case 0:
+            let policy = RetentionPolicy(defaultLifetime: UInt64(1 + below(9)))
+            return .retentionPolicySet(RetentionPolicySet(policy))
+        case 1: return .expiryPauseSet(ExpiryPauseSet(isPaused: below(4) > 0))
+        case 2:
+            let command = CommandID(high: UInt64(below(24)) << 52, low: UInt64(below(50)))
+            let rows = SweepRows(commands: [command], loginTokenMACs: [mac()])
+            return .rowsSwept(RowsSwept(rows, before: now))
+        case 3:
+            return .strippedStateRedacted(
+                StrippedStateRedacted(
+                    roomID: room,
+                    roomVersion: .v11,
+                    eventID: events.last ?? "$x",
+                    redactionID: "$y",
+                    userIDs: [user()]
+                )
+            )
+        default:
+            let positions = Set((0..<8).map { _ in position() }).sorted()
+            return .eventsExpired(
+                EventsExpired(roomID: room, positions: positions, end: position())
+            )
+        }
+    }
+
     private mutating func event() -> StoredEvent {
         let kinds: [(ByteString, ByteString?, String)] = [
             ("m.room.message", nil, "{}"), ("m.room.name", "", "{}"),
@@ -136,8 +169,6 @@ struct RandomFacts {
             previousEvents: ["$p"],
             authEvents: ["$a"],
             contentHash: [1],
-            signature: [2],
-            signingKeyID: "ed25519:1",
             clear: Array(clear.utf8),
             senderSealed: sealed(),
             senderKeyID: 4,
@@ -358,6 +389,9 @@ struct RandomFacts {
                 )
             )
         case 1: return .mediaRemoved(MediaRemoved(userID: user, mediaIDs: [media]))
+        case 2 where below(2) == 0:
+            let ids = (0..<5).map { "m\($0)" }
+            return .mediaPurgeDeferred(MediaPurgeDeferred(userID: user, mediaIDs: ids))
         case 2:
             return .mediaQuarantined(
                 MediaQuarantined(mediaID: media, isQuarantined: below(2) == 0)
@@ -452,6 +486,10 @@ struct RandomFacts {
         let target = UInt16(below(3))
         switch below(12) {
         case 10 where target == 0:
+            guard below(4) > 0 else {
+                let row = BackupWindowRow(days: UInt64(1 + below(9)), shortenedAt: now)
+                return .backupWindowSet(BackupWindowSet(row))
+            }
             let plan = BackupPlan(recipient: mac(), id: mac(), startedAt: now)
             return .backupPlanSet(
                 BackupPlanSet(target: "/\(below(5))", plan: below(3) == 0 ? nil : plan)
@@ -474,6 +512,11 @@ struct RandomFacts {
                     ends: [.init(PartitionID(target), LogIndex(UInt64(below(99))))]
                 )
             )
+        case 10 where below(3) == 0:
+            return .snapshotDue(SnapshotDue(layout: .current, chunkBytes: 64, time: now))
+        case 10 where below(2) == 0:
+            let index = LogIndex(UInt64(below(99)))
+            return .snapshotSealed(SnapshotSealed(index: index, digest: .zero, byteCount: 7))
         case 10: return .recordAppended(RecordAppended(bytes: sealed()))
         case 9 where target == 0:
             return .placementSet(PlacementSet(PlacementRow(regions: ["r\(below(5))"])))

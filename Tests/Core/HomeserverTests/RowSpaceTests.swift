@@ -49,7 +49,8 @@ struct RowSpaceTests {
         var generations = RowGenerations()
         for layout in 1...254 { _ = generations.begin(RowLayout(UInt32(layout))) }
         #expect(generations.begin(RowLayout(255)) == Generation(255))
-        #expect(generations.keepOnly(Generation(255)).count == 254)
+        for number in 1...254 as ClosedRange<UInt8> { generations.remove(Generation(number)) }
+        #expect(generations.layouts.count == 1)
         #expect(generations.begin(RowLayout(256)) == .first)
         #expect(generations.generation(of: RowLayout(255)) == Generation(255))
         #expect(generations.generation(of: RowLayout(7)) == nil)

@@ -5,6 +5,7 @@ searches every byte of every decrypted file for keys: live rows, overwritten row
 been deleted yet.
 """
 
+import base64
 import hashlib
 import hmac
 import re
@@ -81,8 +82,9 @@ def hunt(opened, wraps, key_id):
 def bodies(opened, event_id):
     """Returns (room key ID, user key ID, encrypted content) for every occurrence of an event."""
     found = set()
+    packed = base64.urlsafe_b64decode(event_id[1:] + "=")
     for plain in opened.values():
-        at = plain.find(event_id.encode())
+        at = plain.find(packed)
         while at >= 0:
             match = SEALED.search(plain, at, at + 2_048)
             if match:
@@ -90,7 +92,7 @@ def bodies(opened, event_id):
                 sealed = plain[match.start() : match.start() + count]
                 ids = [int.from_bytes(part, "big") for part in match.groups()]
                 found.add((ids[0], ids[1], sealed))
-            at = plain.find(event_id.encode(), at + 1)
+            at = plain.find(packed, at + 1)
     return found
 
 

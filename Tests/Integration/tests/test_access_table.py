@@ -27,11 +27,11 @@ ROLES = "owner administrator operator moderator auditor support".split()
 PERMISSIONS = {
     "access.own":       ("✓ ✓ ✓ ✓ ✓ ✓", "access explain, audit witness"),
     "cluster.read":     ("✓ ✓ ✓ - ✓ -", "status, keys status, backup status, backup report, backup signer, cluster status, "
-                                        "cluster show, cluster can-stop, cluster token list, cluster placement"),
+                                        "cluster show, cluster can-stop, cluster token list, cluster placement, retention status"),
     "cluster.manage":   ("✓ ✓ ✓ - - -", "keys rotate, log verify, log inspect, log digest, rebuild, backup drill, "
                                         "cluster drain, cluster undrain, cluster transfer-leadership, cluster remove, "
                                         "cluster address, cluster token revoke, cluster placement set"),
-    "backups.stop":     ("✓ - - - - -", "backup stop"),
+    "backups.stop":     ("✓ - - - - -", "backup stop, backup preview, backup keep"),
     "data.export":      ("- - - - - -", "backup start, snapshot export, cluster add, cluster recover, log accept-loss, "
                                         "backup note-drill, messages sample"),
     "users.read":       ("✓ ✓ - - ✓ ✓", "user list, user show, invitation list, ldap check"),
@@ -42,6 +42,10 @@ PERMISSIONS = {
     "rooms.moderate":   ("✓ ✓ - ✓ - -", "report list, report close, media list, media quarantine, media purge, "
                                         "room show"),
     "rooms.erase":      ("2 2 - 2 - -", "keys shred-room"),
+    "retention.manage": ("✓ ✓ - - - -", "retention preview, retention set, retention resume"),
+    "holds.read":       ("✓ ✓ - - ✓ -", "hold list"),
+    "holds.manage":     ("✓ ✓ - - - -", "hold place, hold lift, hold read"),
+    "holds.export":     ("2 2 - - - -", "hold export"),
     "approvals.read":   ("✓ ✓ - ✓ ✓ -", "approval list, approval show"),
     "approvals.decide": ("✓ ✓ - ✓ - -", "approval approve, approval cancel"),
     "access.read":      ("✓ ✓ - - ✓ -", "role list, access list"),

@@ -118,6 +118,28 @@ def test_clock_that_jumps_ahead_erases_no_audit_data(context):
     eventually(lambda: audit(node, "show", number)["actor"] == "(erased)", "the data expires when the time has elapsed")
 
 
+def test_legal_hold_stops_the_expiry_of_audit_data(context):
+    held, control = (context.node(name, settings=FEW).start() for name in ("held", "control"))
+    numbers = {}
+    for node in (held, control):
+        anna = Client.register(node.port, "anna")
+        numbers[node] = line(node, "account.register", actor=anna.user)["number"]
+        if node is held:
+            room = anna.create_room()
+            node.cli("hold", "place", room)
+
+    def is_erased(node):
+        return audit(node, "show", numbers[node])["actor"] == "(erased)"
+
+    # Time passes sooner and faster on the held node, so its data would expire first.
+    _restart(held, ahead(context, 1_000 * DAY, uptime_speed=200 * DAY))
+    _restart(control, ahead(context, 1_000 * DAY, uptime_speed=30 * DAY))
+    eventually(lambda: is_erased(control), "the data expires without a hold")
+    assert not is_erased(held)
+    held.cli("hold", "lift", room, "--yes")
+    eventually(lambda: is_erased(held), "the data expires after the hold is lifted")
+
+
 def test_modified_export_is_neither_verified_nor_listed(context):
     node, other = context.node(settings=FEW).start(), context.node("other", settings=FEW).start()
     Client.register(node.port, "anna")

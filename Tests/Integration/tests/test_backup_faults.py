@@ -336,10 +336,13 @@ def test_every_node_reports_why_a_backup_is_stalled(context):
     a.start()
     # A read-only check of the target finds no problem; only writes fail.
     log = (target / "log").rename(context.scratch / "log")
+    # A missing directory would be created again.
+    (target / "log").symlink_to(context.scratch / "nowhere")
     anna.send(room, "away", "while it is away")
     for node in (a, c):
         _await_backup_error(node, "No such file")
         assert not _status(node)["healthy"]
+    (target / "log").unlink()
     log.rename(target / "log")
     for node in (a, c):
         _shipped(node)

@@ -40,6 +40,8 @@ def _check_backup_and_restore(context, path, corrupt_object):
     room = anna.create_room()
     key = context.scratch / "recovery"
     node.cli("backup", "start", f"away:{path}", "--recovery-file", str(key))
+    # Messages after the first base backup are stored in log objects.
+    _shipped(node)
     for number in range(50):
         anna.send(room, f"t{number}", f"word {number}")
     _shipped(node)

@@ -58,6 +58,7 @@ def test_continuous_backup_restores_to_any_point_in_time(context):
     arguments = ["backup", "start", str(target), "--recovery-file", str(key)]
     node.cli(*arguments)
     node.cli(*arguments)
+    _shipped(node)
     anna = Client.register(node.port, "anna")
     ben = Client.register(cluster.nodes["b"].port, "ben")
     thief = Client.login(node.port, ben.user, device_name="stolen phone")
@@ -71,6 +72,8 @@ def test_continuous_backup_restores_to_any_point_in_time(context):
         restore_points.append((time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime()), read_messages(anna, room)))
         # Wait for the next second, because restore points have a resolution of one second.
         time.sleep(1.1 - time.time() % 1)
+        if number == 0:
+            _shipped(node)
         if number == 1:
             # Another node takes over the backup.
             _leader(cluster).kill()

@@ -173,8 +173,11 @@ class Trials:
         after = {}
         try:
             _collect_responses(self.sample, other.port, after)
-        except OSError:
-            other.wait_exit(20)
+        except OSError as error:
+            try:
+                other.wait_exit(20)
+            except AssertionError as running:
+                raise AssertionError(f"request {len(after) + 1} failed with {error!r}, but {running}") from error
         changed = [key for key in after if after[key] != self.before[key]]
         other_data = [key for key in changed if after[key][0] < 500]
         assert not other_data, "other data:\n" + "\n".join(

@@ -101,7 +101,8 @@ def test_restore_brings_back_all_media_except_purged_files(context):
     download(anna, purged)
     node.cli("media", "purge", f"mxc://{purged}", input="yes\n")
     _refused(404, lambda: download(anna, purged))
-    eventually(lambda: len(_files(target / "media")) == kept - 1, "the purged file leaves the backup")
+    eventually(lambda: len(_files(target / "purged")) == 1, "the backup marks the file as purged")
+    _shipped(node)
     eventually(lambda: len(_files(node.data / "media")) == kept - 1, "the purged file leaves the node")
     snapshot = context.scratch / "snapshot"
     node.cli("snapshot", "export", str(snapshot), "--recovery-file", str(key))

@@ -266,7 +266,12 @@ STATUS_SHAPE = {
         "warnings": list,
     },
     "partitions": list,
-    "backup": {"healthy": bool, "targets": list},
+    "backup": {
+        "healthy": bool,
+        "window_days": int,
+        "content_removal": {"from_nodes_within_seconds": int, "from_targets_within_seconds": int},
+        "targets": list,
+    },
     "cluster": {
         "node": str,
         "nodes": int,

@@ -22,7 +22,7 @@ def _export(node, file, key, *more):
     return json.loads(done.stdout)
 
 
-def restore(node, key, place=None, moment=None, keys_of=None):
+def restore(node, key, place=None, moment=None, keys_of=None, accept_loss=False):
     words = ["--restore", str(key)]
     if place:
         words += ["--from", str(place)]
@@ -30,6 +30,8 @@ def restore(node, key, place=None, moment=None, keys_of=None):
         words += ["--to", moment]
     if keys_of:
         words += ["--restore-keys-as-of", keys_of]
+    if accept_loss:
+        words.append("--accept-loss")
     return subprocess.run(
         [binary("warblerd"), "--config", str(node.config), *words],
         capture_output=True, text=True, timeout=120,

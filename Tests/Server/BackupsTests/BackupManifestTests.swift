@@ -10,31 +10,7 @@ import Testing
 struct BackupManifestTests {
     private let signer = BackupSigner(SecretKey([UInt8](repeating: 2, count: 32)))
 
-    private func manifest() throws -> BackupManifest {
-        let state = SnapshotManifest(
-            serverName: "warbler.test",
-            partitions: 8,
-            mode: "encrypted",
-            cluster: ClusterID(high: 1, low: 2),
-            timelineNumber: 1,
-            history: 7,
-            clock: HybridTimestamp(milliseconds: 5_000),
-            lastNode: NodeID(3),
-            keyLogEnd: LogIndex(9),
-            nextKeyID: 60,
-            wrapEpoch: 1
-        )
-        var manifest = BackupManifest(
-            state,
-            lineage: [],
-            term: 4,
-            number: 2,
-            recipient: try RecoveryKey().recipient.fingerprint,
-            writtenAt: 6_000
-        )
-        manifest.ends = [PartitionID(1): LogIndex(12)]
-        return manifest
-    }
+    private func manifest() throws -> BackupManifest { try .example() }
 
     private func stall(until milliseconds: UInt64) -> BackupStall? {
         BackupStall(
@@ -64,9 +40,16 @@ struct BackupManifestTests {
     @Test("A signed manifest survives a round trip with the cluster's state")
     func roundTrip() throws {
         var written = try manifest()
-        written.writerSummary.keys = 59
         written.writerSummary.clocks = [PartitionID(1): HybridTimestamp(milliseconds: 4_000)]
         written.files = .init(waiting: 3, since: 9_000)
+        written.addBase(at: 1_000)
+        written.branch(at: .init(), restoredAt: 2_000, lineage: [])
+        written.interruption = .init(after: HybridTimestamp(7), partitions: [PartitionID(1)])
+        written.addBase(at: 3_000)
+        written.log.add(written.log.next(by: .init(term: 4)))
+        written.retireSmallObjects(in: BackupWindow(days: 8, day: 1_000), at: 3_000)
+        written.expiryTime = 3_000
+        written.writerSummary.keys = 59
         written.checkpoint = "a signed note"
         written.stall = stall(until: 20_000)
         let bytes = try written.signed(by: signer)
@@ -74,10 +57,10 @@ struct BackupManifestTests {
         #expect(read == written)
     }
 
-    @Test("A manifest of another version is rejected", arguments: [0, 1, 2, 3, 4, 6, 8] as [UInt8])
+    @Test("A manifest of another version is rejected", arguments: [0, 1, 2, 3, 4, 7, 9] as [UInt8])
     func otherVersion(version: UInt8) throws {
         var body = Array(try manifest().signed(by: signer).dropLast(BackupSigner.signatureCount))
-        #expect(body[9] == 7)
+        #expect(body[9] == 8)
         body[9] = version
         let bytes = try body + signer.signature(of: body)
         #expect(throws: ArchiveError.self) { try BackupManifest(bytes, signedBy: signer.publicKey) }

@@ -25,7 +25,7 @@ struct BackupMediaTests {
             names.append(name)
         }
         let restored = try BlobDirectory(path + "/restored")
-        for name in names { try target.copy(name, to: restored) }
+        for name in names { #expect(try target.copy(name, to: restored)) }
         #expect(names.allSatisfy { restored.has($0) })
         try target.remove(names[0])
         try target.remove(names[0])
@@ -34,7 +34,7 @@ struct BackupMediaTests {
         try Data([1]).write(to: URL(fileURLWithPath: "\(path)/target/media/\(names[1])"))
         #expect(try !target.isIntact(names[1]))
         let other = try BlobDirectory(path + "/other")
-        #expect(throws: BlobError.self) { try target.copy(names[1], to: other) }
+        #expect(try !target.copy(names[1], to: other))
         #expect(!other.has(names[1]))
     }
 

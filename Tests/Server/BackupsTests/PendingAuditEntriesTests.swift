@@ -1,7 +1,11 @@
 import Backups
 import Homeserver
+import KeyValue
+import Keyspace
 import MessageLog
 import Primitives
+import Projections
+import RaftSnapshots
 import Testing
 
 /// Tests that audit entries in flight at the end of a restored history are delivered exactly once.
@@ -40,6 +44,31 @@ struct PendingAuditEntriesTests {
         #expect(
             try pending.settlementFacts(in: .audit) == [auditEntry(2), auditEntry(3), received(0)]
         )
+    }
+
+    @Test("A Raft snapshot supplies the pending entries and the numbering of later ones")
+    func snapshot() throws {
+        let store = MemoryKeyValueStore(families: [.state])
+        var projector = Projector(space: .first(of: source), store: store)
+        let acknowledged = OutboxAcknowledged(target: PartitionID.audit.raw, upTo: 1)
+        let facts = [
+            queued(1), queued(2), queued(9, for: .control), .outboxAcknowledged(acknowledged),
+        ]
+        try projector.apply(facts, at: LogIndex(2), term: Term(1), clock: .zero)
+        try store.write(projector.takeBatch().0, sync: false)
+        var writer = RaftSnapshotWriter(.first(of: source), in: store, at: .zero, chunkBytes: 20)
+        var pending = PendingAuditEntries()
+        while let chunk = try writer.nextChunk() {
+            try snapshotRows(in: chunk.bytes) { try pending.take(rowOf: $0, &$1, $2, of: source) }
+        }
+        try pending.take(entry(3, queued(3)), of: source)
+        var delivered = pending
+        try pending.take(entry(2, received(1)), of: .audit)
+        #expect(
+            try pending.settlementFacts(in: .audit) == [auditEntry(2), auditEntry(3), received(0)]
+        )
+        try delivered.take(entry(2, received(2)), of: .audit)
+        #expect(try delivered.settlementFacts(in: .audit) == [auditEntry(3), received(0)])
     }
 
     @Test(

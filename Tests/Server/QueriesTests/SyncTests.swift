@@ -386,7 +386,8 @@ struct SyncTests {
                 #expect(keys.intersection(envelope).sorted() == expected)
                 #expect(!keys.contains("io.warbler.salt"))
                 guard eventFormat == "federation" else { continue }
-                #expect(event?.at("signatures", "t", "ed25519:1")?.string?.utf8.count == 86)
+                let signatures = event?.at("signatures", "t")?.members.map(\.value.string)
+                #expect(signatures?.map { $0?.utf8.count } == [86])
                 #expect(event?.at("hashes", "sha256")?.string?.utf8.count == 43)
                 #expect(event?["prev_events"]?.count == 1)
             }

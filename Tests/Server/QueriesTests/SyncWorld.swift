@@ -326,8 +326,6 @@ final class SyncWorld: @unchecked Sendable {
             previousEvents: ["$p"],
             authEvents: ["$a", "$b"],
             contentHash: sha256([1]),
-            signature: [UInt8](repeating: 3, count: 64),
-            signingKeyID: "ed25519:1",
             clear: parts.clear,
             senderSealed: seal(salt + parts.sender, sender, 1),
             senderKeyID: userKeys[sender]!,

@@ -55,6 +55,7 @@ struct KeyDerivationLabelTests {
         .auditUserKey: "42757bd56f3952acc8573777bcbf87f4e4a1add4b10b4ffcbe999430c15fabaa",
         .auditCheckpoint: "32c75edf950eb3d6dad79ff010e3c1352300f8f6fccc9663e392a9fad1e18c2f",
         .auditFingerprint: "161463a9a1fababd5cfd49d05adc8845b830385b45e3c091b39ace6307b1bd13",
+        .holdExportTicket: "bae6f611c8f4f1c52ebe8e6903eba57d22b153b38397945340356957ec9dbb36",
         .refreshTokenMAC: "a9fa6a2eb82472836bf5a73895cf56b2e9f9c9651aef67e457e081bfcd5aa3e4",
         .refreshTokenSecret: "30fbb213a2b0b7889f9d1f549cb73a1e5304566e40b2faf2f30a8804329c99a3",
         .recoveryCode: "9fba7e94ab751fe00bd698ad4f997e502a81377266ef08f6f201248930acb861",

@@ -38,7 +38,7 @@ struct AcceptLossTests {
             #expect(try log.record(at: 5).entry.isBlank)
             let lossEntry = try log.record(at: 13)
             #expect(lossEntry.header.kind == .lossAccepted)
-            let notice = try LossNotice(decoding: try #require(lossEntry.body))
+            let notice = try LossNotice(decoding: lossEntry.body)
             #expect(notice == LossNotice(first: 5, last: 6, reason: "rot"))
             #expect(log.losses.map(\.first) == [5] && log.losses.map(\.last) == [6])
         }

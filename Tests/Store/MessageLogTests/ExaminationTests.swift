@@ -194,7 +194,7 @@ struct ExaminationTests {
         let after = try acceptingLosses(fixture, watermark: nil)
         #expect(after.checkResult == .clean && after.log.lastIndex == 7)
         let lossEntry = try after.log.record(at: 7)
-        let notice = try LossNotice(decoding: try #require(lossEntry.body))
+        let notice = try LossNotice(decoding: lossEntry.body)
         #expect(notice.first == 7 && notice.last == 6, "an empty range")
         #expect(after.log.losses.isEmpty)
         #expect(try examined(after, watermark: after.log.watermarkEntry).1.isClean)

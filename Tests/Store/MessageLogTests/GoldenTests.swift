@@ -43,7 +43,7 @@ struct GoldenTests {
 
     @Test("Permanent, compactable and pruned entries, version 1, match their golden bytes")
     func records() throws {
-        var fixture = try fixture()
+        let fixture = try fixture()
         #expect(
             text(fixture.row(1))
                 == "0100030000000000000002000000000000000100000000000000010002000000"
@@ -59,14 +59,6 @@ struct GoldenTests {
                 + "5901"
         )
         #expect(fixture.row(2, in: LogFamilies.compactable) == Array("passing".utf8))
-        try fixture.writeSynced { log, batch in try log.prune([1], into: &batch) }
-        #expect(
-            text(fixture.row(1))
-                == "0100030000000000000002000000000000000100000000000000010002000000"
-                + "0479f076abdd19a752db7267bfff2f9022161d120dea919fdaca2ffdfc24ca8c"
-                + "96ad2e088dc9820c20201400aa0cd170589b996e8c3fd529c51ebe3735f13efd"
-                + "c302"
-        )
     }
 
     @Test("The metadata rows (hard state version 2, others version 1) match their golden bytes")

@@ -350,6 +350,10 @@ struct PresenceTable: Sendable {
         if numbers[userID] != nil { requestRooms(of: userID) }
     }
 
+    mutating func invalidateAllRooms() {
+        for userID in numbers.keys.sorted() { requestRooms(of: userID) }
+    }
+
     private mutating func requestRooms(of userID: UserID) {
         roomsVersion += 1
         if unread.updateValue(roomsVersion, forKey: userID) == nil { unreadOrder.append(userID) }

@@ -206,6 +206,9 @@ package final class PresenceTracker: Sendable {
         table.withLock { $0.invalidateRooms(of: userID) }
     }
 
+    /// Records that the rooms of any user may have changed.
+    package func invalidateAllRooms() { table.withLock { $0.invalidateAllRooms() } }
+
     /// Applies a presence message from another node.
     package func receive(_ message: PeerPresence) {
         let now = now()

@@ -70,11 +70,7 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
     package var signer: SigningKey? {
         if let known = state.withLock({ $0.signer }) { return known }
         guard case .found(let seed) = key(ServerSecret.signingSeed.rawValue) else { return nil }
-        let made = seed.withExposedBytes { seed in
-            let name = Base64.encode(Digest(of: seed).bytes.prefix(4), urlSafe: true)
-                .replacing("-", with: "_")
-            return SigningKey(version: "w_" + name, seed: seed)
-        }
+        let made = SigningKey.server(seed: seed)
         state.withLock { $0.signer = made }
         return made
     }

@@ -6,6 +6,7 @@ import Partitions
 import Primitives
 import Projections
 import Raft
+import RaftSnapshots
 
 /// The replicas that were missing at startup, with their new IDs, and the peers that can be asked
 /// to add them.
@@ -105,9 +106,14 @@ extension Node {
             watermark: nil,
             settings: bounds
         ).log
-        guard log.hardState.replica == seed, (try? ReplicaGroup(beginning: log)) ?? nil != nil
-        else {
-            return nil
+        guard log.hardState.replica == seed else { return nil }
+        if log.base.index == .zero {
+            guard (try? ReplicaGroup(beginning: log)) ?? nil != nil else { return nil }
+        } else {
+            let applied = try StateReader(shared.spaces[joining.partition], stateStore).applied
+            guard let index = applied?.index, log.base.index <= index, index <= log.committed else {
+                return nil
+            }
         }
         _ = log.setHardState(
             term: log.lastTerm,
@@ -124,15 +130,12 @@ extension Node {
         _ joining: AddReplicaRequest.Replica
     ) throws -> (PartitionReplica, rows: WriteBatch) {
         let partition = joining.partition
-        let space = try assignRowSpaces([partition], isNewReplica: true) { _ in }[partition]
-        shared.spaces.use(space)
-        // The previous replica's closed timestamp does not apply to the new rows.
-        shared.resetClosedTimestamp(partition)
         var rows = WriteBatch()
         var bounds = MessageLogSettings()
         bounds.cacheBytesMax = NodeBounds.logCacheBytes
+        let seeded = try seededLog(of: joining, bounds, into: &rows)
         let log =
-            try seededLog(of: joining, bounds, into: &rows)
+            seeded
             ?? MessageLog.begin(
                 partition,
                 as: joining.id,
@@ -140,11 +143,28 @@ extension Node {
                 settings: bounds,
                 into: &rows
             )
-        let replica = try maker.replica(of: log, seed: shared.random(32))
+        if seeded == nil, map.all.contains(partition) {
+            RaftSnapshotStore.removeAll(of: partition, into: &rows)
+        }
+        let space = try shared.leases.changingGenerations {
+            // Startup has loaded the rows of a seed's Raft snapshot.
+            let isEmpty = log.base.index == .zero
+            let space = try assignRowSpaces([partition], isNewReplica: isEmpty) { _ in }[partition]
+            shared.spaces.use(space)
+            return space
+        }
+        // The previous replica's closed timestamp does not apply to the new rows.
+        shared.resetClosedTimestamp(partition)
+        let replica = try maker.replica(
+            of: log,
+            snapshot: seeded == nil ? nil : usableSnapshot(of: partition),
+            seed: shared.random(32)
+        )
         let token = shared.register(read: { [shared, keys] _ in
             // Until this point, keys are served from the previous replica's rows.
             if partition == .keys { keys.use(space) }
             shared.clearFault(partition)
+            shared.leases.noteOldRows()
         })
         scheduler.inbox.put(.input(.awaitReady([partition], token: token)))
         return (replica, rows)

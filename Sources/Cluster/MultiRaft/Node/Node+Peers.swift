@@ -30,6 +30,7 @@ extension Node {
         case .keyRingSync, .keyDestruction: shared.receiveKeyRingMessage(message)
         case .spent(let spent): shared.record(spent)
         case .presence(let update): shared.record(update)
+        case .snapshotTransfer(let message): transfers.inbox.put(.message(message))
         default: break
         }
     }

@@ -1,5 +1,6 @@
 import KeyValue
 import Keyspace
+import Partitions
 import Primitives
 import Projections
 
@@ -62,30 +63,44 @@ extension Node {
     /// Deletes replaced generations, after flushing the generations in use to disk.
     ///
     /// The call blocks while files are rewritten, and does nothing if there are no replaced
-    /// generations. Unfinished work is resumed at the next start.
+    /// generations. Unfinished work is resumed at the next start. Calls must not overlap.
     ///
     /// - Returns: The number of partitions that had a replaced generation.
     @discardableResult
-    package func dropOldRows() throws -> Int {
-        let spaces = shared.spaces
-        var ranges = WriteBatch()
-        var rows = WriteBatch()
-        var replaced: [RowSpace] = []
-        // A partition with a corrupt log cannot be replayed yet, so its old rows are the only copy.
-        for partition in map.groups where isServed(partition) {
-            var generations = try RowGenerations(of: partition, in: stateStore)
-            let others = generations.keepOnly(spaces[partition].generation)
-            guard !others.isEmpty else { continue }
-            for other in others {
-                let space = RowSpace(partition, other)
-                ranges.deleteRange(from: space.prefix, to: space.end, in: .state)
-                replaced.append(space)
-            }
-            rows.put(RowGenerations.key(of: partition), generations.encoded, in: .state)
+    package func dropOldRows() throws -> Int { try dropOldRows(of: map.groups) }
+
+    /// Like `dropOldRows`, for the generations that Raft snapshots and new replicas of the data
+    /// partitions have replaced since the last call.
+    package func dropReplacedRows() throws {
+        guard shared.leases.takeHasOldRows() else { return }
+        do { _ = try dropOldRows(of: map.all) } catch {
+            shared.leases.noteOldRows()
+            throw error
         }
+    }
+
+    private func oldRowSpaces(of partition: PartitionID) throws -> [RowSpace] {
+        try shared.leases.changingGenerations {
+            try RowGenerations(of: partition, in: stateStore).layouts.compactMap {
+                each -> RowSpace? in
+                let space = RowSpace(partition, each.generation)
+                // A partition with a corrupt log cannot be replayed yet, so its old rows are the
+                // only copy.
+                guard space != shared.spaces[partition], !shared.leases.isLeased(space),
+                    each.layout == .incomplete || isServed(partition)
+                else { return nil }
+                return space
+            }
+        }
+    }
+
+    private func dropOldRows(of partitions: [PartitionID]) throws -> Int {
+        let replaced = try partitions.flatMap { try oldRowSpaces(of: $0) }
         guard !replaced.isEmpty else { return 0 }
         // The replacement rows must be durable first.
         try flush()
+        var ranges = WriteBatch()
+        for space in replaced { ranges.deleteRange(from: space.prefix, to: space.end, in: .state) }
         try stateStore.write(ranges, sync: false)
         try stateStore.flush(wait: true)
         for space in replaced {
@@ -97,8 +112,16 @@ extension Node {
                 in: .state,
                 bottommost: false
             )
+            // Generations may have been added in the meantime, so the list is read again.
+            try shared.leases.changingGenerations {
+                var generations = try RowGenerations(of: space.partition, in: stateStore)
+                generations.remove(space.generation)
+                var batch = WriteBatch()
+                batch.put(RowGenerations.key(of: space.partition), generations.encoded, in: .state)
+                try stateStore.write(batch, sync: false)
+            }
+            scheduler.inbox.put(.control { $0.noteDeletedRows(of: space.partition) })
         }
-        try stateStore.write(rows, sync: false)
         return Set(replaced.map(\.partition)).count
     }
 }

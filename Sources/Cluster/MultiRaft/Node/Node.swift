@@ -6,7 +6,7 @@ import MatrixModel
 package import MessageLog
 package import Partitions
 package import Primitives
-package import Projections
+import Projections
 import Raft
 import Synchronization
 import Platform
@@ -18,57 +18,10 @@ package enum ServerSecret: UInt64, Sendable, CaseIterable {
     case tokenMAC = 3
 }
 
-/// The settings with which a node starts.
-package struct NodeSettings: Sendable {
-    package var serverName: String
-    package var partitions: Int
-    package var scheduler = SchedulerSettings()
-    package var accounts = AccountLimits()
-    /// The state store layout. Partitions whose rows have another layout are replayed at startup.
-    package var layout = RowLayout.current
-    /// The node's ID in the cluster. A stored ID takes precedence.
-    package var node = NodeID(1)
-    /// The other nodes to contact until the state store lists any. A node with no peers and empty
-    /// disks bootstraps a new cluster.
-    package var peers: [NodeID] = []
-    /// Whether the logs were pre-filled before the first start, in which case the replicas continue
-    /// from them.
-    package var isSeeded = false
-    /// The maximum size of the entries in one append message, in bytes.
-    package var appendBytes = NodeBounds.appendBytes
-    package init(serverName: String, partitions: Int) {
-        self.serverName = serverName
-        self.partitions = partitions
-    }
-}
-
 /// The result of checking one partition's log, for reporting to an administrator.
 package struct LogFinding: Sendable {
     package var partition: PartitionID
     package var result: LogCheckResult
-}
-
-/// Limits on the memory and work of each partition. They are small because a node has dozens of
-/// partitions.
-enum NodeBounds {
-    /// The size of the cache of recent entries for followers, in addition to entries that are not
-    /// yet durable.
-    static let logCacheBytes = 1 << 20
-    /// The maximum size of proposed but uncommitted entries. Above it, commands are rejected until
-    /// the disk catches up.
-    static let uncommittedBytes = 8 << 20
-    /// The maximum size of in-flight appends to one peer, shared equally by all partitions. A node
-    /// that returns is sent the tails of dozens of logs at once.
-    static let inflightBytes = 64 << 20
-    static let appendBytes = 256 << 10
-    /// The maximum number of bytes read from disk for one message to a follower. All other messages
-    /// wait while it is encoded and encrypted.
-    static let catchUpReadBytes = 128 << 10
-    /// The maximum size of the entries read at once during a replay.
-    static let applyingBytes = 1 << 20
-    /// The number of replayed entries from which startup flushes the state store. Replaying fewer
-    /// entries again is faster than flushing their rows.
-    static let flushAfterReplayEntries = 256
 }
 
 /// An error that prevents a node from starting, continuing or serving a read.
@@ -106,6 +59,8 @@ package final class Node<Store: KeyValueStore>: Sendable {
     let storage: StorageThread
     let liveness: LivenessThread
     let catchUp = CatchUpThread()
+    let transfers: TransferThread
+    let snapshotThread = SnapshotThread()
     let shared: NodeShared
     package let time: NodeTime
     let writeWatermark: @Sendable ([WatermarkEntry]) throws -> Void
@@ -153,6 +108,8 @@ package final class Node<Store: KeyValueStore>: Sendable {
         self.send = send
         let keys = self.keys
         let toScheduler = SchedulerRelay()
+        let transfers = TransferThread(failed: failed)
+        self.transfers = transfers
         let liveness = LivenessThread(failed: failed)
         self.liveness = liveness
         storage = StorageThread(
@@ -169,11 +126,13 @@ package final class Node<Store: KeyValueStore>: Sendable {
             store: { storage.submit($0) },
             send: { send($0.peers) },
             read: { [catchUp] in catchUp.inbox.put($0) },
+            runSnapshotTask: { [snapshotThread] in snapshotThread.inbox.put($0) },
             observe: { shared.observe($0) },
             rows: state,
             entropy: entropy,
             recordUpToDate: { shared.recordUpToDate($0, at: $1) },
             after: { output in
+                transfers.perform(output, shared, state)
                 for applied in output.applied {
                     shared.setApplied(applied.partition, applied.applied)
                     if applied.partition == .control { shared.readTopology(from: state, map) }
@@ -266,11 +225,15 @@ package final class Node<Store: KeyValueStore>: Sendable {
 
     /// Returns a consistent snapshot of the state store. Reads of partitions that are out of
     /// service fail.
-    package func view() -> NodeView<Store.View> { view(isServed: true) { $0.view() } }
+    package func view() -> NodeView<Store.View> {
+        view(isServed: true) { store, _ in store.view() }
+    }
 
     /// Returns a snapshot that includes partitions that are out of service, for recovering the data
     /// that remains.
-    package func storedView() -> NodeView<Store.View> { view(isServed: false) { $0.view() } }
+    package func storedView() -> NodeView<Store.View> {
+        view(isServed: false) { store, _ in store.view() }
+    }
 
     package func key(_ id: UInt64) -> KeyLookup { keys.key(id) }
 
@@ -308,15 +271,21 @@ package final class Node<Store: KeyValueStore>: Sendable {
         willBegin: ([WatermarkEntry]) throws -> Void = { _ in },
         progress: @Sendable (String) -> Void
     ) throws -> [LogFinding] {
-        let stored = try recover(watermark: watermark, willBegin: willBegin, progress: progress)
+        let stored = try recover(
+            watermark: watermark,
+            usesThreads: true,
+            willBegin: willBegin,
+            progress: progress
+        )
+        try replayInParallel(stored.logs.filter { $0.value.checkResult == .clean }.mapValues(\.log))
         storage.start()
         scheduler.start { [self] in loop(floor: stored.floor) }
         catchUp.start { [scheduler] in scheduler.inbox.put(.input($0)) }
+        snapshotThread.start { [scheduler] in scheduler.inbox.put(.input($0)) }
+        transfers.start(for: self)
         liveness.start { [self] in livenessLoop(stored) }
         try open(stored, progress)
-        let isServing = Semaphore()
-        whenServing { isServing.signal() }
-        isServing.wait()
+        awaitServing(progress)
         try beginServing()
         return stored.findings
     }
@@ -340,12 +309,14 @@ package final class Node<Store: KeyValueStore>: Sendable {
     /// Reads and validates the stored state. If the disks are empty, it bootstraps a cluster first.
     func recover(
         watermark: DurabilityWatermark?,
+        usesThreads: Bool = false,
         willBegin: ([WatermarkEntry]) throws -> Void,
         progress: (String) -> Void
     ) throws -> RecoveredNode {
         guard ServerName(serverName) != nil else { throw NodeError.invalidServerName(serverName) }
         let bootEpoch = DurabilityWatermark.bootEpoch(after: watermark)
         shared.begin(bootEpoch: watermark == nil ? shared.randomBootEpoch() : bootEpoch)
+        try loadRowsFromSnapshots(usesThreads: usesThreads, progress)
         var (logs, findings, awaited) = try recover(watermark)
         let floor = try ClockFloor.stored(in: logStore)
         try checkKeyRing(against: logs[.control]?.log)
@@ -353,6 +324,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
         if awaited.replicas.isEmpty, logs.values.allSatisfy({ $0.log.isUnclaimed }) {
             try bootstrapCluster(&logs)
         }
+        try discardIncompleteSnapshots()
         shared.spaces = try assignRowSpaces(map.groups, progress)
         keys.use(shared.spaces[.keys])
         shared.readTopology(from: stateStore, map)
@@ -371,7 +343,12 @@ package final class Node<Store: KeyValueStore>: Sendable {
         let turn = ReplicaScheduler(
             settings: settings.scheduler,
             floor: floor,
-            numbers: shared.schedulerTokens
+            numbers: shared.schedulerTokens,
+            snapshotStores: SnapshotStores(
+                log: logStore,
+                state: stateStore,
+                layout: settings.layout
+            )
         )
         return SchedulerLoop(turn, effects, time) { [unowned self] in try makeReplica($0) }
     }
@@ -452,6 +429,12 @@ package final class Node<Store: KeyValueStore>: Sendable {
                 lost.append(finding)
                 continue
             }
+            if try recovery.needsSnapshotFromPeers(found.log) {
+                // The Raft snapshot stands for the entries up to the log's base.
+                let result = LogCheckResult.corruptEntries([found.log.base.index])
+                lost.append(LogFinding(partition: partition, result: result))
+                continue
+            }
             if found.checkResult != .clean { findings.append(finding) }
             logs[partition] = found
             let applied = try recovery.applied(partition)
@@ -507,8 +490,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
         maker.raft.delaysCommits = true
         maker.raft.catchUpReadBytes = NodeBounds.catchUpReadBytes
         maker.raft.rollbackCheckTicks = Int(settings.scheduler.rollbackCheckTicks)
-        // A Raft snapshot only states where the log begins, because the log itself contains all the
-        // data.
+        // A follower downloads a Raft snapshot for as long as the leader repeats its offer.
         maker.raft.repeatsSnapshots = true
         maker.raft.maxUncommittedBytes = NodeBounds.uncommittedBytes
         maker.raft.maxApplyingBytes = NodeBounds.applyingBytes
@@ -524,7 +506,12 @@ package final class Node<Store: KeyValueStore>: Sendable {
         _ recovered: RecoveredLog,
         _ maker: ReplicaFactory
     ) throws {
-        let replica = try maker.replica(of: recovered.log, seed: shared.random(32))
+        let snapshot = try usableSnapshot(of: recovered.log.partition)
+        let replica = try maker.replica(
+            of: recovered.log,
+            snapshot: snapshot,
+            seed: shared.random(32)
+        )
         shared.setApplied(replica.id, replica.applied)
         scheduler.inbox.put(
             .control { turn in
@@ -573,8 +560,10 @@ package final class Node<Store: KeyValueStore>: Sendable {
     /// Stops the threads and completes all in-flight requests. The stores remain open.
     package func stop() {
         liveness.stop()
+        transfers.stop()
         scheduler.stop()
         catchUp.stop()
+        snapshotThread.stop()
         storage.stop()
         // The storage thread has finished its queued writes, so some of these commands may be in
         // the log.

@@ -52,6 +52,7 @@ final class NodeShared: Sendable {
     private let running = Mutex<Command?>(nil)
     private let history = Mutex<Timeline?>(nil)
     private let locations = Mutex(Topology.none)
+    let leases = RowSpaceLeases()
 
     init(entropy: @escaping @Sendable (Int) -> [UInt8]) { random = entropy }
 
@@ -318,7 +319,7 @@ final class NodeShared: Sendable {
     }
 
     /// The location of each partition's rows. It is set before the first replica is opened, and
-    /// changes only when a replica is replaced.
+    /// changes only when a replica is replaced or installs a Raft snapshot.
     var spaces: RowSpaces {
         get { rowSpaces.withLock { $0 } }
         set { rowSpaces.withLock { $0 = newValue } }

@@ -16,6 +16,7 @@ package final class SteppedNode<Store: KeyValueStore> {
     private var scheduler: SchedulerLoop
     private var storage = StorageOrder()
     private var liveness: LivenessLoop
+    private var transfers: TransferLoop<Store>
     private var livenessInputs: [LivenessInput] = []
     private var items: [SchedulerLoop.Item] = []
     private var batches: [LogBatch] = []
@@ -34,6 +35,7 @@ package final class SteppedNode<Store: KeyValueStore> {
         findings = stored.findings
         scheduler = node.loop(floor: stored.floor)
         liveness = node.livenessLoop(stored)
+        transfers = TransferLoop(node)
         try node.open(stored) { _ in }
         node.whenServing { serving(Result { try node.beginServing() }) }
     }
@@ -45,17 +47,27 @@ package final class SteppedNode<Store: KeyValueStore> {
 
     /// The time at which the scheduler next has work, or `.zero` if it has work now.
     package var due: MonotonicTime {
-        node.scheduler.inbox.isEmpty && node.catchUp.inbox.isEmpty ? scheduler.due : .zero
+        let hasTasks =
+            !node.catchUp.inbox.isEmpty || !node.transfers.inbox.isEmpty
+            || !node.snapshotThread.inbox.isEmpty
+        return node.scheduler.inbox.isEmpty && !hasTasks ? scheduler.due : .zero
     }
 
     /// Runs one scheduler pass over all queued inputs. Throws any error that would terminate the
     /// process.
     package func pass() throws {
+        var transferItems: [TransferThread.Item] = []
+        _ = node.transfers.inbox.take(into: &transferItems, until: .zero)
+        try transfers.pass(transferItems)
+        try node.dropReplacedRows()
         // Read results are queued after the inputs that arrived since the reads were requested,
         // because those inputs can make the results obsolete.
         var reads: [LogRead] = []
         _ = node.catchUp.inbox.take(into: &reads, until: .zero)
         for read in reads { node.scheduler.inbox.put(.input(read.run())) }
+        var tasks: [SnapshotTask] = []
+        _ = node.snapshotThread.inbox.take(into: &tasks, until: .zero)
+        for task in tasks { node.scheduler.inbox.put(.input(task.run())) }
         items.removeAll(keepingCapacity: true)
         _ = node.scheduler.inbox.take(into: &items, until: .zero)
         _ = try scheduler.pass(items)

@@ -8,14 +8,20 @@ import Synchronization
 package final class LazyStoreView<Store: KeyValueStore>: KeyValueReader {
     private let store: Store
     private let taken = Mutex<Store.View?>(nil)
+    /// Protects the rows that the reader expects until the snapshot is taken.
+    private let pin: Mutex<RowSpaceLeases.ReaderPin?>
 
-    init(of store: Store) { self.store = store }
+    init(of store: Store, pin: RowSpaceLeases.ReaderPin) {
+        self.store = store
+        self.pin = Mutex(pin)
+    }
 
     private var view: Store.View {
         taken.withLock { taken in
             if let taken { return taken }
             let view = store.view()
             taken = view
+            pin.withLock { $0 = nil }
             return view
         }
     }
@@ -45,17 +51,24 @@ package final class LazyStoreView<Store: KeyValueStore>: KeyValueReader {
 extension Node {
     /// Like `view`, but takes the snapshot lazily, for callers that may not read anything.
     package func lazyView() -> NodeView<LazyStoreView<Store>> {
-        view(isServed: true) { LazyStoreView(of: $0) }
+        view(isServed: true) { LazyStoreView(of: $0, pin: $1) }
     }
 
-    func view<View: KeyValueReader>(isServed: Bool, _ makeView: (Store) -> View) -> NodeView<View> {
-        // Read the positions first, so that the snapshot contains at least these entries.
+    func view<View: KeyValueReader>(
+        isServed: Bool,
+        _ makeView: (Store, RowSpaceLeases.ReaderPin) -> View
+    ) -> NodeView<View> {
+        // The order ensures that the row spaces contain at least the entries up to the positions,
+        // and that the snapshot contains these row spaces completely.
+        let pin = shared.leases.readerPin
+        let faults = shared.faults
         let positions = shared.positions()
+        let spaces = shared.spaces
         return NodeView(
-            view: makeView(stateStore),
-            spaces: shared.spaces,
+            view: withExtendedLifetime(pin) { makeView(stateStore, pin) },
+            spaces: spaces,
             positions: positions,
-            withheld: isServed ? Set(shared.faults.keys) : []
+            withheld: isServed ? Set(faults.keys).union(shared.faults.keys) : []
         )
     }
 }

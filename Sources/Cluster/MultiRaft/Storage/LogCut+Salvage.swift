@@ -14,7 +14,8 @@ extension LogCut {
         return try logs[partition]?.verifyStoredCorruptRanges().filter { $0 <= end } ?? []
     }
 
-    /// Returns the timestamp of the last readable entry at or before `index`.
+    /// Returns the timestamp of the last readable entry at or before `index`, or that of the log's
+    /// base if there is none.
     package func clock(of partition: PartitionID, at index: LogIndex) throws -> HybridTimestamp {
         guard let log = logs[partition] else { return .zero }
         var index = index
@@ -23,7 +24,15 @@ extension LogCut {
             if entry.clock > .zero { return entry.clock }
             index = index.previous
         }
-        return .zero
+        return log.base.clock
+    }
+
+    /// Returns the index and term of a partition's last entry in the cut, even if that entry has
+    /// been truncated. Returns nil if the log has never had an entry.
+    package func lastID(of partition: PartitionID) throws -> (index: LogIndex, term: Term)? {
+        if let last = try last(of: partition) { return (last.index, last.term) }
+        let base = base(of: partition)
+        return base.index == .zero || partition == .keys ? nil : (base.index, base.term)
     }
 
     /// Returns the entries after `previous` up to the end of the cut, limited to `maxBytes` but at

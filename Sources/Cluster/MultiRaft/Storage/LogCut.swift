@@ -8,9 +8,10 @@ package import Partitions
 package import Primitives
 import Projections
 import Platform
+package import RaftSnapshots
 
 /// A consistent cut across the logs of all partitions except the key partition, taken at one
-/// timestamp.
+/// timestamp. A log that has been truncated begins with its Raft snapshot.
 package struct LogCut<View: KeyValueReader>: Sendable {
     /// The timestamp up to which the cut is complete in every partition.
     package private(set) var clock: HybridTimestamp
@@ -18,23 +19,63 @@ package struct LogCut<View: KeyValueReader>: Sendable {
     /// consistent only up to `clock`.
     package private(set) var stalled: [PartitionID] = []
     private var othersClock: HybridTimestamp?
-    let logs: [PartitionID: MessageLog]
-    private(set) var ends: [PartitionID: LogIndex]
+    private(set) var logs: [PartitionID: MessageLog]
+    /// The Raft snapshots, each in the same view as its partition's log.
+    private var snapshots: [PartitionID: RaftSnapshotStore]
+    /// The index of each partition's last entry in the cut.
+    package private(set) var ends: [PartitionID: LogIndex]
 
     /// - Parameter applied: The applied indexes, which limit the cut because later entries may
     ///   still be replaced.
     fileprivate init(
         _ logs: [PartitionID: MessageLog],
+        in view: View,
         at clock: HybridTimestamp,
         applied: [PartitionID: LogIndex]?
     ) throws {
         self.logs = logs
+        snapshots = logs.mapValues { _ in RaftSnapshotStore(view) }
         self.clock = clock
         ends = [:]
         for (id, log) in logs {
             let end = try Self.end(of: log, at: clock)
-            ends[id] = applied.map { min(end, $0[id] ?? .zero) } ?? end
+            ends[id] = applied.map { max(min(end, $0[id] ?? .zero), log.base.index) } ?? end
         }
+    }
+
+    /// Adds a partition of another cut with the same timestamp.
+    fileprivate mutating func add(_ partition: PartitionID, of other: LogCut) {
+        logs[partition] = other.logs[partition]
+        snapshots[partition] = other.snapshots[partition]
+        ends[partition] = other.ends[partition]
+    }
+
+    /// Returns the current Raft snapshot of a partition, or nil if it has none. Except in a cut
+    /// from `Node.cutLogs()`, the snapshot can be later than the end of the cut.
+    package func snapshot(of partition: PartitionID) throws -> RaftSnapshot? {
+        try snapshots[partition]?.current(partition)
+    }
+
+    /// Returns a verified chunk of a Raft snapshot that `snapshot(of:)` returned.
+    package func chunk(_ number: Int, of snapshot: RaftSnapshot) throws -> [UInt8] {
+        guard let store = snapshots[snapshot.partition] else {
+            preconditionFailure("the Raft snapshot belongs to this cut")
+        }
+        return try store.chunk(number, of: snapshot)
+    }
+
+    /// Returns the timestamp of the latest Raft snapshot, or zero if there is none. No earlier
+    /// time can be restored from the Raft snapshots and the entries after them.
+    package func earliestClock() throws -> HybridTimestamp {
+        try partitions.compactMap { try snapshot(of: $0)?.tail.clock }.max() ?? .zero
+    }
+
+    /// Returns the last entry that was removed from the start of a partition's log.
+    package func base(of partition: PartitionID) -> LogTail { logs[partition]?.base ?? .zero }
+
+    /// Returns whether any entry after the given indexes has been removed by log truncation.
+    package func hasTruncated(after others: [PartitionID: LogIndex]) -> Bool {
+        logs.contains { $0.value.base.index > others[$0.key] ?? .zero }
     }
 
     /// The timestamp up to which the cut is complete in the partitions that are not stalled.
@@ -69,18 +110,21 @@ package struct LogCut<View: KeyValueReader>: Sendable {
         return cut
     }
 
+    /// Returns a partition's last entry in the cut, or nil if the log does not contain it.
     package func last(of partition: PartitionID) throws -> LogEntry? {
-        guard let log = logs[partition], let end = ends[partition], end > .zero else { return nil }
+        guard let log = logs[partition], let end = ends[partition], end >= log.firstIndex
+        else { return nil }
         return try log.record(at: end).entry
     }
 
-    /// Returns the timestamp of an entry, or nil if the entry is lost or corrupt on this node.
-    /// Other nodes may still have it.
+    /// Returns the timestamp of an entry, or nil if the entry is truncated, lost or corrupt on this
+    /// node. Other nodes may still have it.
     package func knownClock(
         of partition: PartitionID,
         at index: LogIndex
     ) throws -> HybridTimestamp? {
         guard let log = logs[partition], index > .zero, index <= log.lastIndex else { return nil }
+        guard index >= log.firstIndex else { return index == log.base.index ? log.base.clock : nil }
         do {
             let entry = try log.record(at: index).entry
             return entry.kind == .lost ? nil : entry.clock
@@ -101,7 +145,7 @@ package struct LogCut<View: KeyValueReader>: Sendable {
     /// nodes may still have it.
     package func hasLosses(after others: [PartitionID: LogIndex]) -> Bool {
         ends.contains { partition, end in
-            let first = (others[partition] ?? .zero).next
+            let first = max(others[partition] ?? .zero, base(of: partition).index).next
             guard let log = logs[partition], first <= end else { return false }
             return log.hasLosses(in: first...end)
         }
@@ -127,7 +171,10 @@ package struct LogCut<View: KeyValueReader>: Sendable {
         return cut
     }
 
-    package var entryCount: UInt64 { ends.values.reduce(0) { $0 + $1.raw } }
+    /// The number of entries in the cut that have not been truncated.
+    package var entryCount: UInt64 {
+        ends.reduce(0) { $0 + $1.value.raw - min($1.value, base(of: $1.key).index).raw }
+    }
 
     /// Returns the entries after `index` up to the end of the cut, limited to `maxBytes` but at
     /// least one.
@@ -170,34 +217,54 @@ extension Node {
     /// longer than an election.
     private static var stallMilliseconds: UInt64 { 10_000 }
 
-    /// Returns a consistent cut that contains every write acknowledged before this call. It blocks
-    /// the caller but does not delay other work.
+    /// Returns a consistent cut that contains every write acknowledged before this call, and whose
+    /// Raft snapshots are not later than the cut. It blocks the caller but does not delay other
+    /// work.
     package func cutLogs() throws -> LogCut<Store.View> {
-        let partitions = map.shipped
-        try blocking { [self] in try await readBarrier([.keys] + partitions) }
+        try blocking { [self] in try await readBarrier([.keys] + map.shipped) }
+        let deadline = time.monotonic().adding(milliseconds: Self.cutTimeoutSeconds * 1_000)
+        while true {
+            let cut = try cutAtNewestEntry { time.monotonic() >= deadline }
+            if try cut.earliestClock() <= cut.clock { return cut }
+            guard time.monotonic() < deadline else {
+                throw CutFailure(description: "this node is installing a Raft snapshot")
+            }
+            usleep(20_000)
+        }
+    }
+
+    private func cutAtNewestEntry(isLate: () -> Bool) throws -> LogCut<Store.View> {
         // Every acknowledged write was committed, so it is now applied here. The cut uses the
         // newest entry's timestamp, because this node's clock may be later and would never be
         // closed if the system clock was set back.
-        let applied = try cutLogs(at: HybridTimestamp(.max)).endingNow()
-        guard !isSingleNode else { return applied }
-        let clock = applied.clock
-        let end = time.monotonic().adding(milliseconds: Self.cutTimeoutSeconds * 1_000)
-        // Entries that other leaders log at or before this timestamp may still be in flight.
-        while let open = partitions.first(where: { closedTimestamp($0) < clock }) {
+        var cut = try cutLogs(at: HybridTimestamp(.max)).endingNow()
+        guard !isSingleNode else { return cut }
+        // Entries that other leaders log at or before this timestamp may still be in flight. Each
+        // partition is read as soon as it is complete, before a Raft snapshot can replace its log.
+        var open = map.shipped
+        while true {
+            let complete = try open.filter { partition in
+                let row = try StateReader(shared.spaces[partition], stateStore).applied
+                return closedTimestamp(partition) >= cut.clock
+                    || row.map { $0.clock > cut.clock && $0.index <= applied(partition) } ?? false
+            }
+            let part = try cutLogs(complete, at: cut.clock, applied: appliedIndexes)
+            for partition in complete { cut.add(partition, of: part) }
+            open.removeAll(where: Set(complete).contains)
+            guard let late = open.first else { return cut }
             // A node that has just started, or whose last peer was removed, learns only now that it
             // is alone. A single node closes no timestamps.
             if isSingleNode { return try cutLogs() }
-            guard time.monotonic() < end else {
+            guard !isLate() else {
                 throw CutFailure(
                     description:
-                        "partition \(open) on this node has not caught up with the other partitions"
+                        "partition \(late) on this node has not caught up with the other partitions"
                 )
             }
             // Heartbeats advance closed timestamps five times per second without a notification, so
             // this loop polls.
             usleep(20_000)
         }
-        return try cutLogs(at: clock)
     }
 
     /// Returns a cut at the lowest closed timestamp of all partitions, typically about a second
@@ -223,10 +290,12 @@ extension Node {
 
     package func logView() -> Store.View { logStore.view() }
 
+    private var appliedIndexes: [PartitionID: LogIndex] {
+        Dictionary(uniqueKeysWithValues: map.shipped.map { ($0, applied($0)) })
+    }
+
     private func cutLogs(at clock: HybridTimestamp) throws -> LogCut<Store.View> {
-        let partitions = map.shipped
-        let applied = Dictionary(uniqueKeysWithValues: partitions.map { ($0, self.applied($0)) })
-        return try cutLogs(partitions, at: clock, applied: applied)
+        try cutLogs(map.shipped, at: clock, applied: appliedIndexes)
     }
 
     func cutLogs(
@@ -242,7 +311,7 @@ extension Node {
             logs[id] = try MessageLog.recover(id, from: view, watermark: nil, settings: settings)
                 .log
         }
-        return try LogCut(logs, at: clock, applied: applied)
+        return try LogCut(logs, in: view, at: clock, applied: applied)
     }
 
     /// Returns the current last index of the key partition's log.

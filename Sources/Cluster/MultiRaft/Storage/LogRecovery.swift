@@ -132,6 +132,14 @@ package struct LogRecovery<Log: KeyValueReader, Rows: KeyValueReader>: Sendable 
         return group
     }
 
+    /// Returns whether the rows are behind the start of a log that other nodes also hold. Startup
+    /// loads intact Raft snapshots first, so the snapshot is then corrupt or missing.
+    func needsSnapshotFromPeers(_ log: MessageLog) throws -> Bool {
+        let partition = log.partition
+        guard partition != .keys, try applied(partition) < log.base.index else { return false }
+        return try isReplicatedElsewhere()
+    }
+
     /// Returns whether the node must not use this log.
     ///
     /// That is the case if the tail was lost, or if a corrupt entry that no other node has must

@@ -46,6 +46,8 @@ struct SchedulerLoop {
         let send: @Sendable (SchedulerOutput) -> Void
         /// Requests a log read for a follower.
         let read: @Sendable (LogRead) -> Void
+        /// Starts a step of a Raft snapshot, or a compaction.
+        let runSnapshotTask: @Sendable (SnapshotTask) -> Void
         /// Receives the timestamp of each iteration before the iteration's rows become readable.
         let observe: @Sendable (HybridTimestamp) -> Void
         let rows: any KeyValueStore
@@ -156,6 +158,11 @@ struct SchedulerLoop {
         if output.hasPeerMessages { effects.send(output) }
         for read in output.logReads { effects.read(read) }
         effects.observe(output.clock)
+        for cut in output.snapshotCuts {
+            try effects.rows.write(cut.rows, sync: false)
+            scheduler.beginSnapshot(cut, from: effects.rows.view())
+        }
+        if let task = output.snapshotTask { effects.runSnapshotTask(task) }
         if !output.state.isEmpty { try effects.rows.write(output.state, sync: false) }
         effects.keepAlive()
         if let heartbeat = output.heartbeat { heartbeats.record(heartbeat, at: now) }
@@ -165,7 +172,7 @@ struct SchedulerLoop {
         for (partition, heartbeat) in output.fresh {
             if let time = heartbeats.time(of: heartbeat) { effects.recordUpToDate(partition, time) }
         }
-        needsIteration = output.needsAnotherIteration
+        needsIteration = output.needsAnotherIteration || !output.snapshotCuts.isEmpty
         pauseEnd =
             output.hasDeferredWork
             ? pauseEnd ?? now.adding(nanoseconds: Self.pauseNanoseconds) : nil

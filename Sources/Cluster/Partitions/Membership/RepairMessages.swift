@@ -48,10 +48,13 @@ package struct RepairResponse: PeerPayload {
     /// The entries, with consecutive indexes. An empty list means that they were trimmed and no
     /// node will ever have them again.
     package var entries: [Entry]
+    /// Whether the list is empty because the sender's log begins after the first requested entry.
+    package var isTruncated = false
 
-    package init(_ partition: PartitionID, _ entries: [Entry]) {
+    package init(_ partition: PartitionID, _ entries: [Entry], isTruncated: Bool = false) {
         self.partition = partition
         self.entries = entries
+        self.isTruncated = isTruncated && entries.isEmpty
     }
 
     package var first: LogIndex? { entries.first?.index }
@@ -73,6 +76,7 @@ package struct RepairResponse: PeerPayload {
         writer.u16(partition.raw)
         writer.varint(entries.count)
         for entry in entries { entry.encode(into: &writer) }
+        if entries.isEmpty { writer.bool(isTruncated) }
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
@@ -85,5 +89,6 @@ package struct RepairResponse: PeerPayload {
             }
             entries.append(entry)
         }
+        if entries.isEmpty { isTruncated = try reader.bool() }
     }
 }

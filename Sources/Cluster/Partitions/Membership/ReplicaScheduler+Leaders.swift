@@ -38,9 +38,10 @@ extension ReplicaScheduler {
     /// Starts the leadership transfers that are due. Call it once per `memberTicks`.
     mutating func moveLeaders(_ reading: ClockReading) {
         if let planner = leaderPlanner(reading) {
+            let now = tick
             for (partition, node) in planner.transfers() {
                 with(partition) { _ = $0.transferLeadership { $0 == node } }
-                membership.leaders.leaderships[partition]?.transferTick = tick
+                membership.leaders.leaderships[partition]?.transferTick = now
                 touch(partition)
             }
         }

@@ -4,7 +4,8 @@ import Primitives
 import Raft
 
 /// Repairs corrupt log entries by fetching them from other nodes, one range at a time, while the
-/// partition keeps running. If no node can supply them, the replica is rebuilt.
+/// partition keeps running. If no node can supply them and the Raft snapshot does not cover them,
+/// the replica is rebuilt.
 extension ReplicaScheduler {
     /// The maximum size of a response, which nevertheless contains at least one entry. A range is
     /// verified against the entries on both sides of it, so it must fit in one response. It is
@@ -13,6 +14,9 @@ extension ReplicaScheduler {
     /// A replica gives up after this many unusable responses. A missing response does not count,
     /// because peers may be down or may not know the commit index yet.
     private static var failedResponsesMax: Int { 10 }
+    /// The number of unusable responses after which entries that a peer has truncated are truncated
+    /// here too.
+    private static var responsesBeforeTruncation: Int { 4 }
 
     /// Marks entries as corrupt so that they are fetched from peers, if other nodes hold the
     /// partition.
@@ -77,9 +81,9 @@ extension ReplicaScheduler {
             return try? log.entries(request.first..<last.next, maxBytes: Self.repairBytesMax)
         }
         guard let entries = found ?? nil else { return }
-        output.peerMessages.append(
-            (request.from, .repairResponse(RepairResponse(request.partition, entries)))
-        )
+        let isTruncated = with(request.partition) { request.first < $0.raft.reader.firstIndex }
+        let response = RepairResponse(request.partition, entries, isTruncated: isTruncated == true)
+        output.peerMessages.append((request.from, .repairResponse(response)))
     }
 
     mutating func take(_ response: RepairResponse) {
@@ -88,7 +92,12 @@ extension ReplicaScheduler {
         guard let repair = membership.repairs[response.partition],
             repair.failedResponses < Self.failedResponsesMax
         else { return }
-        let rows = with(response.partition) { $0.applyRepair(with: response.entries, repair) }
+        let rows = with(response.partition) { replica in
+            // Backups may still need the entries, so the other replicas are asked first.
+            response.isTruncated && repair.failedResponses >= Self.responsesBeforeTruncation
+                ? replica.truncateCorruptEntries()
+                : replica.applyRepair(with: response.entries, repair)
+        }
         guard let rows = rows ?? nil else {
             membership.repairs[response.partition]?.failedResponses += 1
             return
@@ -129,12 +138,24 @@ extension PartitionReplica {
     /// extends the range further backwards.
     fileprivate func corruptRange(_ repair: Membership.Repair) -> ClosedRange<LogIndex>? {
         let log = raft.reader.log
-        guard let first = raft.faultAt ?? raft.missedAt ?? log.corruptIndexes.first else {
-            return nil
-        }
+        let known = [raft.faultAt, raft.missedAt, log.corruptIndexes.first].compactMap { $0 }
+        // A truncation may have removed the entry in the meantime.
+        guard let first = known.first(where: { $0 >= log.firstIndex }) else { return nil }
         let corruptRange = log.corruptRange(from: first)
         let before = min(1 << repair.failedResponses - 1, first.raw - log.firstIndex.raw)
         return LogIndex(first.raw - before)...corruptRange.upperBound
+    }
+
+    /// Removes corrupt entries that no peer has any more by truncating the log up to the current
+    /// Raft snapshot. Returns the rows to write, or `nil` if the snapshot does not cover them.
+    fileprivate mutating func truncateCorruptEntries() -> WriteBatch? {
+        guard let range = corruptRange(Membership.Repair()), range.upperBound <= snapshotIndex,
+            snapshotIndex <= visible
+        else { return nil }
+        var batch = WriteBatch()
+        let index = snapshotIndex
+        do { try raft.reader.log.truncatePrefix(through: index, into: &batch) } catch { return nil }
+        return batch
     }
 
     /// Replaces corrupt entries with copies. Returns the rows to write, or `nil` if the copies do

@@ -41,8 +41,11 @@ extension PeerMessage {
         case .repairRequest(let wanted): return Self.bytes(wanted, reserving: 32)
         case .repairResponse(let copies): return Self.bytes(copies, reserving: 1_024)
         case .blob(let message): return Self.bytes(message, reserving: message.bytesMax)
+        case .snapshotTransfer(let message): return Self.bytes(message, reserving: message.bytesMax)
         case .filesHeld(let files): return Self.bytes(files, reserving: 32)
         case .auditDigest(let report): return Self.bytes(report, reserving: 56)
+        case .snapshotReport(let report): return Self.bytes(report, reserving: 128)
+        case .shippedEnds(let ends): return Self.bytes(ends, reserving: 512)
         case .backupErrors(let report): return Self.bytes(report, reserving: 32)
         }
     }
@@ -77,8 +80,12 @@ extension PeerMessage {
         case RepairRequest.kind: self = .repairRequest(try .read(version, from: &reader))
         case RepairResponse.kind: self = .repairResponse(try .read(version, from: &reader))
         case BlobMessage.kind: self = .blob(try .read(version, from: &reader))
+        case SnapshotTransferMessage.kind:
+            self = .snapshotTransfer(try .read(version, from: &reader))
         case FilesHeld.kind: self = .filesHeld(try .read(version, from: &reader))
         case AuditDigestReport.kind: self = .auditDigest(try .read(version, from: &reader))
+        case SnapshotReport.kind: self = .snapshotReport(try .read(version, from: &reader))
+        case ShippedEnds.kind: self = .shippedEnds(try .read(version, from: &reader))
         case BackupErrors.kind: self = .backupErrors(try .read(version, from: &reader))
         default: throw .unknownKind(UInt64(kind))
         }

@@ -36,8 +36,14 @@ package enum PeerMessage: Hashable, Sendable {
     case repairResponse(RepairResponse)
     /// Replication of an uploaded file, handled by the server.
     case blob(BlobMessage)
+    /// A request for part of a Raft snapshot, or its response.
+    indirect case snapshotTransfer(SnapshotTransferMessage)
     /// A count of uploaded files, handled by the server.
     case filesHeld(FilesHeld)
+    /// The sender's progress with Raft snapshots.
+    indirect case snapshotReport(SnapshotReport)
+    /// The log entries that the backup targets still need.
+    case shippedEnds(ShippedEnds)
     /// Backup errors, for `warbler backup status`.
     case backupErrors(BackupErrors)
     /// A digest that the server compares with its own audit log.
@@ -72,6 +78,9 @@ extension SchedulerInput {
         case .presence, .spent, .settings, .keyRingSync, .keyDestruction, .blob, .filesHeld,
             .backupErrors, .auditDigest:
             nil
+        case .snapshotReport(let report): .snapshotReport(report)
+        case .shippedEnds(let ends): .shipped(ends, isLocal: false)
+        case .snapshotTransfer: nil
         case .addReplicas(let addReplicas): .addReplicas(addReplicas)
         case .repairRequest(let wanted): .repairRequest(wanted)
         case .repairResponse(let copies): .repairResponse(copies)

@@ -38,7 +38,6 @@ package struct ApplyInput: Sendable {
         index = record.index
         term = record.term
         clock = record.clock
-        if record.isBlank { return }
         switch record.kind {
         case .facts: if !record.body.isEmpty { facts = try EntryBody.decode(record.body[...]) }
         case .change:
@@ -102,7 +101,7 @@ extension LogEntry {
     var isBare: Bool {
         switch kind {
         case .change, .changes: true
-        case .facts: body.isEmpty && !isBlank
+        case .facts: body.isEmpty
         case .timelineStarted, .lost, .lossAccepted: false
         }
     }

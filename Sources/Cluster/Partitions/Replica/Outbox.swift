@@ -1,3 +1,4 @@
+import Homeserver
 package import Primitives
 
 /// The position of a message in a partition's outbox.
@@ -41,6 +42,8 @@ struct Outbox: Sendable {
         private(set) var applied: UInt64?
         /// The sequence number up to which the acknowledgement is recorded in this partition.
         var acknowledged: UInt64 = 0
+        /// The last message that contains a copy of room state, as an invitation does.
+        private var lastWithRoomState: UInt64 = 0
         /// The total size of `messages`.
         private(set) var bytes = 0
         /// The tick at which the target last applied a message or the queue was last empty.
@@ -55,6 +58,20 @@ struct Outbox: Sendable {
             if isEmpty { progressTick = tick }
             messages.append((sequence, fact))
             bytes += fact.count
+            guard fact.first == MembershipChanged.kind else { return }
+            var reader = ByteReader(fact)
+            if case .membershipChanged(let change)? = try? Fact(from: &reader),
+                !change.strippedState.isEmpty
+            {
+                lastWithRoomState = sequence
+            }
+        }
+
+        /// Returns the sequence number at which the next acknowledgement is due. A copy of room
+        /// state does not wait for a full batch, because a redaction would not reach its row.
+        func nextAcknowledgement(batchSize: UInt64) -> UInt64 {
+            let full = acknowledged + batchSize
+            return lastWithRoomState > acknowledged ? min(lastWithRoomState, full) : full
         }
 
         mutating func dispatch(atMost most: Int) -> [OutgoingMessage] {
@@ -156,14 +173,14 @@ struct Outbox: Sendable {
         }
     }
 
-    /// Returns the last applied message of each target that is at least `count` sequence numbers
-    /// past its recorded acknowledgement, and marks it as acknowledged.
+    /// Returns the last applied message of each target whose acknowledgement is due, and marks it
+    /// as acknowledged. An acknowledgement normally covers at least `count` messages.
     mutating func takeAcknowledgements(of count: UInt64) -> [OutboxSlot] {
         guard !moved.isEmpty else { return [] }
         defer { moved.removeAll(keepingCapacity: true) }
         return moved.sorted().compactMap { target in
             guard let queue = queues[target], let applied = queue.applied,
-                applied >= queue.acknowledged + count
+                applied >= queue.nextAcknowledgement(batchSize: count)
             else { return nil }
             queues[target]!.acknowledged = applied
             return OutboxSlot(target: target, sequence: applied)

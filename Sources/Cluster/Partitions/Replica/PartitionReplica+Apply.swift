@@ -39,8 +39,14 @@ extension PartitionReplica {
 
     /// Moves the applied rows into the iteration's batch. Returns whether there were any.
     mutating func flushRows(_ output: inout SchedulerOutput) -> Bool {
-        let (rows, changes) = projector.takeBatch()
-        guard !rows.isEmpty else { return false }
+        let (rows, later) = projector.takeBatch()
+        var changes = later
+        if let cut = snapshotting.cut.take() {
+            output.snapshotCuts.append(SnapshotCut(partition: id, index: cut.index, rows: cut.rows))
+            changes = cut.changes + changes
+        } else if rows.isEmpty {
+            return false
+        }
         output.state.append(rows)
         output.applied.append(
             AppliedChanges(
@@ -75,6 +81,7 @@ extension PartitionReplica {
     mutating func write(_ task: AppendTask, into log: inout LogBatch) throws -> Bool {
         let before = log.rows.count
         try raft.reader.write(task, replica: raft.id, into: &log.rows)
+        if task.snapshot != nil { writeInstallation(into: &log) }
         // The next leader must use timestamps after the last entry, whether or not that entry is
         // applied.
         clock.observe(raft.reader.log.tail.clock)
@@ -94,6 +101,7 @@ extension PartitionReplica {
     ) {
         raft.reader.log.markDurable(append.tail)
         raft.appended(append.acknowledgement)
+        if installation != nil { finishInstallation(append, &output) }
         for var response in append.responses {
             if response.kind == .voteResponse, !response.rejects { response.clock = floor }
             output.messages.append((id, response))
@@ -118,6 +126,7 @@ extension PartitionReplica {
             hasNewMembers = true
         }
         settle(entry, changesFrom: before, reading, &output)
+        noteForSnapshots(entry, facts: input.facts)
     }
 
     private func decode(_ entry: Entry) throws -> ApplyInput {

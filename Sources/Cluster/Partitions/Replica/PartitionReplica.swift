@@ -61,8 +61,14 @@ package struct PartitionReplica: Sendable {
     /// been rejected.
     var nextKeyRequestTick: UInt64 = 0
 
+    var installation: Installation?
     var closed = ClosedTimestampState()
     var freshness = Freshness()
+    var snapshotting = SnapshotTaking()
+    /// The layout of the rows, or nil if this replica takes no Raft snapshots.
+    var snapshotLayout: RowLayout?
+    /// The last log index when the replica was opened.
+    let lastIndexAtOpening: LogIndex
     /// The support that this node has granted to the nodes of the other members.
     var supportGiven: [SupportView.Given] = []
 
@@ -115,6 +121,7 @@ package struct PartitionReplica: Sendable {
         membersKnownFrom: LogIndex = .zero
     ) {
         self.id = id
+        lastIndexAtOpening = raft.last.index
         self.raft = raft
         self.decider = decider
         self.projector = projector
@@ -155,7 +162,11 @@ package struct PartitionReplica: Sendable {
     /// Takes the catch-up target from the first append message, which carries the leader's commit
     /// index.
     mutating func noteLead(_ message: Message) {
-        if catchUpTarget == .zero, message.kind == .append { catchUpTarget = message.commit }
+        if message.kind == .append { noteCatchUpTarget(message.commit) }
+    }
+
+    mutating func noteCatchUpTarget(_ committed: LogIndex) {
+        if catchUpTarget == .zero { catchUpTarget = committed }
     }
 
     enum Candidacy { case none, wanted, wantedIfAlone }

@@ -6,6 +6,7 @@ package import MessageLog
 package import Primitives
 package import Projections
 package import Raft
+package import RaftSnapshots
 
 /// A factory that creates replicas from a node's stored state. Nodes, tests and simulations all use
 /// it. Its fields are the values that all replicas of a node share.
@@ -44,36 +45,46 @@ package struct ReplicaFactory: Sendable {
     /// Creates the replica whose identity, membership and progress are stored in a log and its
     /// state store.
     ///
+    /// - Parameter snapshot: The partition's current Raft snapshot.
     /// - Parameter seed: 32 random bytes that differ for each replica on each node. Replicas with
     ///   the same election timeouts would split the vote repeatedly.
-    package func replica(of log: MessageLog, seed: [UInt8]) throws -> PartitionReplica {
+    package func replica(
+        of log: MessageLog,
+        snapshot: RaftSnapshot? = nil,
+        seed: [UInt8]
+    ) throws -> PartitionReplica {
         let space = spaces[log.partition]
         let reader = StateReader(space, rows)
         var random = RandomStream(seed: seed)
         var settings = raft
         settings.seed = random.number()
         let (node, applied) = try ReplicaLog.start(log, rows: reader, settings)
-        var decider = Decider(
-            partition: log.partition,
-            map: map,
-            server: server,
-            rows: reader,
-            keys: keys,
-            random: random
-        )
-        decider.limits = limits
         var replica = PartitionReplica(
             id: log.partition,
             raft: node,
-            decider: decider,
+            decider: decider(in: space, random: random),
             projector: Projector(space: space, store: rows, applied: applied),
             clock: HybridClock(last: max(applied.clock, log.tail.clock)),
             applied: applied.index,
             membersKnownFrom: hasPeers ? log.lastIndex : .zero
         )
         replica.commandObserver = commandObserver
+        replica.raft.reader.currentSnapshot = snapshot
         replica.resumeApplying()
         return replica
+    }
+
+    func decider(in space: RowSpace, random: RandomStream) -> Decider {
+        var decider = Decider(
+            partition: space.partition,
+            map: map,
+            server: server,
+            rows: StateReader(space, rows),
+            keys: keys,
+            random: random
+        )
+        decider.limits = limits
+        return decider
     }
 }
 
@@ -119,8 +130,8 @@ extension ReplicaLog {
             }
             return (applied, try ReplicaGroup(decoding: row.group))
         }
-        // Only the key partition's log is trimmed, after its entries have restated all earlier
-        // state.
+        // The key partition's remaining entries restate all earlier state. The rows of any other
+        // truncated log come from its Raft snapshot.
         guard base.index == .zero || log.partition == .keys else {
             throw RowsBehindLog(partition: log.partition, base: base.index)
         }

@@ -2,6 +2,7 @@ package import KeyValue
 package import MessageLog
 package import Primitives
 package import Raft
+import RaftSnapshots
 
 /// An adapter through which Raft reads and writes a partition's `MessageLog`, so that one stored
 /// log serves both purposes.
@@ -9,6 +10,8 @@ package struct ReplicaLog: LogReader, Sendable {
     package var log: MessageLog
     /// The membership at the applied index, which a Raft snapshot would carry.
     package var configuration: VoterConfiguration
+    /// The partition's current Raft snapshot, or nil if it has none or the stored one is unusable.
+    var currentSnapshot: RaftSnapshot?
 
     package init(_ log: MessageLog, configuration: VoterConfiguration) {
         self.log = log
@@ -49,12 +52,26 @@ package struct ReplicaLog: LogReader, Sendable {
     /// it.
     package var isCorrupt: Bool { !log.corruptIndexes.isEmpty && configuration.members.count > 1 }
 
-    /// Returns the metadata for a Raft snapshot, or `nil` if the log is untrimmed.
+    /// Returns the Raft snapshot to offer to a follower, or `nil` if there is none.
     ///
-    /// Only the key partition's log is ever trimmed, and its remaining entries restate the whole
-    /// state. A replica that missed trimmed entries therefore needs no rows and continues from the
-    /// start of the log.
+    /// The remaining entries of the key partition restate its whole state. A replica that missed
+    /// trimmed entries of that partition therefore needs no rows, and continues from the start of
+    /// the log.
     package func snapshot() -> SnapshotMetadata? {
+        guard log.partition == .keys else {
+            guard let current = currentSnapshot, current.index >= log.base.index else { return nil }
+            let offer = SnapshotOffer(
+                tail: current.tail,
+                digest: current.digest,
+                committed: log.committed
+            )
+            return SnapshotMetadata(
+                index: current.index,
+                term: current.tail.term,
+                configuration: configuration,
+                context: offer.withVersion()
+            )
+        }
         guard log.base.index > .zero else { return nil }
         return SnapshotMetadata(
             index: log.base.index,
@@ -79,7 +96,7 @@ package struct ReplicaLog: LogReader, Sendable {
             payload: stored.isBare
                 ? stored.body
                 : EntryEnvelope.encode(
-                    kind: stored.isBlank ? .lost : stored.kind,
+                    kind: stored.kind,
                     retention: stored.retention,
                     clock: stored.clock,
                     body: stored.body

@@ -6,6 +6,7 @@ import MessageLog
 package import Primitives
 import Projections
 import Raft
+import RaftSnapshots
 
 /// The Raft scheduler: a deterministic state machine that runs all replicas of a node.
 ///
@@ -49,6 +50,7 @@ package struct ReplicaScheduler: Sendable {
     /// The latest timestamp of all entries applied on this node.
     private var settled = HybridTimestamp.zero
     var peerTracker = PeerTracker()
+    var snapshots = SnapshotCoordinator()
 
     /// - Parameter floor: The node's stored clock floor.
     /// - Parameter numbers: The tokens under which other nodes respond. No other scheduler or boot
@@ -56,8 +58,10 @@ package struct ReplicaScheduler: Sendable {
     package init(
         settings: SchedulerSettings = SchedulerSettings(),
         floor: HybridTimestamp = .zero,
-        numbers: ResponseTokens = ResponseTokens(bootEpoch: 0).forScheduler
+        numbers: ResponseTokens = ResponseTokens(bootEpoch: 0).forScheduler,
+        snapshotStores: SnapshotStores? = nil
     ) {
+        snapshots.stores = snapshotStores
         self.settings = settings
         self.numbers = numbers
         self.floor = ClockFloorTracker(floor)
@@ -72,7 +76,8 @@ package struct ReplicaScheduler: Sendable {
     package mutating func add(_ replica: PartitionReplica) {
         touched.insert(replica.id)
         replicas.add(replica, as: replica.id)
-        with(replica.id) { [acceptsProposals, space] in
+        with(replica.id) { [acceptsProposals, space, snapshots] in
+            if $0.id.hasRaftSnapshots { $0.snapshotLayout = snapshots.stores?.layout }
             $0.raft.acceptsProposals = acceptsProposals
             $0.decider.space = space
         }
@@ -111,28 +116,6 @@ package struct ReplicaScheduler: Sendable {
         }
         if startsWithoutLeader(partition) { return true }
         return try with(partition) { try $0.isServing } ?? false
-    }
-
-    /// Returns the status of every replica, sorted by partition.
-    package mutating func statuses() -> [PartitionStatus] {
-        replicas.ids.compactMap { id in
-            with(id) { [membership, tick] replica in
-                let status = replica.raft.status()
-                // A replica keeps its last leader until another is elected, even if that leader is
-                // down.
-                let isReachable = membership.isUp(status.leader.node, tick)
-                return PartitionStatus(
-                    partition: id,
-                    term: status.term,
-                    leader: status.leader,
-                    hasLeader: replica.raft.isLeader || (status.leader != .none && isReachable),
-                    isLeader: replica.raft.isLeader,
-                    last: status.last.index,
-                    committed: status.committed,
-                    applied: replica.applied
-                )
-            }
-        }
     }
 
     /// Runs one iteration. The rows of the previous iteration must have been written.
@@ -177,6 +160,7 @@ package struct ReplicaScheduler: Sendable {
         monitorPeers(floor.durable, settled, reading, &output)
         var log = LogBatch(id: nextBatch)
         storePendingWrites(&log)
+        try advanceSnapshots(&log, oldestInFlight: inFlight.first?.id, reading, &output)
         var batch = InFlightBatch(id: nextBatch, sinceTick: tick)
         var seen: Set<PartitionID> = []
         var byteBudget = settings.passRowBytes
@@ -366,7 +350,7 @@ package struct ReplicaScheduler: Sendable {
                 return
             }
             do {
-                try with(partition) { try $0.step(message) }
+                try with(partition) { try $0.receive(message, &output) }
             } catch StepError.misdirected, StepError.unknownPeer, StepError.proposalDropped,
                 StepError.malformed
             {
@@ -392,6 +376,7 @@ package struct ReplicaScheduler: Sendable {
         case .logRead(let partition, let catchUp, let found):
             with(partition) { $0.raft.send(found, for: catchUp) }
             touched.insert(partition)
+        case .snapshotLoaded(let loaded): try take(loaded)
         case .support(let support, let now): take(support, now: now)
         case .heartbeat(let heartbeat):
             noteContact(heartbeat)
@@ -417,6 +402,9 @@ package struct ReplicaScheduler: Sendable {
             }
         case .trimLog(let partition, let index, let token):
             trims.append((partition, index, token))
+        case .snapshotReport(let report): take(report)
+        case .snapshotTask(let outcome): snapshots.outcome = outcome
+        case .shipped(let ends, let isLocal): take(shipped: ends, isLocal: isLocal, &output)
         case .keysChanged(let destroyed):
             for id in replicas.ids {
                 if !destroyed.isEmpty { with(id) { $0.decider.forgetKeys() } }
@@ -517,10 +505,10 @@ package struct ReplicaScheduler: Sendable {
         let floor = self.floor.durable
         var piggybacked: [UnsyncedAppend] = []
         try with(id) { replica in
-            let before = replica.projector.batch.byteSize
-            defer { byteBudget -= replica.projector.batch.byteSize - before }
+            let before = replica.pendingRowBytes
+            defer { byteBudget -= replica.pendingRowBytes - before }
             while replica.raft.hasReady {
-                if replica.projector.batch.byteSize - before > max(byteBudget, 0) {
+                if replica.pendingRowBytes - before > max(byteBudget, 0) {
                     output.needsAnotherIteration = true
                     break
                 }

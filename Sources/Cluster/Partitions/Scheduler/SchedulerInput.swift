@@ -45,6 +45,8 @@ package enum SchedulerInput: Sendable {
     case logSynced(batch: UInt64)
     /// The result of a `LogRead`.
     case logRead(PartitionID, CatchUp, NextEntries?)
+    /// The node has downloaded the Raft snapshot of a `SnapshotDemand`.
+    case snapshotLoaded(LoadedSnapshot)
     /// The support between nodes has changed.
     case support(NodeSupport, now: MonotonicTime)
     /// A coalesced heartbeat from another node.
@@ -62,6 +64,12 @@ package enum SchedulerInput: Sendable {
     /// Removes a partition's entries up to and including an index, once its state store and the
     /// remaining log agree. It completes, as a read at that index, when the removal is durable.
     case trimLog(PartitionID, through: LogIndex, token: UInt64)
+    /// Another node's progress with Raft snapshots.
+    case snapshotReport(SnapshotReport)
+    /// The result of a `SnapshotTask`.
+    case snapshotTask(SnapshotTask.Outcome)
+    /// The log entries that the backup targets still need, from this node or from another.
+    case shipped(ShippedEnds, isLocal: Bool)
     /// Keys have changed, so commands that waited for keys can be retried. The value lists the
     /// destroyed keys.
     case keysChanged([UInt64])
@@ -118,6 +126,7 @@ package struct PartitionStatus: Sendable {
     package var last: LogIndex
     package var committed: LogIndex
     package var applied: LogIndex
+    package var snapshot = SnapshotStatus()
 }
 
 /// The error thrown when a replica must apply a corrupt entry and cannot get past it.
@@ -177,6 +186,8 @@ package struct LogBatch: Sendable {
 /// responses and wake waiters.
 package struct SchedulerOutput: Sendable {
     package var log: LogBatch?
+    /// Rows that the caller must write before `state`.
+    package var snapshotCuts: [SnapshotCut] = []
     package var state: WriteBatch = WriteBatch()
     package var responses: [SchedulerResponse] = []
     package var applied: [AppliedChanges] = []
@@ -185,6 +196,13 @@ package struct SchedulerOutput: Sendable {
     package var messages: [(PartitionID, Message)] = []
     /// Reads that the caller must run, passing each result to the scheduler.
     package var logReads: [LogRead] = []
+    /// A task that the caller must run, passing its result to the scheduler.
+    package var snapshotTask: SnapshotTask?
+    /// The Raft snapshots that the caller must download.
+    package var snapshotDemands: [SnapshotDemand] = []
+    /// The Raft snapshots that have replaced their partitions' rows. The caller must direct readers
+    /// to the new rows before it publishes `applied`.
+    package var installed: [LoadedSnapshot] = []
     /// All other messages for other nodes. None of them depends on a disk write.
     package var peerMessages: [(to: NodeID, message: PeerMessage)] = []
     /// The other nodes that hold this node's partitions, or `nil` if they have not changed.

@@ -65,5 +65,6 @@ package struct SchedulerSettings: Sendable {
     package var balanceTicks: UInt64 = 1_200
     /// Whether a learner is promoted only after its node reports that it has all uploaded files.
     package var requiresFilesToVote = false
+    package var snapshots = SnapshotSettings()
     package init() {}
 }

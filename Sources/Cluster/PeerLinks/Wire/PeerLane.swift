@@ -14,7 +14,7 @@ package enum PeerLane: UInt8, Sendable, CaseIterable {
     case log = 2
     /// Requests and responses between nodes, such as commands, key ring sync and log repair.
     case requests = 3
-    /// Uploaded files, which are large and must not delay other traffic.
+    /// Uploaded files and Raft snapshots, which are large and must not delay other traffic.
     case blobs = 4
 }
 
@@ -29,11 +29,12 @@ extension PeerMessage {
                 .liveness
             }
         case .support, .heartbeat: .liveness
+        case .snapshotReport, .shippedEnds: .requests
         case .request, .outcome, .typing, .presence, .spent, .settings, .keyRingSync,
             .keyDestruction,
             .addReplicas, .repairRequest, .repairResponse, .filesHeld, .backupErrors, .auditDigest:
             .requests
-        case .blob: .blobs
+        case .blob, .snapshotTransfer: .blobs
         }
     }
 
@@ -51,6 +52,10 @@ extension PeerMessage {
         case .keyDestruction(let destruction): destruction.from.node == node
         case .addReplicas(let addRequest): addRequest.replicas.allSatisfy { $0.id.node == node }
         case .repairRequest(let wanted): wanted.from == node
+        case .snapshotTransfer(let message): message.from == node
+        case .snapshotReport(let report): report.from == node
+        // Any node may ship the backups.
+        case .shippedEnds: true
         // These messages need no sender check. A command result carries an ID that only its
         // recipient knew. Repair data and blobs are verified against their hashes. Typing is
         // best-effort. Any node may report rate limit usage and its own files. Backup errors are

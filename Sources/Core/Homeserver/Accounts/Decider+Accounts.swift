@@ -7,6 +7,8 @@ package struct AccountLimits: Sendable, Hashable {
     package var filters = 100
     /// The maximum total size of one user's uploaded files, in bytes.
     package var mediaBytes: UInt64 = 10 << 30
+    /// The longest time for which the result of a command is stored for a retry.
+    package var resultMilliseconds = Command.clientLifetime
     package init() {}
 }
 

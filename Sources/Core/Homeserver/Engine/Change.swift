@@ -6,8 +6,8 @@ package import Primitives
 /// A change is only a hint. The state store is the source of truth.
 package enum Change: Sendable, Hashable {
     case room(roomID: RoomID, position: StreamPosition)
-    /// An event of the room was redacted. Redaction is the only way in which existing timeline
-    /// content changes.
+    /// Events of the room were redacted or have expired. Existing timeline content changes in no
+    /// other way.
     case redaction(roomID: RoomID, index: LogIndex)
     case receipts(roomID: RoomID, index: LogIndex)
     /// The devices or device keys of room members changed.
@@ -36,6 +36,19 @@ package enum Change: Sendable, Hashable {
     case keysDestroyed([UInt64])
     /// An uploaded file was stored, removed or quarantined.
     case media(mediaID: String)
+    /// A Raft snapshot replaced the partition's rows. The changes of the skipped entries are never
+    /// reported, so everything that was derived from the partition must be read again.
+    case partitionReplaced(PartitionID)
+}
+
+extension Change {
+    /// Whether uploaded files may have been added or removed.
+    package var mayAffectMedia: Bool {
+        switch self {
+        case .media, .partitionReplaced: true
+        default: false
+        }
+    }
 }
 
 /// The part of an account that changed. A waiting sync reads only that part again.

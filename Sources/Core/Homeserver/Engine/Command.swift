@@ -78,6 +78,10 @@ package struct Command: Hashable, Sendable {
         case quarantineMedia(QuarantineMedia)
         case setPusher(SetPusher)
         case recordPushProgress(RecordPushProgress)
+        // Legal holds
+        case setLegalHold(SetLegalHold)
+        case fenceDeletions(FenceDeletions)
+        case deferMediaPurge(DeferMediaPurge)
         // Room directory
         case reserveAlias(ReserveAlias)
         case removeAlias(RemoveAlias)
@@ -106,10 +110,16 @@ package struct Command: Hashable, Sendable {
         case closeCLILogin(CloseCLILogin)
         case setJoinToken(SetJoinToken)
         case setBackupPlan(SetBackupPlan)
+        case setBackupWindow(SetBackupWindow)
         case recordDrill(RecordDrill)
         case admitNode(AdmitNode)
         case setPlacementPolicy(SetPlacementPolicy)
         case pauseLeaderBalancing(PauseLeaderBalancing)
+        // Retention
+        case setRetentionPolicy(SetRetentionPolicy)
+        case resumeExpiry(ResumeExpiry)
+        case expireEvents(ExpireEvents)
+        case sweepRows(SweepRows)
         // Log benchmark
         case appendRecord(AppendRecord)
     }
@@ -167,6 +177,9 @@ extension Command.Action {
         case .quarantineMedia(let command): command
         case .setPusher(let command): command
         case .recordPushProgress(let command): command
+        case .setLegalHold(let command): command
+        case .fenceDeletions(let command): command
+        case .deferMediaPurge(let command): command
         case .reserveAlias(let command): command
         case .removeAlias(let command): command
         case .moveAlias(let command): command
@@ -190,10 +203,15 @@ extension Command.Action {
         case .closeCLILogin(let command): command
         case .setJoinToken(let command): command
         case .setBackupPlan(let command): command
+        case .setBackupWindow(let command): command
         case .recordDrill(let command): command
         case .admitNode(let command): command
         case .setPlacementPolicy(let command): command
         case .pauseLeaderBalancing(let command): command
+        case .setRetentionPolicy(let command): command
+        case .resumeExpiry(let command): command
+        case .expireEvents(let command): command
+        case .sweepRows(let command): command
         case .appendRecord(let command): command
         }
     }
@@ -258,6 +276,9 @@ extension Command.Action {
         case QuarantineMedia.kind: self = .quarantineMedia(try .read(version, from: &reader))
         case SetPusher.kind: self = .setPusher(try .read(version, from: &reader))
         case RecordPushProgress.kind: self = .recordPushProgress(try .read(version, from: &reader))
+        case SetLegalHold.kind: self = .setLegalHold(try .read(version, from: &reader))
+        case FenceDeletions.kind: self = .fenceDeletions(try .read(version, from: &reader))
+        case DeferMediaPurge.kind: self = .deferMediaPurge(try .read(version, from: &reader))
         case ReserveAlias.kind: self = .reserveAlias(try .read(version, from: &reader))
         case RemoveAlias.kind: self = .removeAlias(try .read(version, from: &reader))
         case MoveAlias.kind: self = .moveAlias(try .read(version, from: &reader))
@@ -282,12 +303,17 @@ extension Command.Action {
         case CloseCLILogin.kind: self = .closeCLILogin(try .read(version, from: &reader))
         case SetJoinToken.kind: self = .setJoinToken(try .read(version, from: &reader))
         case SetBackupPlan.kind: self = .setBackupPlan(try .read(version, from: &reader))
+        case SetBackupWindow.kind: self = .setBackupWindow(try .read(version, from: &reader))
         case RecordDrill.kind: self = .recordDrill(try .read(version, from: &reader))
         case AdmitNode.kind: self = .admitNode(try .read(version, from: &reader))
         case SetPlacementPolicy.kind:
             self = .setPlacementPolicy(try .read(version, from: &reader))
         case PauseLeaderBalancing.kind:
             self = .pauseLeaderBalancing(try .read(version, from: &reader))
+        case SetRetentionPolicy.kind: self = .setRetentionPolicy(try .read(version, from: &reader))
+        case ResumeExpiry.kind: self = .resumeExpiry(try .read(version, from: &reader))
+        case ExpireEvents.kind: self = .expireEvents(try .read(version, from: &reader))
+        case SweepRows.kind: self = .sweepRows(try .read(version, from: &reader))
         case AppendRecord.kind: self = .appendRecord(try .read(version, from: &reader))
         default: throw .unknownKind(UInt64(kind))
         }

@@ -37,6 +37,8 @@ package struct Decider: Sendable {
     /// contains it.
     var inbox: [PartitionID: (sequence: UInt64, index: LogIndex)] = [:]
     var recipients = RecipientCache()
+    /// An index at or after the latest `FenceDeletions`, or nil if none is known yet.
+    var deletionFence: LogIndex?
     /// The key IDs that are still unallocated, or nil if the state store has the current value.
     var keyBlock: KeyBlockRow?
     var nextKeyID: UInt64?
@@ -102,11 +104,12 @@ package struct Decider: Sendable {
         guard case .append(var facts, let result) = decision else { return decision }
         if let draft { facts += try auditFacts(draft, of: payload, facts, context) }
         if Payload.storesResult {
+            let lifetime = min(command.resultLifetime, limits.resultMilliseconds)
             facts.append(
                 .commandCompleted(
                     CommandCompleted(
                         command: command.id,
-                        expiresAt: context.logTime.adding(milliseconds: command.resultLifetime),
+                        expiresAt: context.logTime.adding(milliseconds: lifetime),
                         result: result.encoded
                     )
                 )
@@ -165,6 +168,7 @@ package struct Decider: Sendable {
         pendingResults = [:]
         inFlightEvents = [:]
         inbox = [:]
+        deletionFence = nil
         recipients = RecipientCache()
         keyBlock = nil
         nextKeyID = nil

@@ -13,6 +13,7 @@ package enum Fact: Sendable, Hashable {
     case receiptsSet(ReceiptsSet)
     case contentReported(ContentReported)
     case reportClosed(ReportClosed)
+    case legalHoldSet(LegalHoldSet)
     // Accounts
     case accountCreated(AccountCreated)
     case credentialsChanged(CredentialsChanged)
@@ -52,6 +53,7 @@ package enum Fact: Sendable, Hashable {
     case mediaStored(MediaStored)
     case mediaRemoved(MediaRemoved)
     case mediaQuarantined(MediaQuarantined)
+    case mediaPurgeDeferred(MediaPurgeDeferred)
     case pusherSet(PusherSet)
     case eventsPushed(EventsPushed)
     // Room directory
@@ -85,9 +87,19 @@ package enum Fact: Sendable, Hashable {
     case cliLoginsSet(CLILoginsSet)
     case joinTokenSet(JoinTokenSet)
     case backupPlanSet(BackupPlanSet)
+    case backupWindowSet(BackupWindowSet)
     case backupDrilled(BackupDrilled)
     case clusterRestored(ClusterRestored)
     case placementSet(PlacementSet)
+    // Retention
+    case retentionPolicySet(RetentionPolicySet)
+    case expiryPauseSet(ExpiryPauseSet)
+    case eventsExpired(EventsExpired)
+    case rowsSwept(RowsSwept)
+    case strippedStateRedacted(StrippedStateRedacted)
+    // Raft snapshots
+    case snapshotDue(SnapshotDue)
+    case snapshotSealed(SnapshotSealed)
     // Log benchmark
     case recordAppended(RecordAppended)
     // Command results
@@ -101,6 +113,8 @@ package enum Fact: Sendable, Hashable {
         case .receiptsSet(let fact): fact
         case .contentReported(let fact): fact
         case .reportClosed(let fact): fact
+        case .legalHoldSet(let fact): fact
+        case .mediaPurgeDeferred(let fact): fact
         case .accountCreated(let fact): fact
         case .credentialsChanged(let fact): fact
         case .accountDeactivated(let fact): fact
@@ -166,9 +180,17 @@ package enum Fact: Sendable, Hashable {
         case .cliLoginsSet(let fact): fact
         case .joinTokenSet(let fact): fact
         case .backupPlanSet(let fact): fact
+        case .backupWindowSet(let fact): fact
         case .backupDrilled(let fact): fact
         case .clusterRestored(let fact): fact
         case .placementSet(let fact): fact
+        case .retentionPolicySet(let fact): fact
+        case .expiryPauseSet(let fact): fact
+        case .eventsExpired(let fact): fact
+        case .rowsSwept(let fact): fact
+        case .strippedStateRedacted(let fact): fact
+        case .snapshotDue(let fact): fact
+        case .snapshotSealed(let fact): fact
         case .recordAppended(let fact): fact
         case .commandCompleted(let fact): fact
         }
@@ -193,6 +215,8 @@ package enum Fact: Sendable, Hashable {
         case ReceiptsSet.kind: self = .receiptsSet(try read(version, &reader))
         case ContentReported.kind: self = .contentReported(try read(version, &reader))
         case ReportClosed.kind: self = .reportClosed(try read(version, &reader))
+        case LegalHoldSet.kind: self = .legalHoldSet(try read(version, &reader))
+        case MediaPurgeDeferred.kind: self = .mediaPurgeDeferred(try read(version, &reader))
         case AccountCreated.kind: self = .accountCreated(try read(version, &reader))
         case CredentialsChanged.kind: self = .credentialsChanged(try read(version, &reader))
         case AccountDeactivated.kind: self = .accountDeactivated(try read(version, &reader))
@@ -260,9 +284,17 @@ package enum Fact: Sendable, Hashable {
         case CLILoginsSet.kind: self = .cliLoginsSet(try read(version, &reader))
         case JoinTokenSet.kind: self = .joinTokenSet(try read(version, &reader))
         case BackupPlanSet.kind: self = .backupPlanSet(try read(version, &reader))
+        case BackupWindowSet.kind: self = .backupWindowSet(try read(version, &reader))
         case BackupDrilled.kind: self = .backupDrilled(try read(version, &reader))
         case ClusterRestored.kind: self = .clusterRestored(try read(version, &reader))
         case PlacementSet.kind: self = .placementSet(try read(version, &reader))
+        case RetentionPolicySet.kind: self = .retentionPolicySet(try read(version, &reader))
+        case ExpiryPauseSet.kind: self = .expiryPauseSet(try read(version, &reader))
+        case EventsExpired.kind: self = .eventsExpired(try read(version, &reader))
+        case RowsSwept.kind: self = .rowsSwept(try read(version, &reader))
+        case StrippedStateRedacted.kind: self = .strippedStateRedacted(try read(version, &reader))
+        case SnapshotDue.kind: self = .snapshotDue(try read(version, &reader))
+        case SnapshotSealed.kind: self = .snapshotSealed(try read(version, &reader))
         case RecordAppended.kind: self = .recordAppended(try read(version, &reader))
         case CommandCompleted.kind: self = .commandCompleted(try read(version, &reader))
         default: throw .unknownKind(UInt64(kind))

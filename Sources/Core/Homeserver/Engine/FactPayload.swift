@@ -1,12 +1,10 @@
 package import Primitives
 
-/// The retention class of a fact, which determines how long the body of its log entry is kept.
+/// The retention class of a fact, which determines where the body of its log entry is stored.
 package enum Retention: UInt8, Sendable {
-    /// Events, and the facts that determine who may see them. They are kept for as long as the
-    /// room's policy requires.
+    /// Events, and the facts that determine who may see them.
     case permanent = 0
-    /// Facts of which only the latest value matters. They can be pruned once a replay without them
-    /// produces the same state.
+    /// Facts of which only the latest value matters.
     case compactable = 1
 }
 

@@ -8,8 +8,44 @@ package struct EventBuilder: Sendable {
         self.signingKey = signingKey
     }
 
+    /// Builds and signs an event.
+    ///
     /// - Parameter salt: 16 random bytes, never used for another event.
     package func build(
+        _ draft: EventDraft,
+        version: RoomVersion,
+        salt: [UInt8]
+    ) throws(EventError) -> PDU {
+        var event = try buildUnsigned(draft, version: version, salt: salt)
+        event.signatures = [
+            try signature(of: draft, contentHash: event.contentHash, version: version)
+        ]
+        return event
+    }
+
+    /// Returns the signature of an event. It covers only the content that survives a redaction, so
+    /// `draft` may lack the other content.
+    package func signature(
+        of draft: EventDraft,
+        contentHash: [UInt8],
+        version: RoomVersion
+    ) throws(EventError) -> EventSignature {
+        let redacted = EventLayout(draft, in: version)
+            .redacted(
+                content: try Self.redactedContent(of: draft, version),
+                contentHash: contentHash
+            )
+        return EventSignature(
+            server: server,
+            keyID: signingKey.keyID,
+            bytes: try signingKey.sign(redacted)
+        )
+    }
+
+    /// Builds an event without its signature. The size limit includes the signature.
+    ///
+    /// - Parameter salt: 16 random bytes, never used for another event.
+    package func buildUnsigned(
         _ draft: EventDraft,
         version: RoomVersion,
         salt: [UInt8]
@@ -31,11 +67,6 @@ package struct EventBuilder: Sendable {
             referenceHash: sha256(redacted),
             urlSafe: version.eventIDsAreURLSafe
         )
-        let signature = EventSignature(
-            server: server,
-            keyID: signingKey.keyID,
-            bytes: try signingKey.sign(redacted)
-        )
         return PDU(
             eventID: eventID,
             roomID: draft.roomID ?? RoomID(create: eventID),
@@ -49,7 +80,7 @@ package struct EventBuilder: Sendable {
             redacts: layout.draft.redacts,
             content: draft.content,
             contentHash: contentHash,
-            signatures: [signature],
+            signatures: [],
             salt: salt
         )
     }

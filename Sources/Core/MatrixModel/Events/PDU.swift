@@ -19,7 +19,7 @@ package struct PDU: Hashable, Sendable {
     package let content: [UInt8]
     /// SHA-256, 32 bytes.
     package let contentHash: [UInt8]
-    package let signatures: [EventSignature]
+    package var signatures: [EventSignature]
     /// 16 bytes, or none for an event that was redacted or came from another server.
     package let salt: [UInt8]
 

@@ -90,7 +90,8 @@ package struct AccountAdministration: Sendable {
     ///
     /// - Parameter caller: The remote administrator, or nil for a local command.
     package func checkReset(of name: String, by caller: UserID?) async throws {
-        guard let caller, ![.owner, .administrator].contains(try await gateway.holder(caller).role)
+        guard let caller, case .roles(let permitted) = AccessAction.manageUsers.grant,
+            !permitted.contains(try await gateway.holder(caller).role)
         else { return }
         let account = try await find(name)
         guard gateway.enforcesSSO(for: try account.factors().identities),

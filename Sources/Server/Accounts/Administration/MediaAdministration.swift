@@ -31,14 +31,13 @@ package struct MediaAdministration: Sendable {
     package func purge(_ uri: String) async throws {
         let id = try id(of: uri)
         guard let row = try await gateway.reading.mediaRow(id) else { throw MatrixError.noMedia }
-        let command = RemoveMedia(userID: row.userID, mediaIDs: [id.text])
-        _ = try await gateway.perform(.removeMedia(command), in: id.partition)
+        _ = try await gateway.removeFiles([id.text], of: row.userID, ifHeld: .refuse)
     }
 
     /// Purges all files of a user and returns their number.
     package func purgeAll(of name: String) async throws -> Int {
         let user = try await AccountAdministration(accounts).find(name).userID
-        return try await gateway.removeMedia(of: user)
+        return try await gateway.removeMedia(of: user, ifHeld: .refuse)
     }
 
     /// Parses `mxc://SERVER/ID` or a bare media ID.

@@ -21,14 +21,28 @@ package struct RoomAdministration: Sendable {
     /// Runs the steps of `shred`, all of which can be repeated.
     func erase(_ roomID: RoomID) async throws {
         let keyID = try await room(roomID).keyID
+        func check(_ holds: LegalHoldView) throws {
+            // An erasure that destroyed the key before the hold was placed must still finish.
+            if case .destroyed = gateway.node.key(keyID) { return }
+            guard holds.contains(roomID) else { return }
+            throw MatrixError.forbidden(
+                "Cannot erase room \(roomID), which is under a legal hold. Lift the hold first."
+            )
+        }
+        try await check(gateway.reading.legalHolds())
         // The files must be removed first, because the events that refer to them are unreadable
         // once the key is destroyed.
         let view = try await gateway.reading.latest([roomID])
         for (sender, files) in try view.mediaReferenced(in: roomID) {
             // A sender can also refer to other users' files, which are kept.
-            try await gateway.removeMedia(of: sender) { files.contains(ByteString($0.id.text)) }
+            try await gateway.removeMedia(of: sender, ifHeld: .removeLater) {
+                files.contains(ByteString($0.id.text))
+            }
         }
-        _ = try await gateway.perform(.destroyKeys(DestroyKeys([keyID])), in: .keys)
+        try await gateway.destroyKeys([keyID]) { holds in
+            try check(holds)
+            return true
+        }
         // Without its key, the room accepts no new members. The erasure has its audit entry.
         try await AuditScope.recording(nil) { try await close(roomID) }
     }

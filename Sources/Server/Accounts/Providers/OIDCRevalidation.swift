@@ -129,7 +129,7 @@ extension AccountService {
         var new = old
         new.refreshToken = try await client.revalidate(token)
         new.confirmedAt = new.refreshToken == nil ? .zero : gateway.time
-        // The log never shrinks, so an unchanged token is stored again only twice a day.
+        // To limit writes, an unchanged token is stored again only twice a day.
         let isRecent = new.confirmedAt.milliseconds(since: old.confirmedAt) < 12 * 3_600_000
         if new.refreshToken == token, isRecent { return }
         // A sign-in since the token was read takes precedence over this result.

@@ -159,7 +159,18 @@ extension RoleAdministration {
         try await advance(.cancel, pending.id, pending.row.subject)
     }
 
-    /// Performs or resumes an approved erasure. The audit entry names the requester as the actor.
+    /// Resumes an approved erasure. If only a legal hold prevents its completion, this throws
+    /// `ErasureDeferred` without repeating the earlier steps and their audit entries.
+    package func resume(_ pending: PendingApproval) async throws {
+        if let user = UserID(pending.row.subject.raw),
+            let account = try await gateway.account(user), account.isDeactivated
+        {
+            try await gateway.checkErasure(of: account, against: gateway.reading.legalHolds())
+        }
+        try await execute(pending)
+    }
+
+    /// Performs an approved erasure. The audit entry names the requester as the actor.
     package func execute(_ pending: PendingApproval) async throws {
         let (row, isRoom) = (pending.row, pending.row.action == .eraseRooms)
         let approver = row.approver.map { ByteString($0) } ?? AuditScope.event?.actor

@@ -41,8 +41,9 @@ struct CommandApproval: Sendable {
 
 /// The commands for two-person approval.
 extension AdminCommands {
-    /// Returns whether `approvals.required_for` covers a command.
+    /// Returns whether a command always needs an approval or `approvals.required_for` covers it.
     func needsConfiguredApproval(_ request: AdminRequest) -> Bool {
+        if request.matches(\.holdExport) || request.flag("shorten") { return true }
         let rule = CommandRule.all[request.command]
         return configuration.approvals.requiredFor.contains { action in
             switch action {
@@ -133,8 +134,10 @@ extension AdminCommands {
             response.nextStep = Self.repeatInstruction(approved.row)
             return response
         }
-        let (_, erasure) = try trackingErasure(progress) { () throws(AdminFailure) in
-            try waiting { try await roles.execute(approved) }
+        let tracked = try trackingErasure(progress) { try await roles.execute(approved) }
+        guard let erasure = tracked else {
+            response.erasure = Self.deferredErasure
+            return response
         }
         response.erased = request.target
         response.erasure = erasure.state
@@ -158,7 +161,9 @@ extension AdminCommands {
         var response = Self.response(for: pending)
         guard !row.isApproved, let requester = row.requester else {
             response.nextStep =
-                row.isErasure ? "The server completes the erasure." : Self.repeatInstruction(row)
+                row.isErasure
+                ? "The server completes the erasure, unless a legal hold defers it."
+                : Self.repeatInstruction(row)
             return response
         }
         let approvers = try waiting { try await roles.approvers(for: row) }
@@ -178,8 +183,8 @@ extension AdminCommands {
             .joined(separator: "'\\''")
         response.approvers = approvers.map(\.raw)
         response.nextStep =
-            "\(instruction): warbler approval approve \(pending.id) '\(target)'"
-            + (row.isErasure ? "" : " (then: \(Self.repeatInstruction(row)))")
+            (row.isErasure ? "" : "After the approval: \(Self.repeatInstruction(row)) ")
+            + "\(instruction): warbler approval approve \(pending.id) '\(target)'"
         return response
     }
 

@@ -8,7 +8,7 @@ import MatrixModel
 /// The result of authorizing an admin command.
 struct CommandAuthorization: Sendable {
     let role: Role
-    /// Whether the command creates an approval request instead of running immediately.
+    /// Whether the command is an erasure that creates an approval request instead of running.
     let needsApproval: Bool
 }
 
@@ -75,7 +75,7 @@ extension AdminCommands {
             }
             return CommandAuthorization(
                 role: found.holder?.role ?? .user,
-                needsApproval: found.waits
+                needsApproval: found.waits && rule.action.isErasure
             )
         }
     }

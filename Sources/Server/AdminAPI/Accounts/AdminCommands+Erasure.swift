@@ -1,5 +1,6 @@
 import AdminProtocol
 import Dispatch
+import GatewayCore
 import MultiRaft
 import NodeRuntime
 import Primitives
@@ -12,12 +13,15 @@ extension AdminCommands {
     /// continues in the background afterwards.
     private static var erasureWaitSeconds: Int { 60 }
 
+    /// The value of `erasure` in the result of a command whose erasure waits for a legal hold.
+    static var deferredErasure: String { "deferred by a legal hold" }
+
     /// Runs `body`, which destroys a content key, and reports the progress of the erasure until it
-    /// is complete or the wait times out.
-    func trackingErasure<Value>(
+    /// is complete or the wait times out. Returns nil if a legal hold defers the erasure.
+    func trackingErasure(
         _ progress: (AdminValue) -> Void,
-        _ body: () throws(AdminFailure) -> Value
-    ) throws(AdminFailure) -> (Value, Erasure) {
+        _ body: @escaping @Sendable () async throws -> Void
+    ) throws(AdminFailure) -> Erasure? {
         let progressed = DispatchSemaphore(value: 0)
         let steps = Mutex<[KeyRingLoop<RocksKeyValueStore>.Step]>([])
         let observer = keyRings.thread.addObserver { step in
@@ -25,7 +29,11 @@ extension AdminCommands {
             progressed.signal()
         }
         defer { keyRings.thread.removeObserver(observer) }
-        let result = try body()
+        let isDeferred = try waiting { () -> Bool in
+            do { try await body() } catch is ErasureDeferred { return true }
+            return false
+        }
+        guard !isDeferred else { return nil }
         // Another node may have committed the destruction. This node must apply it before reading
         // the erasure's state.
         try waiting { [node] in try await node.readBarrier([.keys]) }
@@ -34,7 +42,7 @@ extension AdminCommands {
         while true {
             let erasure = try reading { try keyRings.erasure() }
             guard !erasure.isFinal, progressed.wait(timeout: deadline) == .success else {
-                return (result, erasure)
+                return erasure
             }
             let next = steps.withLock { $0.isEmpty ? nil : $0.removeFirst() }
             if let next, let value = value(of: next) { progress(value) }

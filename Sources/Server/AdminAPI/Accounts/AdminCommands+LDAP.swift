@@ -11,20 +11,21 @@ extension AdminCommands {
     /// - Parameter isConfirmed: Whether to lock all accounts that LDAP no longer admits, regardless
     ///   of their number.
     func syncLDAP(isConfirmed: Bool) throws(AdminFailure) -> LDAPResponse {
-        guard let ldapSync else {
+        guard let providerSync else {
             throw AdminFailure(
                 code: "M_NOT_FOUND",
                 message: "LDAP is not configured. Set `ldap.uris` in the configuration."
             )
         }
         do {
-            let plan = try ldapSync.makePlan()
-            if isConfirmed { try ldapSync.apply(on: plan, isConfirmed: true) }
+            let plan = try providerSync.makePlan()
+            if isConfirmed { try providerSync.apply(on: plan, isConfirmed: true) }
             return LDAPResponse(
                 users: Int64(plan.total),
                 missing: plan.missing.map(\.raw),
                 reappeared: plan.returned.map(\.raw),
-                state: isConfirmed ? "missing users were locked" : ldapSync.problem?.text ?? "ok"
+                state: isConfirmed
+                    ? "missing users were locked" : providerSync.problem?.text ?? "ok"
             )
         } catch let failure as LDAPFailure {
             throw AdminFailure(code: "E-LDAP-UNREACHABLE", message: "\(failure)")

@@ -106,10 +106,15 @@ extension AdminCommands {
             }
             return DeactivationResponse(userID: user.raw)
         }
-        let (user, erasure) = try trackingErasure(progress) { () throws(AdminFailure) in
-            try waiting { [accounts] in try await accounts.deactivate(name, erase: true) }
+        let user = try waiting { [accounts] in try accounts.userID(name) }
+        let erasure = try trackingErasure(progress) { [accounts] in
+            _ = try await accounts.deactivate(name, erase: true)
         }
-        return .init(userID: user.raw, erasure: erasure.state, pendingNodes: erasure.pendingNodes)
+        return DeactivationResponse(
+            userID: user.raw,
+            erasure: erasure?.state ?? Self.deferredErasure,
+            pendingNodes: erasure?.pendingNodes
+        )
     }
 
     func invite(

@@ -12,9 +12,9 @@ extension AuditEvent {
     /// together with its audit entry.
     fileprivate var isAuditedAtomically: Bool {
         let nouns: [Substring] = [
-            "user", "invitation", "role", "approval", "access", "report", "media",
+            "user", "invitation", "role", "approval", "access", "report", "media", "retention",
         ]
-        return nouns.contains(noun)
+        return nouns.contains(noun) || ["hold.place", "hold.lift", "backup.keep"].contains(action)
     }
 }
 

@@ -21,7 +21,7 @@ extension AdminCommands {
     private static var lagSecondsMax: UInt64 { 30 }
     /// The time limit for checking the targets. A directory that is mounted from another machine
     /// may never respond.
-    private static var checkTimeoutSeconds: Int { 5 }
+    static var checkTimeoutSeconds: Int { 5 }
 
     func backupPlans() throws(AdminFailure) -> [(target: String, plan: BackupPlan)] {
         try reading { try node.view().reader(.control).backupPlans() }
@@ -169,13 +169,18 @@ extension AdminCommands {
     func backupStatus() throws(AdminFailure) -> BackupStatusResponse {
         let plans = try backupPlans()
         let drills = try reading { try plans.map { try self.drills(of: $0.target, $0.plan) } }
-        // All targets share one deadline, so that several unresponsive targets delay the command once.
+        // All targets share one deadline, so that several unresponsive targets delay the command
+        // once.
         let deadline = DispatchTime.now() + .seconds(Self.checkTimeoutSeconds)
         let checks = plans.map { startCheck(of: $0.target, $0.plan, deadline: deadline) }
-        let rows = plans.indices.map {
-            row(plans[$0].target, plans[$0].plan, checks[$0](), drills[$0])
+        let (beginning, window) = (try reading { try source.beginning() }, try backupWindow())
+        let results = checks.map { $0() }
+        let rows = plans.indices.map { index in
+            let found = results[index]
+            var target = row(plans[index].target, plans[index].plan, found, drills[index])
+            target.historyStartsAt = found.newest?.historyStart(notBefore: beginning)
+            return target
         }
-        let beginning = try reading { try source.beginning() }
         let restored = try reading { try node.view().reader(.control).restorations().last }
         let nextStep =
             "No backup is configured, because a restore removes all backup targets. "
@@ -184,23 +189,39 @@ extension AdminCommands {
             healthy: !rows.isEmpty && rows.allSatisfy(\.healthy),
             restoredUntil: restored.map { Int64($0.restorePoint.milliseconds) },
             nextStep: restored != nil && plans.isEmpty ? nextStep : nil,
-            historyStartsAt: plans.isEmpty ? nil : Int64(beginning.milliseconds),
+            windowDays: Int64(window.days),
+            historyStartsAt: rows.compactMap(\.historyStartsAt).min(),
+            contentRemoval: contentRemoval(with: window),
             targets: rows,
+            checks: plans.isEmpty ? nil : zip(plans, results).map { checkRow($0.target, $1) },
             drills: plans.isEmpty ? nil : zip(plans, drills).map { drillRow($0.target, $1) }
         )
     }
 
-    private struct TargetCheck: Sendable {
+    private func checkRow(_ target: String, _ found: TargetCheck) -> BackupStatusResponse.Check {
+        let state = found.newest?.check ?? BackupCheckState()
+        return .init(
+            target: target,
+            lastCheckAt: state.completedAt > .zero ? Int64(state.completedAt.milliseconds) : nil,
+            damagedFilesFound: Int64(clamping: state.foundCount),
+            lostObjects: Int64(state.lostCount)
+        )
+    }
+
+    struct TargetCheck: Sendable {
         var newest: BackupManifest?
         var bytes = 0
+        /// The size of each large object, by name, if the sizes were requested.
+        var sizes: [ByteString: Int] = [:]
         var errorMessage: String?
     }
 
     /// Reads a target's state in the background. The returned function waits until `deadline`.
-    private func startCheck(
+    func startCheck(
         of target: String,
         _ plan: BackupPlan,
-        deadline: DispatchTime
+        deadline: DispatchTime,
+        withSizes: Bool = false
     ) -> () -> TargetCheck {
         let done = DispatchSemaphore(value: 0)
         let (source, signer) = (self.source, try? self.source.signer.publicKey)
@@ -219,6 +240,11 @@ extension AdminCommands {
                 seen.newest = try storage.newestManifest(signedBy: signer)
                 if let newest = seen.newest, let cut = try source.node.cutClosedLogs() {
                     _ = try source.checkProof(of: newest, in: cut)
+                }
+                for kind in withSizes ? [BackupTarget.Kind.base, .merged] : [] {
+                    for (name, bytes) in try storage.storage.files(in: kind.rawValue) {
+                        seen.sizes[ByteString("\(kind)/\(name)")] = bytes
+                    }
                 }
                 // Computing the size of remote storage would take too long.
                 if plan.access.isEmpty { seen.bytes = try storage.size }
@@ -239,9 +265,12 @@ extension AdminCommands {
         _ found: TargetCheck,
         _ drills: DrillStatus
     ) -> BackupStatusResponse.Target {
+        let damage = found.newest?.damagedObjects.first.map {
+            "\($0.name) is missing or corrupt; the server is writing a replacement"
+        }
         let errorMessage =
             shipper.failure(of: target) ?? found.errorMessage
-            ?? found.newest.flatMap(source.stallDescription)
+            ?? found.newest.flatMap(source.stallDescription) ?? damage
             ?? (drills.errorMessage.isEmpty ? nil : drills.errorMessage)
         let ends = found.newest?.ends ?? [:]
         let waiting = source.shippedEnds.reduce(0 as UInt64) { sum, end in

@@ -4,7 +4,6 @@ import BackupService
 import Backups
 import Homeserver
 import Keyspace
-import MessageLog
 import MultiRaft
 import Partitions
 import Primitives
@@ -79,29 +78,15 @@ extension AdminCommands {
         return Self.value(done, of: target)
     }
 
-    /// Decrypts a sample of messages from the most recent log entries of every partition.
+    /// Decrypts a sample of messages from every partition.
     func sampleMessages() throws(AdminFailure) -> SampleResponse {
         do {
-            guard let cut = try node.cutClosedLogs() else {
-                throw CutFailure(
-                    description: "The node is still starting. Try again when it is ready."
-                )
-            }
+            let view = node.view()
             var sample = MessageSample()
-            for partition in cut.partitions {
-                let last = node.applied(partition).raw
-                let first = LogIndex(last > Self.sampledEntries ? last - Self.sampledEntries : 0)
-                var entries = try cut.entries(of: partition, after: first, maxBytes: 1 << 20)
-                while let end = entries.last?.index {
-                    for entry in entries { sample.take(try ApplyInput(entry).facts) }
-                    entries = try cut.entries(of: partition, after: end, maxBytes: 1 << 20)
-                }
-            }
+            for partition in node.map.all { try sample.take(from: view.reader(partition)) }
             return SampleResponse(messagesDecrypted: Int64(try sample.open(with: node)))
         } catch { throw AdminFailure.backup(error) }
     }
-
-    private static var sampledEntries: UInt64 { 10_000 }
 
     private static func value(_ drill: BackupDrill, of target: String) -> DrillResponse {
         DrillResponse(

@@ -58,6 +58,14 @@ extension AdminCommands {
                             + "time."
                     )
                 }
+                let earliest = try cut.earliestClock()
+                guard end >= earliest else {
+                    throw AdminFailure(
+                        code: "E-RESTORE-TIME",
+                        message: "The node keeps no history before \(utc(earliest)). Specify a "
+                            + "later time, or restore \(timeText) from a backup."
+                    )
+                }
                 cut = try cut.ending(at: end)
             }
             let manifest = try source.manifest(at: cut.clock)
@@ -67,7 +75,7 @@ extension AdminCommands {
             try source.writeKeys(1..<manifest.nextKeyID, into: &archive)
             let totalEntries = max(cut.entryCount, 1)
             var lastReport = WallTime.now
-            let written = try source.write(cut, behind: [:], into: &archive) { count in
+            let written = try source.writeBase(cut, into: &archive) { count in
                 guard WallTime.now > lastReport.adding(milliseconds: 1_000) else { return }
                 lastReport = WallTime.now
                 progress(["percent": .integer(Int64(count * 100 / totalEntries))])

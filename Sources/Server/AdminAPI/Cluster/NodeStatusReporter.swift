@@ -28,7 +28,7 @@ package struct NodeStatusReporter: Sendable {
     let health: Health
     let keyRings: ClusterKeyRingService
     let blobReplicator: BlobReplicator
-    let ldapSync: ProviderSync?
+    let providerSync: ProviderSync?
     private let started = WallTime.now
 
     package init(
@@ -44,7 +44,7 @@ package struct NodeStatusReporter: Sendable {
         health: Health,
         keyRings: ClusterKeyRingService,
         blobReplicator: BlobReplicator,
-        ldapSync: ProviderSync?
+        providerSync: ProviderSync?
     ) {
         self.configuration = configuration
         self.node = node
@@ -58,13 +58,23 @@ package struct NodeStatusReporter: Sendable {
         self.health = health
         self.keyRings = keyRings
         self.blobReplicator = blobReplicator
-        self.ldapSync = ldapSync
+        self.providerSync = providerSync
     }
 
     func value() throws -> StatusResponse {
         let http = server.statistics
         let thumbnails = blobReplicator.library.thumbnails.status
         var status = health.report
+        let failed = maintenance.partitions.compactMap { one in
+            one.snapshot.problem.map {
+                StatusResponse.Fault(
+                    partition: one.partition.description,
+                    code: $0.code,
+                    reason: $0.reason
+                )
+            }
+        }
+        if !failed.isEmpty { status.failedSnapshots = failed }
         status.node = .init(
             version: BuildInfo.version,
             serverName: node.serverName,
@@ -80,7 +90,7 @@ package struct NodeStatusReporter: Sendable {
             media: blobReplicator.statistics,
             keys: try keyFigures(),
             security: SecurityStatus(configuration, thumbnails: thumbnails).report,
-            ldap: ldapSync?.statusText,
+            ldap: providerSync?.statusText,
             partitions: partitions
         )
         return status
@@ -143,7 +153,9 @@ package struct NodeStatusReporter: Sendable {
                 term: Int64(one.term.raw),
                 lastIndex: Int64(one.last.raw),
                 commitIndex: Int64(one.committed.raw),
-                appliedIndex: Int64(one.applied.raw)
+                appliedIndex: Int64(one.applied.raw),
+                snapshotIndex: Int64(one.snapshot.snapshotIndex.raw),
+                compactedIndex: Int64(one.snapshot.compactedIndex.raw)
             )
         }
     }

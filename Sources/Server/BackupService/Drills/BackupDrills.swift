@@ -60,10 +60,17 @@ package final class BackupDrills: Sendable {
     // MARK: Scheduling
 
     /// Starts a drill in the background if one is due.
-    func startIfDue(at plans: [(target: String, plan: BackupPlan)]) {
+    ///
+    /// - Parameter checkedAt: Returns the time at which the background check last read all of a
+    ///   target, or nil if damage awaits repair.
+    func startIfDue(
+        at plans: [(target: String, plan: BackupPlan)],
+        checkedAt: (_ target: String) -> WallTime?
+    ) {
         guard !isBusy.load(ordering: .acquiring) else { return }
         let now = WallTime.now
-        guard let due = plans.first(where: { isDue($0.target, $0.plan, now) }),
+        guard
+            let due = plans.first(where: { isDue($0.target, $0.plan, now, checkedAt($0.target)) }),
             !isBusy.exchange(true, ordering: .acquiring)
         else { return }
         tried.withLock { $0[ByteString(due.target)] = now }
@@ -81,12 +88,23 @@ package final class BackupDrills: Sendable {
         thread.detach()
     }
 
-    private func isDue(_ target: String, _ plan: BackupPlan, _ now: WallTime) -> Bool {
+    private func isDue(
+        _ target: String,
+        _ plan: BackupPlan,
+        _ now: WallTime,
+        _ checkedAt: WallTime?
+    ) -> Bool {
         let last = try? source.node.view().reader(.control).backupDrill(.servers, of: target)
         if let tried = tried.withLock({ $0[ByteString(target)] }), tried > (last?.beganAt ?? .zero),
             now >= tried, now < tried.adding(milliseconds: Self.retryMilliseconds)
         {
             return false
+        }
+        // The damage that failed the last drill may have been repaired since.
+        if let last, !last.succeeded, let checkedAt,
+            last.beganAt.adding(milliseconds: last.milliseconds) < checkedAt, checkedAt <= now
+        {
+            return true
         }
         var seconds = time_t(now.milliseconds / 1_000)
         var parts = tm()
@@ -200,24 +218,34 @@ package final class BackupDrills: Sendable {
         }
         var reader = try BackupReader(place, with: try source.opener)
         drill.restorePoint = reader.manifest.clock.wallTime
+        let ends = reader.newest.ends
+        try awaitCatchUp(partitions, to: ends)
         var sample = MessageSample()
         let result = try RebuildCheck(files).run(
             partitions,
+            backupEnds: ends,
             backup: { rows in
                 var lastProgress = WallTime.now
                 while let item = try reader.next() {
                     try checkNotStopped()
-                    guard case .records(let partition, let entries) = item else { continue }
-                    drill.entries += UInt64(entries.count)
-                    guard rows.has(partition) else { continue }
-                    let inputs = try entries.map { try ApplyInput($0) }
-                    for input in inputs { sample.take(input.facts) }
-                    try rows.apply(inputs, of: partition)
+                    switch item {
+                    case .raftSnapshot(let snapshot): rows.begin(snapshot)
+                    case .raftSnapshotChunk(let partition, let number, let bytes):
+                        try rows.load(chunk: number, bytes, of: partition)
+                    case .records(let partition, let entries):
+                        drill.entries += UInt64(entries.count)
+                        guard rows.has(partition) else { continue }
+                        try rows.apply(try entries.map { try ApplyInput($0) }, of: partition)
+                    default: continue
+                    }
                     guard WallTime.now > lastProgress.adding(milliseconds: 1_000) else { continue }
                     lastProgress = WallTime.now
                     progress(["percent": .integer(Int64(reader.progress * 100))])
                 }
-                try awaitCatchUp(partitions, behind: rows)
+                for partition in partitions {
+                    try checkNotStopped()
+                    try sample.take(from: rows.reader(partition))
+                }
             }
         ) { step in
             try checkNotStopped()
@@ -238,9 +266,10 @@ package final class BackupDrills: Sendable {
 
     /// Waits until this node has applied everything in the backup. Another node may have shipped
     /// entries that have not arrived here yet.
-    private func awaitCatchUp(_ partitions: [PartitionID], behind rows: RebuiltRows) throws {
+    private func awaitCatchUp(_ partitions: [PartitionID], to ends: [PartitionID: LogIndex]) throws
+    {
         let end = WallTime.now.adding(milliseconds: Self.catchUpSeconds * 1_000)
-        while let late = partitions.first(where: { source.node.applied($0) < rows.end(of: $0) }) {
+        while let late = partitions.first(where: { source.node.applied($0) < ends[$0] ?? .zero }) {
             try checkNotStopped()
             guard WallTime.now < end else {
                 throw CutFailure(

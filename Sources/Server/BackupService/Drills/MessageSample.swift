@@ -1,32 +1,56 @@
 import Backups
 import Encryption
-package import Homeserver
+import Homeserver
+import Keyspace
+import MatrixModel
 import MultiRaft
 package import NodeRuntime
 import Partitions
+package import Projections
 import Queries
 
-/// A sample of messages from the whole log, which are decrypted to verify that the keys match the
-/// entries.
+/// A sample of messages from all rooms, which are decrypted to verify that the keys match the rows.
 package struct MessageSample {
-    private static let countMax = 64
+    private struct Message {
+        var event: StoredEvent
+        var roomID: RoomID
+    }
 
-    private var messages: [EventAppended] = []
+    private static let countMax = 64
+    /// The number of events that are considered at each end of a room's timeline.
+    private static let eventsPerEnd = 100
+
+    private var messages: [Message] = []
     private var seen = 0
-    /// The sampling interval, which doubles as needed so that the sample spans the whole log.
+    /// The sampling interval, which doubles as needed so that the sample spans all rooms.
     private var distance = 1
 
     package init() {}
 
-    package mutating func take(_ facts: [Fact]) {
-        for case .eventAppended(let message) in facts where !message.event.senderSealed.isEmpty {
-            seen += 1
-            guard seen.isMultiple(of: distance) else { continue }
-            messages.append(message)
-            guard messages.count == Self.countMax * 2 else { continue }
-            messages = messages.enumerated().filter { !$0.offset.isMultiple(of: 2) }.map(\.element)
-            distance *= 2
+    /// Samples the oldest and the newest events of each room in a partition.
+    package mutating func take(from rows: StateReader) throws {
+        for (roomID, room) in try rows.named(rows.keys.rooms, as: RoomID.self) {
+            var positions: Set<UInt64> = []
+            for isReverse in [false, true] {
+                let limit = positions.count + Self.eventsPerEnd
+                try rows.rows(rows.keys.timeline(room.number), reverse: isReverse) { key, row in
+                    guard let position = key.u64(), positions.insert(position).inserted
+                    else { return false }
+                    take(Message(event: row.event, roomID: roomID))
+                    return positions.count < limit
+                }
+            }
         }
+    }
+
+    private mutating func take(_ message: Message) {
+        guard !message.event.senderSealed.isEmpty else { return }
+        seen += 1
+        guard seen.isMultiple(of: distance) else { return }
+        messages.append(message)
+        guard messages.count == Self.countMax * 2 else { return }
+        messages = messages.enumerated().filter { !$0.offset.isMultiple(of: 2) }.map(\.element)
+        distance *= 2
     }
 
     /// Returns the number of messages that can be decrypted. Messages whose keys were destroyed are
@@ -44,7 +68,7 @@ package struct MessageSample {
     }
 
     /// Returns whether a key of the message is lost, as opposed to deliberately destroyed.
-    private func isKeyLost(_ message: EventAppended, _ node: RocksNode) -> Bool {
+    private func isKeyLost(_ message: Message, _ node: RocksNode) -> Bool {
         guard let header = try? SealedHeader(of: message.event.senderSealed[...]) else {
             return false
         }

@@ -8,6 +8,7 @@ import NodeRuntime
 import Partitions
 import Primitives
 import Projections
+import RaftSnapshots
 import RocksKeyValue
 
 /// The restore source for quorum loss recovery. For each partition it uses the most up-to-date log
@@ -30,6 +31,7 @@ struct QuorumLossRecoverySource: RestoreSource {
     private let source: SnapshotSource
     private let cut: LogCut<RocksView>
     private let tails: [PartitionID: Tail]
+    private var snapshots: [PartitionID: SurvivingSnapshot]
     /// The key partition replayed to its end, which the live state store may not have reached.
     private let keys: StateReader
     /// The time up to which each partition is known to be complete.
@@ -64,8 +66,18 @@ struct QuorumLossRecoverySource: RestoreSource {
             closedAt[partition] = max(closed, source.node.closedTimestamp(partition))
             agreed[partition] = try source.node.storedAppliedIndex(partition)
         }
+        let stored = source.node.storedView()
         let all = try source.node.cutForSalvage()
-        let tails = try Self.tails(source.node, all, others, links)
+        var snapshots: [PartitionID: SurvivingSnapshot] = [:]
+        for partition in source.node.map.all {
+            let rows = stored.reader(partition)
+            snapshots[partition] = try SurvivingSnapshot(of: partition, in: all, rows: rows)
+        }
+        let starts = snapshots.mapValues(\.snapshot.index)
+        // A Raft snapshot contains only committed entries.
+        agreed.merge(starts, uniquingKeysWith: max)
+        self.snapshots = snapshots
+        let tails = try Self.tails(source.node, all, after: starts, others, links)
         let cut = all.ending(
             at: try all.partitions.reduce(into: [:]) { ends, partition in
                 ends[partition] =
@@ -88,9 +100,10 @@ struct QuorumLossRecoverySource: RestoreSource {
         try rows.apply(more, of: .keys)
         keys = rows.reader(.keys)
 
-        let clocks = try all.partitions.map {
-            try max(all.end(of: $0).clock, tails[$0]?.records.last?.clock ?? .zero)
-        }
+        let clocks =
+            try all.partitions.map {
+                try max(all.end(of: $0).clock, tails[$0]?.records.last?.clock ?? .zero)
+            } + snapshots.values.map(\.snapshot.tail.clock)
         // Recovery must also read partitions that are unavailable.
         let history = try source.node.historyID(isServed: false)
         var manifest = try source.describe(at: clocks.max() ?? .zero, history: history)
@@ -106,9 +119,10 @@ struct QuorumLossRecoverySource: RestoreSource {
             let applied = agreed[partition] ?? .zero
             let end = try cut.end(of: partition).index
             let last = tails[partition]?.records.last?.index ?? end
-            // For keys that were already applied, the state store is sufficient.
+            // For keys that were already applied, the state store is sufficient. The same is true
+            // of a Raft snapshot for the entries that it covers.
             let corruption = try cut.corruptIndexes(of: partition).filter {
-                partition != .keys || $0 > applied
+                $0 > (partition == .keys ? applied : starts[partition] ?? .zero)
             }
             let missing = partition == .keys ? 0 : applied.raw - min(applied.raw, last.raw)
             corruptCounts[partition] = UInt64(corruption.count) + missing
@@ -163,15 +177,16 @@ struct QuorumLossRecoverySource: RestoreSource {
     private static func tails(
         _ node: RocksNode,
         _ cut: LogCut<RocksView>,
+        after starts: [PartitionID: LogIndex],
         _ others: [NodeID],
         _ links: ClusterLinks
     ) throws -> [PartitionID: Tail] {
         var tails: [PartitionID: Tail] = [:]
         for other in others {
             for partition in cut.partitions {
-                func fetch(behind index: LogIndex) throws -> [LogEntry] {
+                func fetch(behind index: LogIndex) throws -> [LogEntry]? {
                     let clock = try cut.clock(of: partition, at: index)
-                    let found = try links.survivors.entries(
+                    return try links.survivors.entries(
                         of: partition,
                         after: (index, clock),
                         at: other,
@@ -179,25 +194,27 @@ struct QuorumLossRecoverySource: RestoreSource {
                         by: links,
                         bytesMax: tailBytesMax
                     )
-                    if let found { return found }
+                }
+                guard let own = try cut.lastID(of: partition) else { continue }
+                // A node that has this node's last entry also has all earlier ones (Raft's log
+                // matching property).
+                var found = try fetch(behind: own.index.previous)
+                if found?.first?.term == own.term {
+                    found?.removeFirst()
+                } else {
+                    let committed = max(node.applied(partition), starts[partition] ?? .zero)
+                    found = try fetch(behind: min(committed, own.index))
+                }
+                guard let found else {
                     throw CutFailure(
                         description: "Node \(other) has considerably more recent data than this "
                             + "node. Run `warbler cluster recover` on node \(other)."
                     )
                 }
-                guard let own = try cut.last(of: partition) else { continue }
-                // A node that has this node's last entry also has all earlier ones (Raft's log
-                // matching property).
-                var found = try fetch(behind: own.index.previous)
-                if found.first?.term == own.term {
-                    found.removeFirst()
-                } else {
-                    found = try fetch(behind: min(node.applied(partition), own.index))
-                }
                 guard let end = found.last else { continue }
                 // As in an election, prefer the later term and then the longer log.
-                let best = tails[partition]?.records.last ?? own
-                if (best.term, best.index) < (end.term, end.index) {
+                let best = tails[partition]?.records.last.map { ($0.term, $0.index) }
+                if (best ?? (own.term, own.index)) < (end.term, end.index) {
                     tails[partition] = Tail(records: found, node: other)
                 }
             }
@@ -239,6 +256,12 @@ struct QuorumLossRecoverySource: RestoreSource {
             if nextKey != nil { return .keys(try rows.map(source.open)) }
         }
         while let partition = left.first {
+            if last == nil, let start = snapshots[partition] {
+                last = start.lastEntry
+                return .raftSnapshot(start.snapshot)
+            }
+            let cut = self.cut
+            if let chunk = try snapshots[partition]?.next(in: cut) { return chunk }
             var (entries, lost) = try cut.salvageEntries(
                 of: partition,
                 after: last,

@@ -25,6 +25,10 @@ package struct RestoreCluster {
     let restorePoint: String?
     /// A point in time. Keys that were destroyed after it are restored.
     var keysOf: String?
+    /// Whether to restore a backup that lacks log entries or keys.
+    let acceptsLoss: Bool
+    /// The root key, once an attempt has locked the data directory. Neither step can be repeated.
+    private let root = Shared<RootKey?>(nil)
 
     package init(
         configuration: Configuration,
@@ -32,7 +36,8 @@ package struct RestoreCluster {
         recoveryFile: String,
         location: String?,
         restorePoint: String?,
-        keysOf: String? = nil
+        keysOf: String? = nil,
+        acceptsLoss: Bool = false
     ) {
         self.configuration = configuration
         self.mode = mode
@@ -40,13 +45,15 @@ package struct RestoreCluster {
         self.location = location
         self.restorePoint = restorePoint
         self.keysOf = keysOf
+        self.acceptsLoss = acceptsLoss
     }
 
     // MARK: =
 
     package func run() throws {
         let recovery = try readKey()
-        guard let location = try location ?? newestTarget(of: recovery) else {
+        let targets = try location.map { Targets(current: [$0]) } ?? self.targets(of: recovery)
+        guard let location = targets.current.first else {
             throw StartFailure(
                 "E-SNAPSHOT-READ",
                 "The recovery file \(recoveryFile) lists no target that contains a "
@@ -57,7 +64,13 @@ package struct RestoreCluster {
         }
         let result: AdminValue
         do {
-            result = try restore(from: location, with: recovery)
+            result = try restore(from: location, among: targets, with: recovery)
+        } catch ArchiveError.outsideWindow(let reason) {
+            throw StartFailure(
+                "E-RESTORE-TIME",
+                "Nothing was restored from \(location): \(reason).",
+                exitStatus: 64
+            )
         } catch let error as ArchiveError {
             let code = if case .wrongKey = error { "E-SNAPSHOT-KEY" } else { "E-SNAPSHOT-READ" }
             throw StartFailure(
@@ -68,34 +81,7 @@ package struct RestoreCluster {
         } catch let error as SystemFailure {
             throw StartFailure("E-SNAPSHOT-READ", "\(error)", exitStatus: 74)
         } catch { throw StartFailure(error) }
-        print(AdminReply.result(Self.note(location, in: result)).line)
-    }
-
-    /// Returns the target with the most recent data. Other targets may hold backups from before an
-    /// earlier restore.
-    private func newestTarget(of recovery: RecoveryFile) throws -> String? {
-        var newest: (place: String, timeline: UInt64, clock: HybridTimestamp)?
-        for target in recovery.targets {
-            let found: BackupManifest?
-            do { found = try recovery.open(target).newestManifest(signedBy: recovery.signer) } catch
-            {
-                // The unreadable target might hold the most recent data.
-                throw StartFailure(
-                    ArchiveError.versionCode(of: error) ?? "E-SNAPSHOT-READ",
-                    "Cannot read the backup target \(target): \(error). To restore "
-                        + "from a different source, specify it with --from.",
-                    exitStatus: 78
-                )
-            }
-            guard let found, found.state.clock > .zero else {
-                writeError("Skipping \(target), because it contains no complete backup.")
-                continue
-            }
-            let (timeline, clock) = (found.state.timelineNumber, found.latestClock)
-            let isLater = newest.map { ($0.timeline, $0.clock) < (timeline, clock) }
-            if isLater ?? true { newest = (target, timeline, clock) }
-        }
-        return newest?.place
+        print(AdminReply.result(result).line)
     }
 
     private func readKey() throws -> RecoveryFile {
@@ -122,25 +108,18 @@ package struct RestoreCluster {
         return recovery
     }
 
-    /// Adds the source to the result, because a recovery file can list several targets.
-    private static func note(_ location: String, in result: AdminValue) -> AdminValue {
-        .object((result.object ?? []) + [.init("source", .string(location))])
-    }
-
-    private func restore(from location: String, with recovery: RecoveryFile) throws -> AdminValue {
+    private func restore(
+        from location: String,
+        among targets: Targets,
+        with recovery: RecoveryFile
+    ) throws -> AdminValue {
         var status = stat()
         let isRemote = RecoveryFile.remote(of: location) != nil
         guard isRemote || stat(location, &status) == 0 else {
             throw ArchiveError.unrecognized(String(cString: strerror(errno)))
         }
         if isRemote || status.st_mode & S_IFMT == S_IFDIR {
-            var reader = try BackupReader(
-                recovery.open(location),
-                with: recovery.credentials,
-                at: try restorePoint.map { try Self.time($0).adding(milliseconds: 999) },
-                keysOf: try keysOf.map(Self.time)
-            )
-            return try restore(&reader)
+            return try restore(from: targets, with: recovery)
         }
         guard keysOf == nil else {
             throw StartFailure(
@@ -152,10 +131,10 @@ package struct RestoreCluster {
             )
         }
         var reader = try SnapshotReader(location, with: recovery.credentials)
-        return try restore(&reader)
+        return .object((try restore(&reader).object ?? []) + [.init("source", .string(location))])
     }
 
-    private static func time(_ restorePoint: String) throws -> WallTime {
+    static func time(_ restorePoint: String) throws -> WallTime {
         guard let time = parseUTC(restorePoint) else {
             throw StartFailure(
                 "E-RESTORE-TIME",
@@ -187,7 +166,7 @@ package struct RestoreCluster {
         return min(end, latest)
     }
 
-    private func restore<Source: RestoreSource & ~Copyable>(
+    func restore<Source: RestoreSource & ~Copyable>(
         _ reader: inout Source
     ) throws -> AdminValue {
         let directory = configuration.data.directory
@@ -207,7 +186,8 @@ package struct RestoreCluster {
                 exitStatus: 78
             )
         }
-        try NodeFiles.claimDirectory(directory)
+        let known = root.withLock { $0 }
+        if known == nil { try NodeFiles.claimDirectory(directory) }
         if access(note, F_OK) == 0 {
             try clear(directory)
         } else if try RecoveredDirectory.hasData(in: directory) {
@@ -225,10 +205,13 @@ package struct RestoreCluster {
         try TextFile.write("This directory contains an incomplete restore.\n", to: note)
         let written: RestoredLogs
         do {
+            let key = try known ?? NodeFiles.rootKey(configuration)
+            root.withLock { $0 = key }
             written = try RestoredDirectory(
                 configuration: configuration,
                 mode: mode,
-                root: NodeFiles.rootKey(configuration)
+                root: key,
+                isPointInTime: restorePoint != nil
             )
             .fill(from: &reader, until: end)
         } catch {
@@ -237,11 +220,34 @@ package struct RestoreCluster {
             try removeFile(note)
             throw error
         }
-        let request = AdminRequest(command: "backup.restore", arguments: ["to": .string(utc(end))])
+        let time = AdminValue.string(utc(end))
+        let request = AdminRequest(
+            command: "backup.restore",
+            arguments: acceptsLoss ? ["to": time, "accept_loss": .bool(true)] : ["to": time]
+        )
         try AuditSpool(in: directory).add(offline: request)
         try removeFile(note)
         try NodeFiles.syncParentDirectory(of: note)
         if let problem = written.audit.problem { writeError("Warning: \(problem)") }
+        if reader.isSnapshotFile {
+            writeError(
+                """
+                Warning: this snapshot contains the data as of \(utc(manifest.clock)), and \
+                predates any later erasures. Users and rooms that were erased after its export \
+                are readable again, and later redactions, sign-outs and legal holds are undone. \
+                Repeat these actions before users connect.
+                """
+            )
+        }
+        if written.pausesExpiry {
+            writeError(
+                """
+                Note: message expiry is paused. Check the retention settings and legal holds, and \
+                then run `warbler retention resume`. While any room is held, the erasures in \
+                `warbler approval list` wait for that command too.
+                """
+            )
+        }
         let isPastStall = end > manifest.clock
         if let stall, isPastStall {
             writeError(
@@ -252,13 +258,22 @@ package struct RestoreCluster {
                 """
             )
         }
+        if !written.fileDamage.isEmpty {
+            writeError(
+                """
+                Warning: some uploaded files were not restored (\(written.fileDamage.missing) \
+                missing, \(written.fileDamage.corrupt) corrupt). Users cannot download them.
+                """
+            )
+        }
         if let problem = reader.readError {
             writeError(
                 """
                 Warning: part of the backup after the restore point is unreadable \
-                (\(problem)). Sign-outs, account deactivations and password changes in that \
-                part were not applied, so revoked credentials may be valid again. Review the \
-                accounts with `warbler user list`.
+                (\(problem)). The users in the partitions with missing entries were signed out. \
+                Legal holds, account deactivations and password changes in that part were applied \
+                only if a later base backup contains them. Review them with `warbler hold list` \
+                and `warbler user list`.
                 """
             )
         }
@@ -267,10 +282,12 @@ package struct RestoreCluster {
             "partitions": .integer(Int64(manifest.partitions)),
             "timestamp": .integer(Int64(end.milliseconds)),
             "entries": .integer(Int64(written.records)),
+            "bytes_read": .integer(Int64(reader.bytesRead)),
             "complete_until": .integer(Int64(min(end, manifest.clock).milliseconds)),
             "excluded_until": end < latest ? .integer(Int64(latest.milliseconds)) : .null,
             "restored_keys": .array(written.revivedOwners.map { .string($0.raw) }),
-            "corrupt_files": .integer(Int64(written.corruptFiles)),
+            "corrupt_files": .integer(Int64(written.fileDamage.corrupt)),
+            "missing_files": .integer(Int64(written.fileDamage.missing)),
         ]
     }
 

@@ -19,6 +19,8 @@ struct RestoredDirectory {
     /// The root key, which is read only once because reading it from the environment clears the
     /// variable.
     let root: RootKey
+    /// Whether the administrator chose the restore point.
+    var isPointInTime = false
 
     /// Writes the data of `reader` up to `end`.
     ///
@@ -69,7 +71,12 @@ struct RestoredDirectory {
             infoLog: { _, _ in },
             backgroundError: { _ in }
         )
+        // After a failure, the restore may try another source in the same directory.
+        var isClosed = false
+        defer { if !isClosed { try? files.close() } }
         var writer = RestoredLogs(manifest, until: end, in: files.log, under: ring.currentWrapKey)
+        defer { writer.abandon() }
+        writer.isPointInTime = isPointInTime
         writer.agreed = reader.agreed
         writer.audit.pending = try reader.pendingAuditEntries()
         writer.audit.isOfLaterTimeline = later != nil
@@ -86,6 +93,10 @@ struct RestoredDirectory {
             case .records(let partition, let entries):
                 if partition != .audit { try writer.take(entries, of: partition) }
                 if later == nil { try writer.takeAudit(from: entries, of: partition) }
+            case .raftSnapshot(let snapshot): try writer.take(snapshot)
+            case .raftSnapshotChunk(let partition, let number, let bytes):
+                try writer.take(chunk: number, bytes, of: partition)
+                if later == nil { try writer.takeAudit(fromChunk: bytes, of: partition) }
             case .blob(let name, let isLast, let bytes):
                 try media.take(bytes, of: name, isLast: isLast)
             case .manifest, .end: break
@@ -99,19 +110,27 @@ struct RestoredDirectory {
             )
             progress(Int(reader.progress * 100), left)
         }
-        let firstLaterKey = reader.manifest.nextKeyID
+        let (firstLaterKey, gaps) = (reader.manifest.nextKeyID, reader.partitionsWithGaps)
+        writer.partitionsWithGaps = gaps
         while let item = try later?.next() {
             switch item {
             case .keys(let keys): try writer.take(keys.filter { $0.id >= firstLaterKey })
             case .records(let partition, let entries):
                 try writer.takeAudit(from: entries, of: partition)
-            case .blob, .manifest, .end: break
+                if gaps.contains(partition), partition != .control {
+                    try writer.noteLater(entries, of: partition)
+                }
+            case .raftSnapshotChunk(let partition, _, let bytes):
+                try writer.takeAudit(fromChunk: bytes, of: partition)
+                if gaps.contains(partition) { try writer.noteLater(chunk: bytes, of: partition) }
+            case .raftSnapshot, .blob, .manifest, .end: break
             }
         }
+        writer.mayLackHolds = reader.isSnapshotFile
         writer.audit.problem = later == nil ? reader.auditError : later?.auditError
-        writer.corruptFiles =
-            try media.corruptCount
-            + media.copy(from: reader) { percent in
+        writer.laterFacts = reader.laterPurges
+        writer.fileDamage =
+            try media.copy(from: reader) { percent in
                 guard WallTime.now > lastProgress.adding(milliseconds: 1_000) else { return }
                 lastProgress = WallTime.now
                 let left =
@@ -122,6 +141,7 @@ struct RestoredDirectory {
         let watermarks = try writer.finish()
         try files.log.flush(wait: true)
         try files.watermark.save(watermarks)
+        isClosed = true
         try files.close()
         return writer
     }

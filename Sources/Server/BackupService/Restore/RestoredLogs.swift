@@ -9,6 +9,8 @@ import MessageLog
 import NodeRuntime
 import Partitions
 import Primitives
+import Projections
+import RaftSnapshots
 import RocksKeyValue
 import Platform
 
@@ -16,26 +18,37 @@ import Platform
 ///
 /// Revocations after that time are applied again: a deactivated account stays deactivated, a
 /// signed-out device stays signed out, and a replaced password stays invalid. One-time keys are
-/// voided because they may have been claimed since, and their devices upload new ones.
+/// voided because they may have been claimed since, and their devices upload new ones. Later legal
+/// holds are kept too, but later changes of retention are not.
 struct RestoredLogs {
     private static let batchBytes = 4 << 20
     /// An upper bound on the key partition entries that can follow the last restored one.
     private static let lostEntriesMax = 1 << 20
     /// The maximum number of keys in one log entry.
     private static let keysMax = 128
+    /// The kinds of facts with which most entries begin. These entries need not be decoded, because
+    /// they never change accounts or devices.
+    private static let bulkKinds = [
+        ReceiptsSet.kind, ToDeviceSent.kind, ToDeviceAcknowledged.kind, EventsPushed.kind,
+        EventAppended.kind,
+    ]
 
     private let manifest: SnapshotManifest
     private let store: RocksKeyValueStore
+    private let writer: BackgroundWriter
     private let wrapper: WrapKey
     private var restoration: Restoration
     private var batch = WriteBatch()
     private var keyLog: MessageLog?
     private var keys: [SnapshotKey] = []
     private var logs: [PartitionID: MessageLog] = [:]
-    /// The revocations after the restore point: the last of each kind for each account and device.
-    private var revocations: [PartitionID: [ByteString: Fact]] = [:]
-    /// The devices that published one-time keys, by user.
-    private var devices: [PartitionID: [UserID: [DeviceID: OneTimeKeysVoided.Device]]] = [:]
+    /// The Raft snapshots whose chunks are being copied.
+    private var snapshots: [PartitionID: RaftSnapshot] = [:]
+    private var sessions: [PartitionID: RestoredSessions] = [:]
+    /// The legal holds that were placed after the restore point and not lifted again.
+    private var laterHolds: [PartitionID: [RoomID: Fact]] = [:]
+    /// The erasures that were approved after the restore point and have not been completed.
+    private var laterErasures: [ByteString: Fact] = [:]
     private var roles = RestoredRoles()
     private var ipRules = RestoredIPRules()
     private var backupTargets: Set<ByteString> = []
@@ -47,9 +60,19 @@ struct RestoredLogs {
     /// become readable again.
     var revived: Set<UInt64> = []
     private(set) var revivedOwners: [ByteString] = []
-    /// The number of corrupt uploaded files.
-    var corruptFiles = 0
+    var fileDamage = FileDamage()
     var audit = AuditRestoreState()
+    /// The partitions of which entries are missing. All their sessions are ended.
+    var partitionsWithGaps: Set<PartitionID> = []
+    /// Further facts to append to each partition.
+    var laterFacts: [PartitionID: [Fact]] = [:]
+    /// Whether the administrator chose the restore point.
+    var isPointInTime = false
+    /// Whether the source may lack later legal holds.
+    var mayLackHolds = false
+
+    /// Whether no message expires after the restore until an administrator resumes expiry.
+    var pausesExpiry: Bool { isPointInTime || mayLackHolds || !partitionsWithGaps.isEmpty }
 
     init(
         _ manifest: SnapshotManifest,
@@ -68,6 +91,7 @@ struct RestoredLogs {
         self.manifest = manifest
         self.end = end
         self.store = store
+        writer = BackgroundWriter(store)
         self.wrapper = wrapper
         // This machine's clock may be behind the cluster's clock.
         let now = HybridTimestamp(WallTime.now)
@@ -129,6 +153,78 @@ struct RestoredLogs {
         keyLog = log
     }
 
+    // MARK: Raft snapshots
+
+    /// Begins a partition's log with a Raft snapshot, whose chunks follow.
+    mutating func take(_ snapshot: RaftSnapshot) throws {
+        guard snapshot.layout == .current else {
+            throw StartFailure(
+                "E-BACKUP-VERSION",
+                "The backup contains rows of layout \(snapshot.layout), but this version of "
+                    + "Warbler uses layout \(RowLayout.current). Restore it with the version that "
+                    + "wrote it.",
+                exitStatus: 78
+            )
+        }
+        guard snapshot.tail.clock <= end else {
+            throw StartFailure(
+                "E-RESTORE-TIME",
+                "Cannot restore to \(utc(end)), because the source contains no history before "
+                    + "\(utc(snapshot.tail.clock)). Specify a later time, or omit --to.",
+                exitStatus: 64
+            )
+        }
+        var log = restoration.begin(snapshot.partition, in: store, into: &batch)
+        log.reset(to: snapshot.tail, into: &batch)
+        RaftSnapshotStore.makeCurrent(snapshot, into: &batch)
+        logs[snapshot.partition] = log
+        snapshots[snapshot.partition] = snapshot
+    }
+
+    /// Copies a chunk, and collects from its rows what the truncated entries would have supplied.
+    mutating func take(chunk number: Int, _ bytes: [UInt8], of partition: PartitionID) throws {
+        guard let index = snapshots[partition]?.index else {
+            throw ArchiveError.corrupt("a chunk of partition \(partition) is out of sequence")
+        }
+        RaftSnapshotStore.put(chunk: number, bytes, of: partition, at: index, into: &batch)
+        var found = sessions.removeValue(forKey: partition) ?? RestoredSessions()
+        try snapshotRows(in: bytes) { table, key, value in
+            var copy = key
+            try found.keep(rowOf: table, &copy, value)
+            switch table {
+            case .account:
+                guard let user = key.last(as: UserID.self) else { return }
+                let account = try AccountRow(Array(value))
+                if account.isAdministrator { roles.keep(initialOwner: user) }
+                noteOwner(ByteString(user), of: account.keyID)
+            case .roomByID:
+                guard let room = key.last(as: RoomID.self) else { return }
+                noteOwner(ByteString(room), of: try RoomRow(Array(value)).keyID)
+            default: break
+            }
+        }
+        sessions[partition] = found
+        if batch.byteSize > Self.batchBytes { try write() }
+    }
+
+    /// Collects the pending audit entries in a chunk of the newest timeline.
+    mutating func takeAudit(fromChunk bytes: [UInt8], of partition: PartitionID) throws {
+        try snapshotRows(in: bytes) { try audit.pending.take(rowOf: $0, &$1, $2, of: partition) }
+    }
+
+    /// Collects from a chunk of the newest base backup the legal holds and account changes that were
+    /// made in missing entries. The caller must then pass the entries after it to `noteLater`.
+    mutating func noteLater(chunk bytes: [UInt8], of partition: PartitionID) throws {
+        try snapshotRows(in: bytes) { table, key, value in
+            guard table == .legalHold, let room = key.last(as: RoomID.self) else {
+                try sessions[partition]?.noteLater(rowOf: table, &key, value)
+                return
+            }
+            let hold = LegalHoldSet(roomID: room, hold: try LegalHoldRow(Array(value)))
+            laterHolds[partition, default: [:]][room] = .legalHoldSet(hold)
+        }
+    }
+
     // MARK: Log entries
 
     private mutating func append(_ entries: ArraySlice<LogEntry>, to partition: PartitionID) throws
@@ -151,107 +247,50 @@ struct RestoredLogs {
     mutating func take(_ entries: [LogEntry], of partition: PartitionID) throws {
         // Timestamps never decrease within a log.
         let kept = entries.prefix { $0.clock <= end }
-        try noteRoles(in: kept, of: partition)
         try append(kept, to: partition)
-        if !revived.isEmpty { try noteRevived(in: kept) }
-        if partition == .control {
-            try noteTargets(in: kept)
-        } else {
-            try noteDevices(in: kept, of: partition)
+        for entry in kept where !Self.isBulk(entry) {
+            for fact in try entry.facts { keep(fact, of: partition) }
         }
-        try noteRevocations(in: entries[kept.endIndex...], of: partition)
+        try noteLater(entries[kept.endIndex...], of: partition)
         if batch.byteSize > Self.batchBytes { try write() }
     }
 
-    /// Collects revocations from a later timeline, whose restore is being undone.
-    mutating func noteLater(_ entries: [LogEntry], of partition: PartitionID) throws {
-        try noteRevocations(in: entries[...], of: partition)
+    private static func isBulk(_ entry: LogEntry) -> Bool {
+        EntryBody.firstKind(of: entry.body).map(bulkKinds.contains) ?? false
     }
 
-    /// Collects the backup targets, which stay disabled until an administrator starts them again.
-    private mutating func noteTargets(in entries: ArraySlice<LogEntry>) throws {
-        for entry in entries {
-            for case .backupPlanSet(let fact) in try entry.facts {
-                backupTargets.insert(ByteString(fact.target))
-            }
+    /// Processes a fact from before the restore point.
+    private mutating func keep(_ fact: Fact, of partition: PartitionID) {
+        roles.keep(fact)
+        ipRules.add(fact, isKept: true)
+        sessions[partition, default: RestoredSessions()].keep(fact)
+        switch fact {
+        // The targets stay disabled until an administrator starts them again.
+        case .backupPlanSet(let one): backupTargets.insert(ByteString(one.target))
+        case .accountCreated(let one): noteOwner(ByteString(one.userID), of: one.keyID)
+        case .roomCreated(let one): noteOwner(ByteString(one.roomID), of: one.keyID)
+        default: break
         }
     }
 
-    private mutating func noteRoles(
-        in entries: ArraySlice<LogEntry>,
-        of partition: PartitionID
-    ) throws {
-        for entry in entries
-        where partition == .control || EntryBody.firstKind(of: entry.body) == AccountCreated.kind {
-            for fact in try entry.facts {
-                roles.keep(fact)
-                ipRules.add(fact, isKept: true)
-            }
-        }
+    private mutating func noteOwner(_ owner: ByteString, of keyID: UInt64) {
+        if revived.contains(keyID) { revivedOwners.append(owner) }
     }
 
-    private mutating func noteDevices(
-        in entries: ArraySlice<LogEntry>,
-        of partition: PartitionID
-    ) throws {
-        // Most entries are messages and need not be decoded. A dehydrated device replaces an
-        // earlier one.
-        let kinds = [DeviceKeysUploaded.kind, DehydratedDeviceSet.kind, DevicesRemoved.kind]
-        for entry in entries where entry.kind == .facts && !entry.isBlank {
-            guard let kind = EntryBody.firstKind(of: entry.body), kinds.contains(kind) else {
-                continue
-            }
-            for case .deviceKeysUploaded(let fact) in try entry.facts {
-                let id = fact.deviceID
-                let known = devices[partition]?[fact.userID]?[id]
-                devices[partition, default: [:]][fact.userID, default: [:]][id] =
-                    .init(id, last: fact.oneTime.last ?? known?.last)
-            }
-        }
-    }
-
-    private mutating func noteRevived(in entries: ArraySlice<LogEntry>) throws {
-        for entry in entries {
-            for fact in try entry.facts {
-                switch fact {
-                case .accountCreated(let one) where revived.contains(one.keyID):
-                    revivedOwners.append(ByteString(one.userID))
-                case .roomCreated(let one) where revived.contains(one.keyID):
-                    revivedOwners.append(ByteString(one.roomID))
-                default: break
-                }
-            }
-        }
-    }
-
-    private mutating func noteRevocations(
-        in entries: ArraySlice<LogEntry>,
-        of partition: PartitionID
-    ) throws {
+    /// Collects the changes that outlast the restore. The entries are from after the restore point,
+    /// or from a later timeline whose restore is being undone.
+    mutating func noteLater(_ entries: some Sequence<LogEntry>, of partition: PartitionID) throws {
         for entry in entries {
             for fact in try entry.facts {
                 switch fact {
                 case .ipRulesChanged: ipRules.add(fact, isKept: false)
                 case .roleSet: roles.undo(fact)
-                case .accountDeactivated(let one):
-                    revocations[partition, default: [:]]["a\(one.userID)"] = fact
-                case .credentialsChanged(let one):
-                    revocations[partition, default: [:]]["c\(one.userID)"] = fact
-                case .factorsSet(let one):
-                    revocations[partition, default: [:]]["f\(one.userID)"] = fact
-                case .accountLocked(let one):
-                    revocations[partition, default: [:]]["l\(one.userID)"] = fact
-                case .codesSpent(let one):
-                    revocations[partition, default: [:]]["s\(one.userID)"] = fact
-                case .loginTokenSpent(let one):
-                    revocations[partition, default: [:]]["t\(hexadecimal(one.tokenMAC))"] = fact
-                case .devicesRemoved(let one):
-                    for device in one.deviceIDs {
-                        let removed = DevicesRemoved(userID: one.userID, deviceIDs: [device])
-                        revocations[partition, default: [:]]["d\(one.userID) \(device)"] =
-                            .devicesRemoved(removed)
-                    }
-                default: break
+                case .approvalSet(let one):
+                    roles.undo(fact)
+                    laterErasures[ByteString(one.id)] = one.row?.isErasing == true ? fact : nil
+                case .legalHoldSet(let one):
+                    laterHolds[partition, default: [:]][one.roomID] = one.hold == nil ? nil : fact
+                default: sessions[partition, default: RestoredSessions()].noteLater(fact)
                 }
             }
         }
@@ -287,15 +326,9 @@ struct RestoredLogs {
             }
         )
         for partition in logs.keys.sorted() {
-            var facts = (revocations[partition] ?? [:]).sorted { $0.key < $1.key }.map(\.value)
-            facts += (devices[partition] ?? [:]).sorted { $0.key < $1.key }.map { user, devices in
-                Fact.oneTimeKeysVoided(
-                    OneTimeKeysVoided(
-                        userID: user,
-                        devices: devices.values.sorted { $0.id < $1.id }
-                    )
-                )
-            }
+            if partitionsWithGaps.contains(partition) { sessions[partition]?.endAll() }
+            var facts = sessions[partition]?.facts ?? []
+            facts += (laterHolds[partition] ?? [:]).sorted { $0.key < $1.key }.map(\.value)
             if partition == .control {
                 // The old nodes belong to the previous cluster. Their IDs are not reused.
                 facts = (1...manifest.lastNode.raw).map {
@@ -305,10 +338,13 @@ struct RestoredLogs {
                 }
                 facts.append(.clusterRestored(restored))
                 facts += roles.facts + ipRules.facts
+                facts += laterErasures.sorted { $0.key < $1.key }.map(\.value)
+                if pausesExpiry { facts.append(.expiryPauseSet(ExpiryPauseSet(isPaused: true))) }
                 facts += backupTargets.sorted().map {
                     .backupPlanSet(BackupPlanSet(target: $0.raw, plan: nil))
                 }
             }
+            facts += laterFacts[partition] ?? []
             facts += try audit.pending.settlementFacts(in: partition)
             if partition == .audit {
                 facts += audit.entries(
@@ -322,8 +358,9 @@ struct RestoredLogs {
     }
 
     private mutating func write() throws {
-        try store.write(batch, sync: false)
+        try writer.write(batch)
         batch = WriteBatch()
+        // The logs are only appended to, so they never read these entries back.
         for partition in logs.keys { logs[partition]!.markDurable(logs[partition]!.tail) }
         if let tail = keyLog?.tail { keyLog?.markDurable(tail) }
     }
@@ -332,7 +369,11 @@ struct RestoredLogs {
         try endLogs()
         try rewrap(keys, isLast: true)
         if let keyLog { restoration.finish(keyLog) }
-        try store.write(batch, sync: false)
+        try writer.write(batch)
+        try writer.wait()
         return restoration.watermarks
     }
+
+    /// Waits until no batch is being written, so that the store can be closed after a failure.
+    func abandon() { try? writer.wait() }
 }

@@ -9,7 +9,7 @@ struct RestoredMedia: ~Copyable {
     private var blobs: BlobDirectory?
     private var current: BlobCopy?
     /// The number of corrupt files.
-    private(set) var corruptCount = 0
+    private var corruptCount = 0
 
     init(_ directory: String) { path = directory + "/media" }
 
@@ -31,12 +31,14 @@ struct RestoredMedia: ~Copyable {
         current = nil
     }
 
-    /// Copies the files that are stored separately from the log, and returns the number of corrupt
-    /// ones.
+    /// Copies the files that are stored separately from the log, and returns the number of missing
+    /// and corrupt ones.
     mutating func copy<Source: RestoreSource & ~Copyable>(
         from source: borrowing Source,
         _ progress: (_ percent: Int) -> Void
-    ) throws -> Int {
-        try source.copyMedia(to: openDirectory(), progress)
+    ) throws -> FileDamage {
+        var damage = try source.copyMedia(to: openDirectory(), progress)
+        damage.corrupt += corruptCount
+        return damage
     }
 }

@@ -1,3 +1,4 @@
+import Backups
 import Homeserver
 import MultiRaft
 package import Observability
@@ -16,6 +17,17 @@ package struct BackupMetrics {
     package func register(with metrics: Metrics) {
         metrics.family(.backupHealthy) { [shipper] in
             shipper.shipped.map { Metrics.Sample($0.isGood ? 1 : 0, $0.target) }
+        }
+        metrics.family(.backupCheckTime) { [shipper] in
+            shipper.checks.map {
+                Metrics.Sample(Double($1.state.completedAt.milliseconds) / 1_000, $0)
+            }
+        }
+        metrics.family(.backupDamageFound) { [shipper] in
+            shipper.checks.map { Metrics.Sample(Double($1.state.foundCount), $0) }
+        }
+        metrics.family(.backupLostObjects) { [shipper] in
+            shipper.checks.map { Metrics.Sample(Double($1.state.lostCount), $0) }
         }
         family(.backupDrillTime, of: metrics) { Double($0.beganAt.milliseconds) / 1_000 }
         family(.backupDrillSeconds, of: metrics) { Double($0.milliseconds) / 1_000 }

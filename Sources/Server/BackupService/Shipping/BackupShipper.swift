@@ -1,4 +1,5 @@
 package import Backups
+package import Configuration
 import Dispatch
 import Homeserver
 package import Logging
@@ -7,6 +8,7 @@ import Observability
 package import Partitions
 package import Primitives
 import Projections
+import Keyspace
 import Synchronization
 import Platform
 
@@ -35,7 +37,7 @@ package final class BackupShipper: @unchecked Sendable {
     private let source: SnapshotSource
     private let partitions: @Sendable () -> [PartitionStatus]
     private let drills: BackupDrills
-    private let retrySeconds: Int
+    private let settings: Configuration.Testing
     private let broadcast: @Sendable (BackupErrors) -> Void
     private let logger: Logger
     private let queue = DispatchQueue(label: "wbl-backup")
@@ -61,14 +63,14 @@ package final class BackupShipper: @unchecked Sendable {
         _ source: SnapshotSource,
         partitions: @escaping @Sendable () -> [PartitionStatus],
         drills: BackupDrills,
-        retrySeconds: Int,
+        settings: Configuration.Testing,
         broadcast: @escaping @Sendable (BackupErrors) -> Void,
         logger: Logger
     ) {
         self.source = source
         self.partitions = partitions
         self.drills = drills
-        self.retrySeconds = retrySeconds
+        self.settings = settings
         self.broadcast = broadcast
         self.logger = logger
     }
@@ -113,6 +115,18 @@ package final class BackupShipper: @unchecked Sendable {
     var shipped: [(target: String, isGood: Bool)] {
         let names = queue.sync { targets.keys.sorted() }
         return errors.withLock { errors in names.map { ($0.raw, errors[$0] == nil) } }
+    }
+
+    /// The results of the background checks of the targets to which this node ships.
+    var checks: [(target: String, summary: CheckSummary)] {
+        queue.sync {
+            targets.keys.sorted().compactMap { name in checkSummary(of: name).map { (name.raw, $0) }
+            }
+        }
+    }
+
+    private func checkSummary(of name: ByteString) -> CheckSummary? {
+        targets[name].flatMap { target in target.checkSummary.withLock { $0 } }
     }
 
     /// Returns the error that stalls the backup to a target, whichever node ships it, or nil if
@@ -185,17 +199,47 @@ package final class BackupShipper: @unchecked Sendable {
                     to: location,
                     by: plan,
                     term: control.term.raw,
-                    retrySeconds: retrySeconds,
+                    settings: settings,
                     erasures: { [self] in erasures.load(ordering: .relaxed) },
-                    report: { [self] in setFailure($0, of: name) }
+                    report: { [self] in setFailure($0, of: name) },
+                    reportDamage: { [self] in logDamage($0, in: name) }
                 )
             targets[name] = target
             target.ship(seen, in: work)
         }
         guard !isLast else { return }
+        reportShipped(to: plans.map { ByteString($0.target) })
         // Stalled targets are not drilled.
         let halted = errors.withLock { $0 }
-        drills.startIfDue(at: plans.filter { halted[ByteString($0.target)] == nil })
+        drills.startIfDue(at: plans.filter { halted[ByteString($0.target)] == nil }) { name in
+            let summary = checkSummary(of: ByteString(name))
+            return summary?.damagedCount == 0 ? summary?.state.completedAt : nil
+        }
+    }
+
+    /// Publishes the positions up to which no target needs the logs, so that they can be truncated.
+    private func reportShipped(to names: [ByteString]) {
+        let all = names.map { name in
+            targets[name].map { target in target.durableEnds.withLock { $0 } } ?? [:]
+        }
+        guard !all.isEmpty else { return }
+        var ends: [PartitionID: LogIndex] = [:]
+        for partition in source.node.map.all {
+            ends[partition] = all.map { $0[partition] ?? .zero }.min()
+        }
+        source.node.reportShipped(ends)
+    }
+
+    private func logDamage(_ names: [String], in target: ByteString) {
+        logger.log(
+            .warning,
+            "damaged backup files found; repairing",
+            [
+                .code: "E-BACKUP-DAMAGED", .target: LogValue(target.raw),
+                .count: LogValue(names.count),
+                .reason: LogValue("missing or corrupt: \(names.prefix(5).joined(separator: " "))"),
+            ]
+        )
     }
 
     /// Records the result of shipping to a target. Nil means success.

@@ -11,6 +11,7 @@ package import NodeRuntime
 import Partitions
 package import Primitives
 import Projections
+import RaftSnapshots
 package import RocksKeyValue
 
 /// A reader of a running node's logs, keys and media, from which snapshots and backups are written.
@@ -100,7 +101,7 @@ package struct SnapshotSource: Sendable {
         return stall.describe(since: manifest.state.clock, regions: regions.sorted())
     }
 
-    /// Returns the timestamp of the first log entry. Any later point in time can be restored.
+    /// Returns the timestamp of the cluster's first log entry.
     package func beginning() throws -> HybridTimestamp {
         let view = node.logStore.view()
         let log = try MessageLog.recover(.control, from: view, watermark: nil).log
@@ -223,16 +224,22 @@ package struct SnapshotSource: Sendable {
         return missing
     }
 
-    /// The result of writing log entries to an archive.
-    package struct Written {
+    /// The position up to which a cut has been written.
+    package struct Written: Sendable {
         package var records: UInt64 = 0
-        /// The last written index of each partition.
-        var ends: [PartitionID: LogIndex]
+        /// The last written index of each partition. A Raft snapshot counts once it is complete.
+        var ends: [PartitionID: LogIndex] = [:]
+        /// The number of the next chunk, if the archive ended inside a Raft snapshot.
+        var nextChunk: Int?
         var isComplete = true
+
+        package init() {}
     }
 
     /// Writes the entries from after `ends` up to the cut, in partition order, until the archive
     /// reaches `bytesMax`.
+    ///
+    /// - Throws: `LogError.compacted` if a log has been truncated after its position in `ends`.
     package func write(
         _ cut: LogCut<RocksView>,
         behind ends: [PartitionID: LogIndex],
@@ -240,26 +247,71 @@ package struct SnapshotSource: Sendable {
         bytesMax: Int = .max,
         _ progress: (UInt64) throws -> Void = { _ in }
     ) throws -> Written {
-        var written = Written(ends: ends)
-        for partition in cut.partitions {
-            while true {
-                let last = written.ends[partition] ?? .zero
-                let entries = try cut.entries(
-                    of: partition,
-                    after: last,
-                    maxBytes: Self.chunkBytes
-                )
-                guard let end = entries.last?.index else { break }
-                guard archive.count < bytesMax else {
-                    written.isComplete = false
-                    return written
-                }
-                try archive.write(SnapshotItem.records(partition, entries).encoded)
-                written.records += UInt64(entries.count)
-                written.ends[partition] = end
-                try progress(written.records)
-            }
+        var written = Written()
+        written.ends = ends
+        for partition in cut.partitions where written.isComplete {
+            try writeEntries(of: partition, cut, &written, &archive, bytesMax, progress)
         }
         return written
+    }
+
+    /// Writes each partition's Raft snapshot, if it has one, and the entries from there up to the
+    /// cut, until the archive reaches `bytesMax`.
+    ///
+    /// - Parameter earlier: The result of the previous call, if the cut spans several archives.
+    /// - Parameter progress: Called after each item with the number of entries written so far.
+    package func writeBase(
+        _ cut: LogCut<RocksView>,
+        after earlier: Written = Written(),
+        into archive: inout ArchiveWriter,
+        bytesMax: Int = .max,
+        _ progress: (UInt64) throws -> Void = { _ in }
+    ) throws -> Written {
+        var written = earlier
+        written.isComplete = true
+        for partition in cut.partitions where written.isComplete {
+            if written.ends[partition] == nil, let snapshot = try cut.snapshot(of: partition) {
+                for number in (written.nextChunk ?? 0)..<snapshot.chunks.count {
+                    guard archive.count < bytesMax else {
+                        written.isComplete = false
+                        return written
+                    }
+                    if number == 0 {
+                        try archive.write(SnapshotItem.raftSnapshot(snapshot).encoded)
+                    }
+                    let bytes = try cut.chunk(number, of: snapshot)
+                    let item = SnapshotItem.raftSnapshotChunk(partition, number: number, bytes)
+                    try archive.write(item.encoded)
+                    written.nextChunk = number + 1
+                    try progress(written.records)
+                }
+                (written.ends[partition], written.nextChunk) = (snapshot.index, nil)
+            }
+            try writeEntries(of: partition, cut, &written, &archive, bytesMax, progress)
+        }
+        return written
+    }
+
+    private func writeEntries(
+        of partition: PartitionID,
+        _ cut: LogCut<RocksView>,
+        _ written: inout Written,
+        _ archive: inout ArchiveWriter,
+        _ bytesMax: Int,
+        _ progress: (UInt64) throws -> Void
+    ) throws {
+        while true {
+            let last = written.ends[partition] ?? .zero
+            let entries = try cut.entries(of: partition, after: last, maxBytes: Self.chunkBytes)
+            guard let end = entries.last?.index else { return }
+            guard archive.count < bytesMax else {
+                written.isComplete = false
+                return
+            }
+            try archive.write(SnapshotItem.records(partition, entries).encoded)
+            written.records += UInt64(entries.count)
+            written.ends[partition] = end
+            try progress(written.records)
+        }
     }
 }

@@ -1,7 +1,9 @@
 import Backups
+import Configuration
 import Dispatch
 import Encryption
 import Homeserver
+import KeyValue
 import Keyspace
 import MessageLog
 import MultiRaft
@@ -15,8 +17,8 @@ import Platform
 /// A shipper for one backup target, valid for one term in which this node leads the control
 /// partition.
 ///
-/// `@unchecked Sendable`: apart from the two atomic flags, mutable state is accessed only on the
-/// queue.
+/// `@unchecked Sendable`: apart from the atomic flags and the mutexes, mutable state is accessed
+/// only on the queue.
 final class TargetShipper: @unchecked Sendable {
     /// The interval at which a manifest is written even if nothing has changed.
     private static let idleMilliseconds: UInt64 = 300_000
@@ -24,20 +26,11 @@ final class TargetShipper: @unchecked Sendable {
     private static let waitReportMilliseconds: UInt64 = 10_000
     /// The interval between manifests during a large shipment, in milliseconds.
     private static let manifestPause: UInt64 = 10_000
-    private static let objectBytes = 32 << 20
-    /// The number of small objects at which they are merged into a large one.
-    private static let smallMax: UInt64 = 1_800
-    /// The number of entries above which they are written directly as a large object.
-    private static let largeEntryCount: UInt64 = 20_000
     /// The minimum interval, in milliseconds, between rewrites of all keys after key destructions.
-    private static let basePause: UInt64 = 60_000
-    /// The time for which replaced keys stay in the target: one week, in milliseconds.
-    private static let keyRetention: UInt64 = 7 * 24 * 3_600_000
-    /// The time for which merged small objects are kept, because a running restore may still read
-    /// them.
-    private static let smallObjectRetention: UInt64 = 2 * 24 * 3_600_000
-
-    private static let deleteBatchSize = 50
+    private static let keySetPause: UInt64 = 60_000
+    /// The downtime of a single node that counts towards expiry at once, in milliseconds. A longer
+    /// one cannot be distinguished from a wrong clock.
+    private static let downtimeMax: UInt64 = 3_600_000
 
     /// The error that ends shipping when another shipper takes over.
     private struct Stopped: Error {}
@@ -49,60 +42,94 @@ final class TargetShipper: @unchecked Sendable {
         init(_ reason: String) { self.reason = reason }
     }
 
-    private let source: SnapshotSource
-    private let name: String
+    let source: SnapshotSource
+    let name: String
     /// The target, which is opened on the queue.
     private var opened: BackupTarget?
-    private let plan: BackupPlan
+    let plan: BackupPlan
     /// The term of the control partition's leader.
     private let raftTerm: UInt64
-    /// The Raft term, prefixed with the era that distinguishes the timelines that have shipped to
-    /// this target.
-    private var term: UInt64
-    /// The delay before a target that failed is retried.
-    private let retryMilliseconds: UInt64
+    /// The identity under which objects are written. Its term is the Raft term, prefixed with the
+    /// era that distinguishes the timelines that have shipped to this target.
+    var writer: BackupChain.Writer
+    let settings: Configuration.Testing
     private let erasures: @Sendable () -> Int
     private let report: @Sendable (String?) -> Void
     private let queue: DispatchQueue
     private let isBusy = Atomic(false)
     private let isStopped = Atomic(false)
+    /// The positions after which this target still needs the local log. Empty if they are unknown.
+    let durableEnds = Mutex<[PartitionID: LogIndex]>([:])
 
-    private var newest: BackupManifest?
+    /// The state of the backup, or nil if it must be read from the target.
+    var newest: BackupManifest?
     private var retryAt = MonotonicTime.zero
     /// The time at which the current wait began.
     private var waitsSince: MonotonicTime?
-    /// The erasure count at the time when all keys were last written.
-    private var erasuresAtBase: Int?
-    /// Whether objects have been shipped that no manifest lists yet.
-    private var needsManifest = false
+    /// Whether this node has verified that it has everything in the backup.
+    private(set) var isVerified = false
+    /// The erasure count at the time when all keys were last written, or nil if they must be
+    /// written.
+    var erasuresAtKeySet: Int?
+    /// Whether a manifest must be written, for example because objects are not yet listed.
+    var needsManifest = false
     /// The time at which the last manifest was written.
     private var manifestWrittenAt = MonotonicTime.zero
+    /// The time at which `expiryTime` was last advanced in a stored manifest.
+    private var expiredAt: MonotonicTime?
     /// The objects to delete.
-    private var pendingDeletions: [(BackupTarget.Kind, UInt64)] = []
+    var pendingDeletions: [BackupTarget.ObjectFile] = []
+    /// Whether the target must be searched for objects that no manifest lists.
+    var needsListing = true
     /// The time at which all keys were last rewritten because of an erasure.
     private var erasedAt: MonotonicTime?
     /// Whether a new timeline is being shipped. The previous timeline's backup stays valid until
     /// that is complete.
-    private var isBranching = false
-    private var media: MediaShipper
+    private(set) var isBranching = false
+    var media: MediaShipper
+
+    /// The last manifest that this shipper wrote.
+    private(set) var stored: BackupManifest?
+    var check: TargetCheck?
+    /// The number of damaged files that no manifest counts yet.
+    var uncountedDamage: UInt64 = 0
+    let reportDamage: @Sendable (_ names: [String]) -> Void
+    /// The result of the background check, or nil before the first manifest.
+    let checkSummary = Mutex<CheckSummary?>(nil)
+
+    /// The base backup that is being written.
+    var base: BaseBackupWriter?
+    /// The state of `base` at the last manifest, from which it resumes after a failed upload.
+    private var storedBase: BaseBackupWriter?
+    /// Whether a new base backup must be written, for example to supersede a corrupt object.
+    var isBaseRequested = false
+    /// The local error that prevented the last base backup, and the time of the next attempt.
+    var baseFailure: String?
+    var baseRetryAt = MonotonicTime.zero
+    var baseSize = BaseBackupSize()
+    /// The indexes of the Raft snapshots when the last base backup began and at the last manifest.
+    var snapshotsAtBase: [PartitionID: LogIndex] = [:]
+    private var snapshotsAtManifest: [PartitionID: LogIndex] = [:]
 
     init(
         _ source: SnapshotSource,
         to target: String,
         by plan: BackupPlan,
         term: UInt64,
-        retrySeconds: Int,
+        settings: Configuration.Testing,
         erasures: @escaping @Sendable () -> Int,
-        report: @escaping @Sendable (String?) -> Void
+        report: @escaping @Sendable (String?) -> Void,
+        reportDamage: @escaping @Sendable (_ names: [String]) -> Void
     ) {
         self.source = source
         media = MediaShipper(source)
         self.plan = plan
         raftTerm = term
-        self.term = BackupManifest.firstTerm(of: 1) | term
-        retryMilliseconds = UInt64(retrySeconds) * 1_000
+        writer = BackupChain.Writer(term: BackupManifest.firstTerm(of: 1) | term)
+        self.settings = settings
         self.erasures = erasures
         self.report = report
+        self.reportDamage = reportDamage
         name = target
         queue = DispatchQueue(label: "wbl-backup-target", qos: .utility)
     }
@@ -112,6 +139,13 @@ final class TargetShipper: @unchecked Sendable {
     }
 
     var isRunning: Bool { isBusy.load(ordering: .acquiring) }
+
+    private var retryMilliseconds: UInt64 { UInt64(settings.backupRetrySeconds) * 1_000 }
+
+    /// The time for which a base backup waits for a failure to end, normally ten minutes.
+    var patienceMilliseconds: UInt64 {
+        max(UInt64(settings.backupDaySeconds) * 1_000 / 144, 2 * retryMilliseconds)
+    }
 
     func end() { isStopped.store(true, ordering: .relaxed) }
 
@@ -124,7 +158,7 @@ final class TargetShipper: @unchecked Sendable {
             do {
                 try ship(seen)
                 waitsSince = nil
-                report(nil)
+                return report(baseFailure)
             } catch is Stopped {
                 return
             } catch let wait as NotReady {
@@ -135,16 +169,28 @@ final class TargetShipper: @unchecked Sendable {
                 if isLong, !isStopped.load(ordering: .relaxed) { report(wait.reason) }
             } catch {
                 // Read the target again, because the last write may have succeeded.
-                (newest, erasuresAtBase, isBranching, needsManifest) = (nil, nil, false, false)
+                (newest, erasuresAtKeySet, isBranching, needsManifest) = (nil, nil, false, false)
+                (isVerified, needsListing, snapshotsAtBase, stored) = (false, true, [:], nil)
+                // A snapshot that is corrupt on this node must not be read again from the same
+                // view.
+                if error is StoreError || error is LogError { storedBase = nil }
+                if base != nil, storedBase == nil { isBaseRequested = true }
+                base = storedBase
                 media = MediaShipper(source)
                 waitsSince = nil
                 retryAt = MonotonicTime.now.adding(milliseconds: retryMilliseconds)
                 if !isStopped.load(ordering: .relaxed) { report("\(error)") }
             }
+            // An unfinished base backup keeps deleted data on this node's disk.
+            if base?.isWritten == false,
+                manifestWrittenAt.adding(milliseconds: patienceMilliseconds) < MonotonicTime.now
+            {
+                (base, storedBase, isBaseRequested) = (nil, nil, true)
+            }
         }
     }
 
-    private func checkNotStopped() throws {
+    func checkNotStopped() throws {
         if isStopped.load(ordering: .relaxed) { throw Stopped() }
     }
 
@@ -152,98 +198,181 @@ final class TargetShipper: @unchecked Sendable {
         let recipient = try RecoveryRecipient(plan.recipient)
         let destination = try opened ?? source.open(name, by: plan)
         opened = destination
-        try destination.check(id: plan.id)
+        try checkIdentity(of: destination)
         if newest == nil {
+            try destination.storage.prepare(BackupTarget.Kind.allCases.map(\.rawValue))
             try destination.storage.removeLeftovers(in: BackupTarget.Kind.allCases.map(\.rawValue))
             newest = try resume(destination, for: recipient)
         }
+        let objects = BackupObjectWriter(source: source, target: destination, recipient: recipient)
+        {
+            [self] in try checkNotStopped()
+        }
+        try repair(with: objects)
         while true {
             try checkNotStopped()
-            let now = WallTime.now
+            guard let now = source.clusterTime else { throw closedTimestampPending() }
+            let window = try source.backupWindow(daySeconds: settings.backupDaySeconds)
+            let snapshots = source.snapshotIndexes
             // Read the count before the keys, so that the next pass detects a concurrent erasure.
             let erasures = self.erasures()
-            let mayWriteAll =
-                erasedAt.map { $0.adding(milliseconds: Self.basePause) < MonotonicTime.now } ?? true
-            let wantsBase = erasuresAtBase.map { $0 != erasures && mayWriteAll } ?? true
-            let isIdle = seen.allSatisfy { status in
-                status.partition == .keys
-                    || status.applied <= newest?.ends[status.partition] ?? .zero
+            let pause = min(Self.keySetPause, window.day)
+            let mayWriteAll = erasedAt.map { $0.adding(milliseconds: pause) < .now } ?? true
+            let wantsKeySet = erasuresAtKeySet.map { $0 != erasures && mayWriteAll } ?? true
+            if let newest, !wantsKeySet, snapshots == snapshotsAtManifest,
+                isCurrent(newest, seen, in: window, at: now)
+            {
+                return try deleteObjects(in: destination, notIn: newest)
             }
-            let isFresh = isIdle && isManifestFresh(at: now)
-            guard !isFresh || wantsBase || needsManifest || media.isBehind else {
-                return
-            }
-            guard let cut = try source.node.cutClosedLogs() else { throw closedTimestampPending() }
+            let cut = try currentCut()
             // Verify this before replacing anything in the target.
-            if erasuresAtBase == nil, let newest {
+            if !isVerified, let newest {
                 guard try source.checkProof(of: newest, in: cut) else {
                     throw closedTimestampPending()
                 }
             }
             let last = newest?.state.clock
             // Ship media before a manifest lists the entries that reference it.
-            try media.ship(to: destination) { try checkNotStopped() }
+            try media.ship(to: destination, at: now, deletingUpTo: purgeCutoff(window, now)) {
+                try checkNotStopped()
+            }
             var next: BackupManifest
             do { next = try manifest(of: cut, for: recipient, at: now) } catch let missing
                 as CutFailure
             { throw NotReady(missing.description) }
-            next.files = media.waiting
-            try shipKeys(all: wantsBase, to: destination, recipient, &next)
-            // A new leader also merges its predecessor's small objects.
-            if next.log.count >= Self.smallMax || erasuresAtBase == nil {
-                try merge(cut, to: destination, recipient, &next)
-            }
-            let searched = next.checkpoint.isEmpty ? nil : next.ends[.audit]
-            let isComplete = try shipLog(cut, to: destination, recipient, &next)
-            next.noteCheckpoint(in: cut, behind: searched ?? .zero)
-            // After a partial shipment, the backup is complete only up to the previous time.
-            let before = isBranching ? .zero : newest?.state.clock ?? .zero
-            next.state.clock = isComplete ? max(next.state.clock, before) : before
-            if isComplete {
-                next.recordStall(BackupStall(cut.stalled, othersUntil: cut.latestClock))
+            let shipment = Shipment(
+                cut: cut,
+                objects: objects,
+                window: window,
+                now: now,
+                snapshots: snapshots
+            )
+            try shipKeys(from: wantsKeySet ? 1 : newest?.state.nextKeyID ?? 1, shipment, &next)
+            let isComplete = try shipPartitions(shipment, &next)
+            if wantsKeySet {
+                if erasuresAtKeySet != nil { erasedAt = MonotonicTime.now }
+                erasuresAtKeySet = erasures
             }
             // During a large shipment, the next object is encrypted while this one uploads. Writing
             // a manifest would wait for the upload.
-            guard
-                isComplete
-                    || !isBranching
-                        && manifestWrittenAt.adding(milliseconds: Self.manifestPause)
-                            < MonotonicTime.now
-            else {
-                (newest, needsManifest) = (next, true)
-                if wantsBase { noteBase(erasures) }
+            let isRestorable = isComplete && !next.needsBase
+            let isOverdue = manifestWrittenAt.adding(milliseconds: Self.manifestPause) < .now
+            if isRestorable || !isBranching && isOverdue {
+                try store(&next, shipment)
+            } else {
+                needsManifest = true
+            }
+            (newest, isVerified) = (next, true)
+            guard isComplete, base?.isWritten != false else {
+                if isRestorable, next.stall == nil { report(nil) }
                 continue
             }
-            pendingDeletions += expire(&next)
-            next.writerSummary.clocks = try source.clocks(of: next.ends, in: cut)
-            try destination.check(id: plan.id)
-            try checkNotStopped()
-            try destination.write(next, signedBy: source.signer)
-            (newest, isBranching, needsManifest, manifestWrittenAt) = (
-                next, false, false, MonotonicTime.now
-            )
-            if wantsBase { noteBase(erasures) }
-            // No manifest references these objects now. Delete a few at a time, so that new data is
-            // not delayed.
-            if let (kind, below) = pendingDeletions.first {
-                let isDone = try destination.remove(
-                    kind,
-                    below: below,
-                    countMax: Self.deleteBatchSize
-                )
-                if isDone { pendingDeletions.removeFirst() }
+            if let stall = source.stallDescription(of: next) { throw NotReady(stall) }
+            let isBehind = seen.contains { status in
+                status.partition != .keys && status.applied > next.ends[status.partition] ?? .zero
             }
-            guard !isComplete else {
-                if let stall = source.stallDescription(of: next) { throw NotReady(stall) }
-                let isBehind = seen.contains { status in
-                    status.partition != .keys
-                        && status.applied > next.ends[status.partition] ?? .zero
-                }
-                // A busy server always has more entries, but the cut's timestamp must advance.
-                guard isBehind, cut.clock == last else { return }
-                throw closedTimestampPending()
-            }
+            // A busy server always has more entries, but the cut's timestamp must advance.
+            guard next.needsBase || isBehind && cut.clock == last else { return }
+            throw closedTimestampPending()
         }
+    }
+
+    /// Returns the cut up to which to ship.
+    private func currentCut() throws -> LogCut<RocksView> {
+        guard let cut = try source.node.cutClosedLogs() else { throw closedTimestampPending() }
+        let needsBase = newest.map { $0.needsBase || cut.hasTruncated(after: $0.ends) } ?? true
+        // A base backup cannot be used until the log has reached its Raft snapshots. Waiting for a
+        // later pass could lose those entries to truncation again.
+        guard needsBase, cut.stalled.isEmpty, (try? cut.earliestClock()) ?? .zero > cut.clock else {
+            return cut
+        }
+        return (try? source.node.cutLogs()) ?? cut
+    }
+
+    /// Ships log entries and a part of any base backup that is due. Returns whether the target has
+    /// the log up to the cut.
+    private func shipPartitions(_ shipment: Shipment, _ next: inout BackupManifest) throws -> Bool {
+        let cut = shipment.cut
+        try positionLog(shipment, &next)
+        // A new leader also merges its predecessor's small objects.
+        if !isVerified, cut.reaches(next.ends) { try merge(shipment, &next) }
+        let searched = next.checkpoint.isEmpty ? nil : next.ends[.audit]
+        let isComplete = try shipLog(shipment, &next)
+        next.noteCheckpoint(in: cut, behind: searched ?? .zero)
+        // After a partial shipment, the backup is complete only up to the previous time.
+        func advance(_ next: inout BackupManifest) {
+            guard isComplete, !next.needsBase else { return }
+            next.state.clock = max(next.state.clock, cut.clock)
+            next.recordStall(BackupStall(cut.stalled, othersUntil: cut.latestClock))
+        }
+        advance(&next)
+        try mergeIfDue(shipment, &next)
+        if isComplete { try shipBase(shipment, &next) }
+        advance(&next)
+        return isComplete
+    }
+
+    /// Removes expired objects from a manifest, writes it, and then deletes those objects.
+    private func store(_ next: inout BackupManifest, _ shipment: Shipment) throws {
+        let (target, before, started) = (shipment.objects.target, next.chains, MonotonicTime.now)
+        expire(&next, outside: shipment.window, at: shipment.now)
+        next.files = media.waiting
+        next.check.forgetObjects(outside: next.chains)
+        next.writerSummary.clocks = try source.clocks(of: next.ends, in: shipment.cut)
+        try target.check(id: plan.id)
+        try checkNotStopped()
+        try target.write(next, signedBy: source.signer)
+        (isBranching, needsManifest, manifestWrittenAt) = (false, false, MonotonicTime.now)
+        (storedBase, expiredAt, snapshotsAtManifest) = (base, started, shipment.snapshots)
+        stored = next
+        let summary = CheckSummary(next)
+        checkSummary.withLock { $0 = summary }
+        let ends = next.mergedEnds
+        durableEnds.withLock { $0 = ends }
+        if next.branches.isEmpty, !next.needsBase { media.releaseUnreferenced() }
+        queueDeletions(of: before, notIn: next)
+        try deleteObjects(in: target, notIn: next)
+    }
+
+    private func expire(
+        _ next: inout BackupManifest,
+        outside window: BackupWindow,
+        at now: WallTime
+    ) {
+        next.expire(outside: window, at: next.advanceExpiryTime(to: now, stepMax: expiryStepMax))
+    }
+
+    /// The time by which expiry may advance. The nodes of a cluster correct each other's clocks,
+    /// but a single node has only its monotonic clock for comparison.
+    private var expiryStepMax: UInt64 {
+        guard source.node.isSingleNode else { return .max }
+        return expiredAt.map { 2 * MonotonicTime.now.milliseconds(since: $0) } ?? Self.downtimeMax
+    }
+
+    /// Returns the time up to which purged files have stayed in the target for long enough.
+    private func purgeCutoff(_ window: BackupWindow, _ now: WallTime) -> WallTime {
+        var manifest = newest
+        let time = manifest?.advanceExpiryTime(to: now, stepMax: expiryStepMax) ?? .zero
+        return time.subtracting(milliseconds: BackupWindow.keyDays * window.day)
+    }
+
+    /// Returns whether a stored manifest can remain, because there is nothing to add or to expire.
+    private func isCurrent(
+        _ manifest: BackupManifest,
+        _ seen: [PartitionStatus],
+        in window: BackupWindow,
+        at now: WallTime
+    ) -> Bool {
+        let isIdle = seen.allSatisfy { status in
+            status.partition == .keys || status.applied <= manifest.ends[status.partition] ?? .zero
+        }
+        guard isIdle, isManifestFresh(at: now), !needsManifest, !media.isBehind,
+            !media.hasPurged(before: purgeCutoff(window, now)), base == nil, !baseSize.isUndecided,
+            !wantsBase(for: manifest, in: window, at: now)
+        else { return false }
+        var expired = manifest
+        expire(&expired, outside: window, at: now)
+        return expired.chains == manifest.chains && expired.windowDays == manifest.windowDays
     }
 
     /// Returns whether the newest manifest can remain while there are no new entries.
@@ -271,18 +400,19 @@ final class TargetShipper: @unchecked Sendable {
         )
     }
 
-    /// Records that all keys were rewritten.
-    private func noteBase(_ erasures: Int) {
-        if erasuresAtBase != nil { erasedAt = MonotonicTime.now }
-        erasuresAtBase = erasures
-    }
-
     /// Returns the manifest that an earlier leader shipped, or nil for a new target.
     private func resume(
         _ destination: BackupTarget,
         for recipient: RecoveryRecipient
     ) throws -> BackupManifest? {
+        writer = BackupChain.Writer(term: writer.term)
         let found = try destination.newestManifest(signedBy: source.signer.publicKey)
+        // The manifest whose upload appeared to fail may have completed the base backup.
+        if found?.term != writer.term
+            || found?.bases.last?.chain.last ?? 0 >= base?.base.chain.first ?? 0
+        {
+            (base, storedBase) = (nil, nil)
+        }
         guard let newest = found else { return nil }
         let lineage = try source.lineage()
         guard newest.state.cluster == source.node.timeline.cluster,
@@ -294,186 +424,48 @@ final class TargetShipper: @unchecked Sendable {
             )
         }
         let era = newest.era + (lineage == newest.lineage ? 0 : 1)
-        term = BackupManifest.firstTerm(of: era) | raftTerm
+        writer.term = BackupManifest.firstTerm(of: era) | raftTerm
         guard newest.recipient == recipient.fingerprint else {
             throw ArchiveError.wrongKey(wanted: newest.recipient.description)
         }
-        // Resume the deletions that an earlier leader may not have finished.
-        let keys = newest.replacedKeys.first?.chain ?? newest.keys
-        let log = newest.replacedLog.first?.chain ?? newest.log
-        pendingDeletions = [(.keys, keys.first), (.log, log.first)]
         return newest
     }
 
+    /// Returns the successor of the newest manifest, before anything has been added to it.
     private func manifest(
         of cut: LogCut<RocksView>,
         for recipient: RecoveryRecipient,
         at now: WallTime
     ) throws -> BackupManifest {
         let lineage = try source.lineage()
-        var next = BackupManifest(
-            try source.manifest(at: cut.clock),
-            lineage: lineage,
-            term: term,
-            number: (newest?.number ?? 0) + 1,
-            recipient: recipient.fingerprint,
-            writtenAt: now
-        )
-        guard let newest else { return next }
-        let isOwn = newest.lineage == lineage
-        guard !isOwn || next.state.nextKeyID >= newest.state.nextKeyID else {
-            throw CutFailure(description: "this node has not received all keys yet")
+        var state = try source.manifest(at: .zero)
+        guard var next = newest else {
+            return BackupManifest(
+                state,
+                lineage: lineage,
+                term: writer.term,
+                number: 1,
+                recipient: recipient.fingerprint,
+                writtenAt: now
+            )
         }
-        next.merged = newest.merged
-        next.log = newest.log
-        next.keys = newest.keys
-        next.mergedEnds = newest.mergedEnds
-        next.ends = newest.ends
-        next.replacedKeys = newest.replacedKeys
-        next.replacedLog = newest.replacedLog
-        next.branches = newest.branches
-        next.writerSummary = newest.writerSummary
-        next.checkpoint = newest.checkpoint
-        next.stall = newest.stall
-        if !isOwn {
+        if next.lineage != lineage {
             let restored = try source.node.view().reader(.control).restorations().last
             next.branch(
-                at: BackupManifest.common(lineage, newest.lineage) ?? .init(),
-                restoredAt: restored?.at ?? now
+                at: BackupManifest.common(lineage, next.lineage) ?? .init(),
+                restoredAt: restored?.at ?? now,
+                lineage: lineage
             )
+            // The base backup contains the audit log, and no revocation is read from it.
+            next.ends[.audit] = cut.ends[.audit]
+            next.mergedEnds = next.ends
             isBranching = true
+        } else if state.nextKeyID < next.state.nextKeyID {
+            throw CutFailure(description: "this node has not received all keys yet")
         }
+        state.clock = next.state.clock
+        (next.state, next.term, next.writtenAt) = (state, writer.term, now)
+        next.number += 1
         return next
-    }
-
-    /// Ships the new keys or, if `all` is true, a complete set that replaces the previous one and
-    /// omits destroyed keys.
-    private func shipKeys(
-        all: Bool,
-        to destination: BackupTarget,
-        _ recipient: RecoveryRecipient,
-        _ next: inout BackupManifest
-    ) throws {
-        let first = all ? 1 : newest?.state.nextKeyID ?? 1
-        if all, next.keys.count > 0 {
-            next.replacedKeys.append(.init(next.keys, at: next.writtenAt))
-            next.keys = .init(from: next.keys.last + 1)
-        }
-        if all { next.writerSummary.keys = 0 }
-        guard first < next.state.nextKeyID else { return }
-        let name = BackupTarget.object(.keys, next.keys.last + 1, term: term)
-        let (count, digest) = try destination.storage.put(name) { path in
-            var archive = try ArchiveWriter(
-                path,
-                as: name,
-                for: recipient,
-                signedBy: source.signer
-            )
-            let count = try source.writeKeys(first..<next.state.nextKeyID, into: &archive)
-            let end = SnapshotItem.end(records: 0, clock: .zero)
-            return (count, try archive.finish(end.encoded))
-        }
-        next.writerSummary.keys += count
-        next.keys.add(digest, term: term)
-    }
-
-    /// Rewrites the contents of the small objects as large objects, using this node's own log.
-    private func merge(
-        _ cut: LogCut<RocksView>,
-        to destination: BackupTarget,
-        _ recipient: RecoveryRecipient,
-        _ next: inout BackupManifest
-    ) throws {
-        // This node may not have all entries that the previous leader shipped.
-        guard next.log.count > 0, cut.reaches(next.ends) else { return }
-        // The shipped data is complete up to the time in the last manifest.
-        let shipped = cut.ending(at: next.ends, clock: newest?.state.clock ?? .zero)
-        // Keep the small objects if they contain entries that this node has lost.
-        guard !shipped.hasLosses(after: next.mergedEnds) else { return }
-        var (merged, ends) = (next.merged, next.mergedEnds)
-        do {
-            while shipped.hasEntries(after: ends) {
-                ends = try write(shipped, behind: ends, .merged, destination, recipient, &merged)
-                    .ends
-            }
-        } catch is LogError { return }
-        (next.merged, next.mergedEnds) = (merged, ends)
-        next.replacedLog.append(.init(next.log, at: next.writtenAt))
-        next.log = .init(from: next.log.last + 1)
-    }
-
-    /// Ships log entries and returns whether the target now has everything up to the cut.
-    private func shipLog(
-        _ cut: LogCut<RocksView>,
-        to destination: BackupTarget,
-        _ recipient: RecoveryRecipient,
-        _ next: inout BackupManifest
-    ) throws -> Bool {
-        guard cut.hasEntries(after: next.ends) else { return true }
-        let shipped = next.ends.values.reduce(0) { $0 + $1.raw }
-        guard next.log.count > 0 || cut.entryCount < shipped + Self.largeEntryCount else {
-            let written = try write(
-                cut,
-                behind: next.ends,
-                .merged,
-                destination,
-                recipient,
-                &next.merged
-            )
-            (next.ends, next.mergedEnds) = (written.ends, written.ends)
-            return written.isComplete
-        }
-        let written = try write(cut, behind: next.ends, .log, destination, recipient, &next.log)
-        next.ends = written.ends
-        return written.isComplete
-    }
-
-    private func write(
-        _ cut: LogCut<RocksView>,
-        behind ends: [PartitionID: LogIndex],
-        _ kind: BackupTarget.Kind,
-        _ destination: BackupTarget,
-        _ recipient: RecoveryRecipient,
-        _ chain: inout BackupManifest.Chain
-    ) throws -> SnapshotSource.Written {
-        let name = BackupTarget.object(kind, chain.last + 1, term: term)
-        let (written, digest) = try destination.storage.put(name) { path in
-            var archive = try ArchiveWriter(
-                path,
-                as: name,
-                for: recipient,
-                and: source.recordsKey,
-                signedBy: source.signer
-            )
-            let written = try source.write(
-                cut,
-                behind: ends,
-                into: &archive,
-                bytesMax: Self.objectBytes
-            ) { _ in try checkNotStopped() }
-            let end = SnapshotItem.end(
-                records: written.records,
-                clock: written.isComplete ? cut.clock : .zero
-            )
-            return (written, try archive.finish(end.encoded))
-        }
-        chain.add(digest, term: term)
-        return written
-    }
-
-    /// Removes expired replaced objects from the manifest and returns them, for deletion once the
-    /// manifest is written.
-    private func expire(_ next: inout BackupManifest) -> [(BackupTarget.Kind, UInt64)] {
-        func take(_ replaced: inout [BackupManifest.Replaced], _ kept: UInt64) -> UInt64? {
-            let old = replaced.prefix { $0.at.adding(milliseconds: kept) <= next.writtenAt }
-            replaced.removeFirst(old.count)
-            return old.last.map { $0.chain.last + 1 }
-        }
-        var (keys, log) = (next.replacedKeys, next.replacedLog)
-        let expired: [(BackupTarget.Kind, UInt64?)] = [
-            (.keys, take(&keys, Self.keyRetention)), (.log, take(&log, Self.smallObjectRetention)),
-        ]
-        (next.replacedKeys, next.replacedLog) = (keys, log)
-        return expired.compactMap { kind, below in below.map { (kind, $0) } }
     }
 }

@@ -24,6 +24,8 @@ package protocol BackupStorage: Sendable {
     func put<Result>(_ name: String, _ body: (_ path: String) throws -> Result) throws -> Result
     /// Calls `body` with a local path from which it can read a large file.
     func get<Result>(_ name: String, _ body: (_ path: String) throws -> Result) throws -> Result
+    /// Returns the same store for use on another thread.
+    func forAnotherThread() throws -> any BackupStorage
 }
 
 /// Backup storage in a local or mounted directory.
@@ -47,10 +49,12 @@ package struct DirectoryStorage: BackupStorage {
     package func remove(_ name: String) throws { try removeFile("\(path)/\(name)") }
 
     package func prefetch(_ name: String) {}
+    package func forAnotherThread() -> any BackupStorage { self }
 
     package func removeLeftovers(in directories: [String]) throws {
         for directory in directories {
-            for name in try fileNames(in: "\(path)/\(directory)") where name.hasSuffix(".part") {
+            for name in try fileNames(in: "\(path)/\(directory)")
+            where name.hasSuffix(".part") && Self.size(of: "\(path)/\(directory)/\(name)") != nil {
                 try removeFile("\(path)/\(directory)/\(name)")
             }
         }
@@ -58,7 +62,16 @@ package struct DirectoryStorage: BackupStorage {
 
     package func files(in directory: String) throws -> [(name: String, bytes: Int)] {
         try fileNames(in: "\(path)/\(directory)").filter { !$0.hasSuffix(".part") }
-            .map { ($0, fileSize("\(path)/\(directory)/\($0)")) }
+            .compactMap { name in Self.size(of: "\(path)/\(directory)/\(name)").map { (name, $0) } }
+    }
+
+    /// Returns the size of a regular file, or nil for any other entry, such as a directory that a
+    /// file server has added.
+    private static func size(of path: String) -> Int? {
+        var status = stat()
+        // A file whose metadata cannot be read is listed, so that reading it reports the error.
+        guard stat(path, &status) == 0 else { return errno == ENOENT ? nil : 0 }
+        return status.st_mode & S_IFMT == S_IFREG ? Int(status.st_size) : nil
     }
 
     package func put<Result>(

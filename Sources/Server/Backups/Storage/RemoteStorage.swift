@@ -27,6 +27,10 @@ package struct RemoteStorage: BackupStorage {
         _ = try rclone.call("operations/mkdir", ["fs": remote, "remote": ""])
     }
 
+    package func forAnotherThread() throws -> any BackupStorage {
+        RemoteStorage(rclone, path: path, spool: try Spool(in: spool.path))
+    }
+
     private func spoolPath(of name: String) -> String {
         spool.path + "/" + String(name.map { $0 == "/" ? "-" : $0 })
     }

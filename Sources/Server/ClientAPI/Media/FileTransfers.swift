@@ -24,6 +24,7 @@ final class FileTransfers: Sendable {
         let waiters = UploadWaiters(gateway.timers)
         uploadWaiters = waiters
         gateway.reading.whenMediaChanges { waiters.notify($0) }
+        gateway.reading.whenPartitionReplaced { _ in waiters.notifyAll() }
     }
 }
 

@@ -67,6 +67,11 @@ final class UploadWaiters: Sendable {
         for waiter in waiters.withLock({ $0[ByteString(id)] }) ?? [] { waiter.signal() }
     }
 
+    /// Wakes all waiting downloads.
+    func notifyAll() {
+        for waiter in waiters.withLock({ Array($0.values.joined()) }) { waiter.signal() }
+    }
+
     /// Calls `check` until it returns a value or the timeout expires.
     func first<Found: Sendable>(
         about id: String,

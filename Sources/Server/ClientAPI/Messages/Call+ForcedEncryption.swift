@@ -5,14 +5,10 @@ import Primitives
 import Queries
 
 extension Call {
-    /// Returns whether `server.encrypt_new_rooms` forbids events of this type in some rooms.
-    func mayRequireEncryption(of type: ByteString) -> Bool {
-        settings.newRoomEncryption != .off && (type == "m.room.message" || type == "m.sticker")
-    }
-
     /// Throws if `server.encrypt_new_rooms` forbids an unencrypted event of this type in a room.
     func checkEncryption(of type: ByteString, in roomID: RoomID) async throws {
-        guard mayRequireEncryption(of: type), let room = try await latest(roomID).room(roomID),
+        guard settings.newRoomEncryption.mayForbid(type),
+            let room = try await latest(roomID).room(roomID),
             try room.membership(of: user) == .join
         else { return }
         if try room.stateEventID("m.room.encryption") != nil {

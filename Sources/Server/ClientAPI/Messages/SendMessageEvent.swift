@@ -17,7 +17,7 @@ extension Endpoint {
         rate: .message,
         work: .start { call, responder in
             let type = ByteString(call.path("eventType"))
-            if !call.mayRequireEncryption(of: type) {
+            if !call.settings.newRoomEncryption.mayForbid(type) {
                 do throws(MatrixError) {
                     return call.sendMessage(try call.content(), responder)
                 } catch {
@@ -71,7 +71,11 @@ extension Call {
             let roomID = try roomID()
             let transactionID = try transactionID()
             var (draft, route) = try make()
-            if session.isSuspended, let target = draft.redacts {
+            // A suspended user may only redact their own events.
+            var mustOwn: EventID?
+            if session.isSuspended {
+                guard let target = draft.redacts else { throw MatrixError.suspended }
+                mustOwn = target
                 // A reason, a mention or a relation would let the user post through the redaction.
                 let content: JSONValue = ["redacts": .string(target.raw)]
                 draft = EventIntent(type: draft.type, content: content.serialized())
@@ -91,12 +95,10 @@ extension Call {
                     )
                 )
             )
-            guard session.isSuspended else {
+            guard let target = mustOwn else {
                 gateway.submit(command, to: partition(of: roomID), self, responder, \.eventReply)
                 return
             }
-            // A suspended user may only redact their own events.
-            guard let target = draft.redacts else { throw MatrixError.suspended }
             gateway.run(request.template, responder) {
                 guard try await latest(roomID).room(roomID)?.sender(of: target) == user else {
                     throw MatrixError.suspended

@@ -14,6 +14,7 @@ struct RoomUpgradePlan: Sendable {
     private static let singleTypes: [ByteString] = [
         "m.room.history_visibility", "m.room.guest_access", "m.room.server_acl", "m.room.name",
         "m.room.topic", "m.room.avatar", "m.room.canonical_alias", "m.room.policy",
+        "m.room.retention",
     ]
     /// The types whose events are copied for every state key.
     private static let keyedTypes: Set<ByteString> = [

@@ -41,6 +41,8 @@ extension Call {
         )
         let partition = session.partition
         let (user, address) = (user, self.request.remoteAddress)
+        let (authenticated, template) = (authenticated, self.request.template)
+        let revocations = gateway.unreportedRevocations
         let ticket = syncs.start(request) { result in
             switch result {
             // This node may have lost contact with the cluster during a long wait.
@@ -49,6 +51,17 @@ extension Call {
             // The IP rules may also have changed.
             case .success where !gateway.admits(address, as: gateway.role(of: user), at: .client):
                 responder.respond(gateway.response(to: .addressNotAllowed))
+            // The waiter does not learn of a logout that arrived in a Raft snapshot.
+            case .success(let body) where gateway.unreportedRevocations != revocations:
+                gateway.run(template, responder) {
+                    if let authenticated,
+                        try await gateway.current(authenticated.mac, of: authenticated.session)
+                            == nil
+                    {
+                        throw MatrixError.unknownToken()
+                    }
+                    return HTTPResponse(json: body)
+                }
             case .success(let body): responder.respond(HTTPResponse(json: body))
             case .failure(let error): responder.respond(gateway.response(to: error))
             }

@@ -1,6 +1,6 @@
 package import MatrixModel
 package import MatrixRules
-import Primitives
+package import Primitives
 
 /// The policy that forces end-to-end encryption in new rooms, regardless of the client's request.
 /// It is advertised so that clients do not offer unencrypted rooms.
@@ -18,6 +18,11 @@ package enum NewRoomEncryption: String, Sendable, CaseIterable {
                 "algorithm must be m.megolm.v1.aes-sha2 on this server (server.encrypt_new_rooms)"
             )
         }
+    }
+
+    /// Returns whether the policy forbids unencrypted events of this type in some rooms.
+    package func mayForbid(_ type: ByteString) -> Bool {
+        self != .off && (type == "m.room.message" || type == "m.sticker")
     }
 
     /// Returns whether the policy encrypts a room with this preset.
@@ -50,10 +55,7 @@ extension NewRoomRequest {
             initialState.filter { $0.type == type && $0.stateKey.isEmpty }
                 .map { try? JSONDocument(parsing: $0.content).root }
         }
-        let hasMessage = initialState.contains {
-            $0.type == "m.room.message" || $0.type == "m.sticker"
-        }
-        guard policy == .off || !hasMessage else {
+        guard !initialState.contains(where: { policy.mayForbid($0.type) }) else {
             throw .forbidden(
                 "initial_state must not contain unencrypted messages on this server (server.encrypt_new_rooms)"
             )

@@ -63,12 +63,18 @@ package final class SessionCache: Sendable {
             }
             if !kept.isEmpty { byUser[user] = kept }
         }
+
+        mutating func removeAll(in partition: PartitionID) {
+            let users = sessions.values.filter { $0.partition == partition }.map(\.userID)
+            for user in users { remove(user) { _ in true } }
+        }
     }
 
     private struct State: Sendable {
         var young = Generation()
         var old = Generation()
         var generation: UInt64 = 0
+        var clearCount: UInt64 = 0
     }
 
     private let state = Mutex(State())
@@ -114,6 +120,19 @@ package final class SessionCache: Sendable {
     package func remove(_ user: UserID, devices: [DeviceID]?) {
         remove(user) { devices?.contains($0.deviceID) ?? true }
     }
+
+    /// Removes the sessions of all accounts in a partition.
+    package func removeAll(in partition: PartitionID) {
+        state.withLock { state in
+            state.generation += 1
+            state.clearCount += 1
+            state.young.removeAll(in: partition)
+            state.old.removeAll(in: partition)
+        }
+    }
+
+    /// The number of calls to `removeAll(in:)`.
+    package var clearCount: UInt64 { state.withLock { $0.clearCount } }
 
     private func remove(_ user: UserID, _ matches: (Session) -> Bool) {
         state.withLock { state in

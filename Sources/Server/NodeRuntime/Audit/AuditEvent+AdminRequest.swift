@@ -8,14 +8,14 @@ import Primitives
 /// Creates audit events from admin requests, and identifies the arguments that are personal data.
 extension AuditEvent {
     /// The audited arguments of actions that are not admin commands.
-    private static let otherArguments = ["backup.restore": ["to"]]
+    private static let otherArguments = ["backup.restore": ["to", "accept_loss"]]
     /// The arguments that can name the subject of a command, by the command's noun. The first one
     /// present is used.
     private static let subjects: [Substring: [String]] = [
         "user": ["name"], "role": ["name"], "cluster": ["name"], "keys": ["room_id"],
         "media": ["uri", "name"], "room": ["room_id"], "invitation": ["name"],
         "report": ["id"], "approval": ["id"], "audit": ["user"], "backup": ["target"],
-        "snapshot": ["file"],
+        "snapshot": ["file"], "hold": ["room_id"],
     ]
     /// The maximum length of a recorded argument.
     private static let argumentByteLimit = 16 << 10
@@ -56,6 +56,8 @@ extension AuditEvent {
             }
         }
         var kinds = Self.subjects[noun] ?? []
+        if noun == "retention" { subject = "retention" }
+        if action == "backup.keep" { (subject, kinds) = ("backup-window", []) }
         // Except for quarantine, a media command that names a user applies to all of that user's
         // files.
         if noun == "media", action != "media.quarantine" { kinds.reverse() }

@@ -12,6 +12,7 @@ import Observability
 import Partitions
 import Primitives
 import Projections
+import Queries
 import Platform
 
 /// The background service that maintains the audit log.
@@ -178,7 +179,10 @@ package final class AuditService: @unchecked Sendable {
         }.filter { node.liveKey($0) != nil }
         guard !expired.isEmpty else { return }
         try AuditScope.recording(AuditEvent("audit.expire")) {
-            try perform(.destroyKeys(DestroyKeys(expired)), in: .keys)
+            // Audit entries are evidence too, so they do not expire while any room is held.
+            try gateway.waiting { [gateway] in
+                try await gateway.destroyKeys(expired) { $0.holds.isEmpty }
+            }
         }
     }
 }

@@ -26,6 +26,15 @@ package struct ClusterMetrics {
         metrics.gauge(.auditDivergentNodes) { [cluster] in
             Double(cluster.auditMonitor.result.findings.count)
         }
+        metrics.counter(.snapshotsInstalled) { [maintenance] in
+            Double(maintenance.transferStatistics.installed)
+        }
+        metrics.counter(.snapshotSentBytes) { [maintenance] in
+            Double(maintenance.transferStatistics.bytesSent)
+        }
+        metrics.counter(.snapshotReceivedBytes) { [maintenance] in
+            Double(maintenance.transferStatistics.bytesReceived)
+        }
         metrics.gauge(.placementGoalMet) { [maintenance] in maintenance.isGoalMet ? 1 : 0 }
         metrics.gauge(.splitBrain) { [cluster] in cluster.splitBrain.alarm == nil ? 0 : 1 }
         family(.peerSentBytes, of: metrics) { (one: SendQueueCounters) in Double(one.sentBytes) }
@@ -35,6 +44,21 @@ package struct ClusterMetrics {
         family(.peerDroppedMessages, of: metrics) { (one: SendQueueCounters) in Double(one.dropped)
         }
         family(.partitionIsLeader, of: metrics) { (one: PartitionStatus) in one.isLeader ? 1 : 0 }
+        family(.partitionSnapshot, of: metrics) { (one: PartitionStatus) in
+            Double(one.snapshot.snapshotIndex.raw)
+        }
+        family(.partitionCompacted, of: metrics) { (one: PartitionStatus) in
+            Double(one.snapshot.compactedIndex.raw)
+        }
+        metrics.counter(.raftSnapshots) { [maintenance] in
+            Double(maintenance.partitions.reduce(0) { $0 + $1.snapshot.completedCount })
+        }
+        metrics.gauge(.raftSnapshotBytes) { [maintenance] in
+            Double(maintenance.partitions.reduce(0) { $0 + $1.snapshot.byteCount })
+        }
+        metrics.gauge(.raftSnapshotProblems) { [maintenance] in
+            Double(maintenance.partitions.count { $0.snapshot.problem != nil })
+        }
         family(.partitionTerm, of: metrics) { (one: PartitionStatus) in Double(one.term.raw) }
         family(.partitionCommitted, of: metrics) { (one: PartitionStatus) in
             Double(one.committed.raw)

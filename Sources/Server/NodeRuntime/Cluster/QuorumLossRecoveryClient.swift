@@ -46,7 +46,7 @@ package final class QuorumLossRecoveryClient: Sendable {
     ///
     /// - Parameter last: A committed entry, which is therefore the same on every node.
     /// - Parameter bytesMax: The size limit. Above it the result is nil, and the recovery should
-    ///   run on that node instead.
+    ///   run on that node instead. The same applies if a Raft snapshot has replaced the entries.
     package func entries(
         of partition: PartitionID,
         after last: (index: LogIndex, clock: HybridTimestamp),
@@ -71,6 +71,7 @@ package final class QuorumLossRecoveryClient: Sendable {
             guard responded.wait(timeout: .now() + .seconds(Self.timeoutSeconds)) == .success,
                 let copies = pending.withLock({ $0?.response })
             else { throw NoResponse(node: node) }
+            if copies.isTruncated, partition != .keys { return nil }
             let more = try copies.records(after: last.clock)
             guard let end = more.last else { return found }
             found += more

@@ -5,6 +5,8 @@ import KeyFiles
 import KeyValue
 import MessageLog
 import Primitives
+import Projections
+import RaftSnapshots
 import RocksKeyValue
 
 /// A loader that fills the logs of a joining node from a snapshot, so that less data crosses a slow
@@ -50,7 +52,26 @@ package struct SeededDirectory {
             batch = WriteBatch()
             for partition in logs.keys { logs[partition]!.markDurable(logs[partition]!.tail) }
         }
+        func begin(_ partition: PartitionID) -> MessageLog {
+            MessageLog.begin(partition, as: ReplicaID(of: node), in: files.log, into: &batch)
+        }
         while let item = try reader.next() {
+            if batch.byteSize > Self.batchBytes { try write() }
+            if case .raftSnapshot(let snapshot) = item {
+                guard snapshot.layout == .current else {
+                    throw ArchiveError.unrecognized("another version of Warbler wrote the snapshot")
+                }
+                var log = begin(snapshot.partition)
+                log.setHardState(term: snapshot.tail.term, vote: .none, into: &batch)
+                log.reset(to: snapshot.tail, into: &batch)
+                RaftSnapshotStore.makeCurrent(snapshot, into: &batch)
+                logs[snapshot.partition] = log
+            }
+            if case .raftSnapshotChunk(let partition, let number, let bytes) = item,
+                let index = logs[partition]?.base.index
+            {
+                RaftSnapshotStore.put(chunk: number, bytes, of: partition, at: index, into: &batch)
+            }
             guard case .records(let partition, let entries) = item, !ended.contains(partition)
             else {
                 continue
@@ -58,20 +79,12 @@ package struct SeededDirectory {
             let kept = entries.prefix { !$0.isBlank }
             if kept.count < entries.count { ended.insert(partition) }
             guard let last = kept.last else { continue }
-            var log =
-                logs[partition]
-                ?? MessageLog.begin(
-                    partition,
-                    as: ReplicaID(of: node),
-                    in: files.log,
-                    into: &batch
-                )
+            var log = logs[partition] ?? begin(partition)
             // An entry's term must not exceed the term of its replica.
             _ = log.setHardState(term: last.term, vote: .none, into: &batch)
             try log.append(Array(kept), into: &batch)
             logs[partition] = log
             entryCount += UInt64(kept.count)
-            if batch.byteSize > Self.batchBytes { try write() }
         }
         try write()
         try files.log.flush(wait: true)

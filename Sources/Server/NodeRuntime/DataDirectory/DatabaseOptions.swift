@@ -25,6 +25,7 @@ extension RocksOptions {
                     compaction: .log
                 ),
                 RocksFamily(LogFamilies.meta, bloomBitsPerKey: 0),
+                RocksFamily(LogFamilies.snapshots, bloomBitsPerKey: 0, compaction: .log),
             ],
             durability: .synced,
             encryption: encryption

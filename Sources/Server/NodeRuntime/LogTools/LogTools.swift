@@ -75,11 +75,16 @@ package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
         corruption: [DatabaseCopy.CorruptFile] = []
     ) throws(AdminFailure) -> LogVerifyResponse {
         let found = try examine(request, progress)
-        return LogVerifyResponse(
+        let snapshots = try storing {
+            try found.map(\.partition).filter(recovery.hasCorruptSnapshot)
+        }
+        var response = LogVerifyResponse(
             intactEntries: Int64(found.reduce(0) { $0 + $1.intact }),
             corrupt: LossList(found, corruption).rows,
             corruptFiles: corruption.map { "log/\($0)" }
         )
+        if !snapshots.isEmpty { response.corruptSnapshots = snapshots.map(\.description) }
+        return response
     }
 
     /// Returns the headers of log entries and the kinds of their facts, but never their content.
@@ -102,13 +107,13 @@ package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
                 kind: "\(record.header.kind)",
                 retention: record.header.retention == .permanent ? "permanent" : "compactable",
                 timestamp: Int64(record.header.clock.milliseconds),
-                bytes: Int64(record.body?.count ?? 0),
+                bytes: Int64(record.body.count),
                 blank: record.entry.isBlank,
                 chainHash: "\(record.chain)",
                 facts: facts(of: record)
             )
-            if record.header.kind == .lossAccepted, let body = record.body,
-                let notice = try? LossNotice(decoding: body)
+            if record.header.kind == .lossAccepted,
+                let notice = try? LossNotice(decoding: record.body)
             {
                 entry.lostIndexes = "\(notice.first)-\(notice.last)"
                 entry.reason = notice.reason
@@ -120,8 +125,8 @@ package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
     }
 
     private func facts(of record: LogRecord) -> [String] {
-        guard record.header.kind == .facts, let body = record.body else { return [] }
-        return ((try? EntryBody.decode(body[...])) ?? []).map { "\(type(of: $0.payload))" }
+        guard record.header.kind == .facts else { return [] }
+        return ((try? EntryBody.decode(record.body[...])) ?? []).map { "\(type(of: $0.payload))" }
     }
 }
 

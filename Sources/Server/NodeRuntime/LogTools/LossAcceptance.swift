@@ -79,6 +79,8 @@ package struct LossAcceptance {
                 accepted += rows
                 watermarks.append(mark)
             }
+            // The state store may hold the only intact copy of what a Raft snapshot contained.
+            try recovery.retakeCorruptSnapshots()
             if wasApplied { movedStateStore = try moveStateStoreAside() }
             try copy.replaceOriginal(keepingItAt: movedLog)
             logger.log(.warning, "previous log moved aside", [.file: LogValue(movedLog)])

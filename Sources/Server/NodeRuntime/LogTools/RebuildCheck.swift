@@ -6,14 +6,15 @@ import Homeserver
 import KeyValue
 import Keyspace
 import MessageLog
+import MultiRaft
 import Partitions
 package import Primitives
 import Projections
 package import RocksKeyValue
 import Synchronization
 
-/// The check behind `warbler rebuild`. It replays the whole log into an empty store and compares
-/// every row with the live state store.
+/// The check behind `warbler rebuild`. It loads the Raft snapshots into an empty store, replays the
+/// log after them, and compares every row with the live state store.
 package struct RebuildCheck {
     /// Concurrent checks would write to the same directory.
     private static let lock = Mutex(())
@@ -75,24 +76,37 @@ package struct RebuildCheck {
 
     /// Rebuilds the partitions and compares them with the live state store.
     ///
-    /// - Parameter backup: Applies entries from another source first. The replay continues from
-    ///   there with the local log.
+    /// - Parameter backupEnds: The last index of each partition that `backup` applies.
+    /// - Parameter backup: Loads Raft snapshots and entries from another source first. The replay
+    ///   continues from there with the local log.
     package func run(
         _ partitions: [PartitionID],
+        backupEnds: [PartitionID: LogIndex]? = nil,
         backup: (inout RebuiltRows) throws -> Void = { _ in },
         _ progress: (AdminValue) throws -> Void
     ) throws -> RebuildResponse {
         let fresh = try makeStore()
         defer { try? fresh.close(flushing: false) }
-        var rebuilt = try makeRows(partitions, in: fresh)
-        try backup(&rebuilt)
-        // Use one snapshot, so that the live rows do not change during the replay.
+        // Use one view, so that the live rows do not change during the replay.
         let view = state.view()
-        // Take the log snapshot second, so that it covers everything in the state store. It must be
-        // a snapshot because the log may be trimmed meanwhile.
+        // Take the view of the log second, so that it covers everything in the state store. The log
+        // itself may be truncated meanwhile.
         let log = self.log.view()
+        if let backupEnds { try checkReachesBack(log, to: backupEnds, in: partitions) }
+        var rebuilt = RebuiltRows(fresh, partitions, spaces: try spaces(of: partitions, in: view))
+        try backup(&rebuilt)
         for (done, partition) in partitions.enumerated() {
             let end = try StateReader(rebuilt.space(of: partition), view).applied?.index ?? .zero
+            if backupEnds == nil {
+                try rebuilt.loadSnapshot(of: partition, in: log) { chunk, count in
+                    try progress([
+                        "loading": .string(partition.description),
+                        "chunk": .integer(Int64(chunk)), "chunks": .integer(Int64(count)),
+                    ])
+                }
+            }
+            // Rows that are older than the Raft snapshot, as after a crash, cannot be rebuilt.
+            if end < rebuilt.end(of: partition) { rebuilt.omit(partition) }
             try rebuilt.apply(partition, of: log, upTo: end) { index, last in
                 try progress([
                     "replaying": .string(partition.description),
@@ -132,6 +146,22 @@ package struct RebuildCheck {
         )
     }
 
+    /// Throws if a log has been truncated after the end of a backup.
+    private func checkReachesBack(
+        _ log: RocksView,
+        to ends: [PartitionID: LogIndex],
+        in partitions: [PartitionID]
+    ) throws {
+        for partition in partitions {
+            let base = try MessageLog.recover(partition, from: log, watermark: nil).log.base
+            guard base.index > ends[partition] ?? .zero else { continue }
+            throw CutFailure(
+                description: "The backup is behind the log of partition \(partition) on this node. "
+                    + "Run the drill again when `warbler backup status` shows that it is current."
+            )
+        }
+    }
+
     package func makeStore() throws -> RocksKeyValueStore {
         var options = RocksOptions(
             path: directory,
@@ -147,12 +177,11 @@ package struct RebuildCheck {
         _ partitions: [PartitionID],
         in store: RocksKeyValueStore
     ) throws -> RebuiltRows {
-        RebuiltRows(store, partitions, spaces: try spaces(of: partitions))
+        RebuiltRows(store, partitions, spaces: try spaces(of: partitions, in: state.view()))
     }
 
-    /// Returns the row spaces of the live state store, which do not change while the node runs.
-    private func spaces(of partitions: [PartitionID]) throws -> RowSpaces {
-        let view = state.view()
+    /// Returns the row spaces of the live state store.
+    private func spaces(of partitions: [PartitionID], in view: RocksView) throws -> RowSpaces {
         var spaces = RowSpaces()
         for partition in partitions {
             let generations = try RowGenerations(of: partition, in: view)

@@ -1,19 +1,23 @@
 import Homeserver
+import KeyValue
 import Keyspace
 import MessageLog
 import MultiRaft
 package import Partitions
 package import Primitives
 package import Projections
+package import RaftSnapshots
 package import RocksKeyValue
 
-/// A state store that is rebuilt by replaying log entries into an empty store.
+/// A state store that is rebuilt in an empty store from Raft snapshots and log entries.
 package struct RebuiltRows {
     private static let entriesPerBatch = 512
 
     private let store: RocksKeyValueStore
     private let spaces: RowSpaces
     private var projectors: [PartitionID: Projector] = [:]
+    /// The Raft snapshots whose chunks are being loaded.
+    private var loading: [PartitionID: (snapshot: RaftSnapshot, loader: RaftSnapshotLoader)] = [:]
     private(set) var entries: UInt64 = 0
 
     /// Creates the rebuilt store.
@@ -34,6 +38,51 @@ package struct RebuiltRows {
     /// Returns whether a key belongs to the rows that are rebuilt here.
     package func has(_ key: [UInt8]) -> Bool {
         RowSpace(ofKey: key).map { has($0.partition) && $0 == spaces[$0.partition] } ?? false
+    }
+
+    /// Excludes a partition from the comparison.
+    mutating func omit(_ partition: PartitionID) { projectors[partition] = nil }
+
+    /// Begins a partition with a Raft snapshot, whose chunks must follow.
+    package mutating func begin(_ snapshot: RaftSnapshot) {
+        let partition = snapshot.partition
+        guard has(partition) else { return }
+        loading[partition] = (snapshot, RaftSnapshotLoader(into: spaces[partition]))
+    }
+
+    /// Loads the next chunk of a partition's Raft snapshot, which the caller has verified.
+    package mutating func load(
+        chunk number: Int,
+        _ bytes: [UInt8],
+        of partition: PartitionID
+    )
+        throws
+    {
+        guard let found = loading.removeValue(forKey: partition) else { return }
+        var loader = found.loader
+        try store.write(try loader.rows(of: bytes), sync: false)
+        guard number + 1 == found.snapshot.chunks.count else {
+            loading[partition] = (found.snapshot, loader)
+            return
+        }
+        try store.write(try loader.finish(), sync: false)
+        let applied = try reader(partition).applied
+        projectors[partition] = Projector(space: spaces[partition], store: store, applied: applied)
+    }
+
+    /// Loads the current Raft snapshot of a partition from a log database, if it has one.
+    mutating func loadSnapshot(
+        of partition: PartitionID,
+        in log: RocksView,
+        _ progress: (_ chunk: Int, _ count: Int) throws -> Void
+    ) throws {
+        let snapshots = RaftSnapshotStore(log)
+        guard let snapshot = try snapshots.current(partition) else { return }
+        begin(snapshot)
+        for number in snapshot.chunks.indices {
+            try load(chunk: number, try snapshots.chunk(number, of: snapshot), of: partition)
+            try progress(number + 1, snapshot.chunks.count)
+        }
     }
 
     /// Applies the next entries of a partition.
@@ -64,8 +113,11 @@ package struct RebuiltRows {
         forKeys isForKeys: Bool = false,
         _ progress: (LogIndex, LogIndex) throws -> Void = { _, _ in }
     ) throws {
+        guard has(partition) else { return }
         let found = try MessageLog.recover(partition, from: log, watermark: nil).log
-        var next = max(projectors[partition]?.applied?.index.next ?? .zero, found.firstIndex)
+        // The log of the key partition restates all earlier state. Any other log must continue the
+        // rows without a gap.
+        var next = max(self.end(of: partition).next, partition == .keys ? found.firstIndex : .zero)
         var before: LogEntry?
         while next <= end {
             let last = min(next.advanced(by: Self.entriesPerBatch - 1), end)

@@ -2,14 +2,15 @@ package import Accounts
 import GatewayCore
 import Homeserver
 package import Logging
+import MatrixModel
 import Observability
 import Partitions
 import Platform
 import Primitives
 import Queries
 
-/// A service that completes interrupted erasures, and reminds administrators once a day of users'
-/// erasure requests. It is active on the leader of the control partition.
+/// A service that completes interrupted and deferred erasures, and reminds administrators once a
+/// day of users' erasure requests. It is active on the leader of the control partition.
 ///
 /// `@unchecked Sendable`: the mutable state is accessed only on the timer's queue.
 package final class ApprovalMonitor: @unchecked Sendable {
@@ -20,10 +21,13 @@ package final class ApprovalMonitor: @unchecked Sendable {
     private let logger: Logger
     private let timer = EverySecond("wbl-approvals")
     private var nextCheck = MonotonicTime.zero
+    private var hasReportedPause = false
     private var nextReminder = WallTime.zero
     /// The erasures that were in progress at the previous check. Newer erasures are left to the
     /// node that started them.
     private var seen: Set<String> = []
+    /// The held room that each deferred erasure waits for, by request ID.
+    private var deferredBy: [ByteString: RoomID] = [:]
 
     package init(_ accounts: AccountService, _ maintenance: NodeMaintenance, _ logger: Logger) {
         roles = RoleAdministration(accounts, by: nil)
@@ -50,13 +54,33 @@ package final class ApprovalMonitor: @unchecked Sendable {
     }
 
     private func resume(_ id: String) {
+        if let room = deferredBy[ByteString(id)],
+            (try? roles.gateway.reading.isHeldLocally(room)) == true
+        {
+            return
+        }
+        deferredBy[ByteString(id)] = nil
         do {
             // The local replica may still list an erasure that was withdrawn.
-            try roles.gateway.waiting { [roles] in
+            let isPostponed = try roles.gateway.waiting { [roles] () -> Bool in
                 guard let pending = try await roles.approvals().first(where: { $0.id == id })
-                else { return }
-                try await roles.execute(pending)
+                else { return false }
+                // A point-in-time restore can undo the membership for which a hold deferred it.
+                let reading = roles.gateway.reading
+                if try await reading.latestRetention().isPaused,
+                    try await !reading.legalHolds().holds.isEmpty
+                {
+                    return true
+                }
+                try await roles.resume(pending)
+                return false
             }
+            if isPostponed, !hasReportedPause {
+                hasReportedPause = true
+                logger.log(.warning, "erasure waits for `warbler retention resume`", [:])
+            }
+        } catch let deferred as ErasureDeferred {
+            deferredBy[ByteString(id)] = deferred.roomID
         } catch {
             logger.log(.warning, "cannot resume an erasure", [.reason: LogValue("\(error)")])
         }

@@ -19,10 +19,11 @@ package final class NodeMaintenance: @unchecked Sendable {
     static let entriesMax = 100_000
     static let bytesMax = 64 << 20
     static let flushSeconds = 60
-    /// About 200 KB per second, or one week for 100 GiB.
+    /// The minimum rate, about 200 KB per second. The scrub of a large node reads faster.
     private static let scrubEntriesPerSecond = 200
     private static let rotationCheckSeconds = 60
     private static let closedTimeSeconds = 10
+    private static let scrubFileSeconds = 60
     private static let oldDirectorySeconds = 3_600
     private static let certificateCheckSeconds = 86_400
 
@@ -49,8 +50,13 @@ package final class NodeMaintenance: @unchecked Sendable {
     private let goalMet = Mutex(true)
     private let seenNodes = Mutex<[ClusterStatus.Node]>([])
     /// Accessed only by `everySecond`.
-    private var scrubbed = LogScrub()
+    private var scrubbed: LogScrub
+    private let scrubFile: ScrubFile
+    /// The queue on which old rows are deleted. That rewrites files and can take minutes, and
+    /// closing the store cancels it.
+    private let oldRowsQueue = DispatchQueue(label: "wbl-old-rows")
     private var closedTime: ClosedTimestampFile
+    private var snapshotAlarms = SnapshotAlarms()
 
     package init(
         node: RocksNode,
@@ -64,6 +70,8 @@ package final class NodeMaintenance: @unchecked Sendable {
         logger: Logger
     ) {
         closedTime = ClosedTimestampFile(directory: directory)
+        scrubFile = ScrubFile(directory: directory)
+        scrubbed = LogScrub(resumingAt: scrubFile.read())
         self.node = node
         self.feed = feed
         self.disk = disk
@@ -84,8 +92,7 @@ package final class NodeMaintenance: @unchecked Sendable {
         source.setEventHandler { [self] in everySecond() }
         source.resume()
         timer = source
-        // This rewrites files and can take minutes. Closing the store cancels it.
-        DispatchQueue(label: "wbl-old-rows").async { [self] in dropOldRows() }
+        oldRowsQueue.async { [self] in dropOldRows() }
     }
 
     private func dropOldRows() {
@@ -94,7 +101,7 @@ package final class NodeMaintenance: @unchecked Sendable {
             guard count > 0 else { return }
             logger.log(
                 .notice,
-                "deleted state store data in an obsolete format",
+                "deleted obsolete state store data",
                 [.count: LogValue(count)]
             )
         } catch {
@@ -102,7 +109,7 @@ package final class NodeMaintenance: @unchecked Sendable {
             if let error = error as? StoreError, [.closed, .busy].contains(error.code) { return }
             logger.log(
                 .warning,
-                "cannot delete state store data in an obsolete format; will retry at the next start",
+                "cannot delete obsolete state store data; will retry at the next start",
                 [.reason: LogValue("\(error)")]
             )
         }
@@ -110,7 +117,7 @@ package final class NodeMaintenance: @unchecked Sendable {
 
     package func stop() {
         timer?.cancel()
-        queue.sync {}
+        queue.sync { scrubFile.write(scrubbed.position) }
     }
 
     /// Refreshes the partition status, the state of the survival goal and the disk space level.
@@ -189,7 +196,39 @@ package final class NodeMaintenance: @unchecked Sendable {
         }
     }
 
-    /// Reads part of the log to find corruption before the affected entries are needed.
+    private func logTransfers() {
+        for (id, event) in node.takeTransferEvents() {
+            let partition = LogValue(id.description)
+            switch event {
+            case .downloading(let byteCount):
+                logger.log(
+                    .info,
+                    "downloading a Raft snapshot",
+                    [.partition: partition, .bytes: LogValue(byteCount)]
+                )
+            case .installed(let index):
+                logger.log(
+                    .info,
+                    "installed a Raft snapshot",
+                    [.partition: partition, .index: LogValue(index.raw)]
+                )
+            case .failed(let reason):
+                logger.log(
+                    .error,
+                    "cannot install a Raft snapshot; retrying",
+                    [.partition: partition, .reason: LogValue(reason)]
+                )
+            case .corrupt(let reason):
+                logger.log(
+                    .error,
+                    "corrupt Raft snapshot detected; taking a new one",
+                    [.code: "E-LOG-CORRUPT", .partition: partition, .reason: LogValue(reason)]
+                )
+            }
+        }
+    }
+
+    /// Reads part of the logs and Raft snapshots to find corruption before the data is needed.
     private func scrub() {
         do {
             for finding in try node.scrub(&scrubbed, entryCount: Self.scrubEntriesPerSecond) {
@@ -203,8 +242,12 @@ package final class NodeMaintenance: @unchecked Sendable {
 
     private func everySecond() {
         refreshStatus()
+        snapshotAlarms.update(partitions, logger)
         logFaults()
         scrub()
+        logTransfers()
+        // A failure is retried, and a failure of the store is reported elsewhere.
+        oldRowsQueue.async { [node] in try? node.dropReplacedRows() }
         feed.sweep(now: WallTime.now)
         let (waited, age) = times.withLock {
             $0.sinceFlush += 1
@@ -214,6 +257,7 @@ package final class NodeMaintenance: @unchecked Sendable {
         if age % Self.rotationCheckSeconds == 0 { rotation.rotateIfDue(now: WallTime.now) }
         if age % clockCheckSeconds == 0 { logClockSkew() }
         if age % Self.closedTimeSeconds == 0 { closedTime.update(node) }
+        if age % Self.scrubFileSeconds == 0 { scrubFile.write(scrubbed.position) }
         if age % Self.oldDirectorySeconds == 0 {
             RecoveredDirectory.removeOld(in: closedTime.directory)
         }
@@ -239,6 +283,8 @@ package final class NodeMaintenance: @unchecked Sendable {
 
     /// The status of the cluster's nodes, at most one second old.
     var nodes: [ClusterStatus.Node] { seenNodes.withLock { $0 } }
+
+    var transferStatistics: TransferStatistics { node.transferStatistics }
 
     /// Whether the cluster met its survival goal at most one second ago. True without a policy.
     var isGoalMet: Bool { goalMet.withLock { $0 } }

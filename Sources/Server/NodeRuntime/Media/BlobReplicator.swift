@@ -328,7 +328,7 @@ package final class BlobReplicator: @unchecked Sendable {
         // Finding the avatars reads all rooms, so it is done once. If it fails, no age limit
         // applies, but the media of erased users is still deleted.
         let roomAvatars =
-            keepDays > 0
+            keepDays > 0 && (try? node.view().reader(.control).isExpiryPaused()) == false
             ? try? gateway.waiting { try await gateway.roomAvatars() } : nil
         let limit = roomAvatars.flatMap { _ in
             try? node.view().reader(.audit).retentionCutoff(days: keepDays, now: gateway.time)

@@ -1,6 +1,7 @@
 import Encryption
 package import Homeserver
 package import MatrixModel
+import MultiRaft
 import Primitives
 import Synchronization
 
@@ -44,6 +45,15 @@ package final class EventDecryptor: Sendable {
         }
     }
 
+    /// Returns the key that signs this server's events.
+    func signingKey() throws -> SigningKey {
+        let id = ServerSecret.signingSeed.rawValue
+        guard case .found(let seed) = lookUp(id), let key = SigningKey.server(seed: seed) else {
+            throw ReadFailure.keyAbsent(id)
+        }
+        return key
+    }
+
     struct DecryptedContent {
         /// A JSON object.
         let content: [UInt8]
@@ -82,8 +92,8 @@ package final class EventDecryptor: Sendable {
     /// Returns the part of the content that a redaction would preserve.
     func redactedContent(of row: EventRow, version: RoomVersion?) throws -> [UInt8] {
         // The create event is needed to determine the kind of room. Without the encryption event,
-        // clients would send plain text.
-        if row.type == "m.room.create" || row.type == "m.room.encryption" {
+        // clients would send plain text. The room's lifetime also stays in effect.
+        if ["m.room.create", "m.room.encryption", "m.room.retention"].contains(row.type) {
             return Array(row.clear)
         }
         return try version?.redactedContent(type: row.type.raw, content: Array(row.clear))

@@ -200,7 +200,7 @@ extension ReadView {
         guard !reader.preferences.ignored.contains(notification.sender),
             try isMember(reader.userID, of: notification.roomID),
             let rows = try rows(of: notification.roomID),
-            try rows.event(at: notification.position)?.redactedBy == nil
+            let event = try rows.event(at: notification.position), event.redactedBy == nil
         else { return false }
         return try !readPositions(of: reader, in: rows).hasRead(
             notification.position.raw,

@@ -70,16 +70,26 @@ extension ReadView {
             }
             guard let event = try rows.event(eventID), try permits(StreamPosition(event.position))
             else {
-                throw MatrixError.notFound("Event not found")
+                // Clients keep a room's last event after it has expired, and still mark it as read.
+                guard thread.isEmpty || thread == "main",
+                    let head = try rows.reader.head(rows.room),
+                    head.lastEventID == eventID, head.lastPosition < head.expiredEnd,
+                    try permits(head.lastPosition)
+                else { throw MatrixError.notFound("Event not found") }
+                return head.lastPosition.raw
             }
             guard !thread.isEmpty else { return event.position }
             func isInThread() throws -> Bool {
                 guard thread != "main" else { return event.threadRoot == nil }
-                guard
-                    let root = try EventID(thread.raw).flatMap({ try rows.reader.location(of: $0) }
-                    ),
-                    root.room == rows.room.number, try permits(root.position)
-                else { return false }
+                guard let rootID = EventID(thread.raw) else { return false }
+                guard let root = try rows.reader.location(of: rootID) else {
+                    // The root of a thread expires before its replies.
+                    return try event.threadRoot == rootID
+                        && rows.reader.head(rows.room)?.lastExpiry != .zero
+                }
+                guard root.room == rows.room.number, try permits(root.position) else {
+                    return false
+                }
                 if let own = event.threadRoot { return ByteString(own) == thread }
                 // Clients still show redacted events and their redactions in the thread. They also
                 // show the root there, with its edits and reactions.

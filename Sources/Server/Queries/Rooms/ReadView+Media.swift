@@ -33,7 +33,7 @@ extension ReadView {
     }
 
     /// Returns the IDs of this server's files that appear anywhere in `text`.
-    private func mediaIDs(in text: [UInt8]) -> Set<ByteString> {
+    func mediaIDs(in text: [UInt8]) -> Set<ByteString> {
         let prefix = Array("mxc://\(settings.serverName)/".utf8)
         var found: Set<ByteString> = []
         var start = text.startIndex

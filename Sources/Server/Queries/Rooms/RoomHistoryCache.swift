@@ -8,9 +8,9 @@ import Synchronization
 /// A cache of recently read, decrypted segments of room history. Users who return to a room tend to
 /// scroll back through the same events.
 ///
-/// A segment contains every event between two positions. Only a redaction changes past events. The
-/// change feed tracks the last redaction of each room, and a new one invalidates all of that room's
-/// segments. The cache must be emptied when keys are destroyed.
+/// A segment contains every event between two positions. Only a redaction or expiry changes past
+/// events. The change feed tracks both as the room's last redaction, and a new one invalidates all
+/// of that room's segments. The cache must be emptied when keys are destroyed.
 final class RoomHistoryCache: Sendable {
     /// The validity information that a reader needs to look up or insert segments.
     struct HistoryCacheTicket: Sendable {

@@ -33,7 +33,9 @@ extension ReadView {
         else { return nil }
         let initialRoom: InitialSyncRoom
         switch known {
-        case .initialRoom(let made) where made.last == head.lastPosition: initialRoom = made
+        case .initialRoom(let made)
+        where made.last == head.lastPosition && made.pushContext.expiredEnd == head.expiredEnd:
+            initialRoom = made
         case .requested(head.lastPosition):
             // An unreadable event must fail only the syncs that would include it.
             guard let made = try? self.initialRoom(rows, head, request.filter) else { return nil }

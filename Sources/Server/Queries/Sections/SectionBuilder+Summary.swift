@@ -40,6 +40,16 @@ extension SectionBuilder {
         return try rows.reader.receipts(in: rows.room, since: since).contains { $0.userID == user }
     }
 
+    /// Returns whether messages that the reader had not read have expired since the token, in
+    /// which case the reader needs new unread counts.
+    func hasExpiredUnread(_ head: RoomHeadRow) throws -> Bool {
+        guard let since = request.window.since, head.lastExpiry > since else { return false }
+        let receipts = try rows.reader.receipts(of: user, in: rows.room)
+        return !receipts.contains {
+            $0.thread.isEmpty && StreamPosition($0.position).next >= head.expiredEnd
+        }
+    }
+
     /// Returns whether the page redacts an event that the room's name or avatar depends on.
     func redactsSummary(_ page: TimelinePage) throws -> Bool {
         try page.events.contains { redaction in

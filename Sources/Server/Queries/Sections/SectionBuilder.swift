@@ -59,8 +59,10 @@ extension ReadView {
                     ? request.emptySection : nil
             }
         }
-        // A continuous member receives the same events as all others.
-        let canUseTail = access == nil && hasEvents && !request.fullState
+        // A continuous member receives the same events as all others. The tail can still contain
+        // expired messages.
+        let canUseTail =
+            access == nil && hasEvents && !request.fullState && head.expiredEnd <= lower
         let builder = SectionBuilder(
             request: request,
             view: self,
@@ -89,7 +91,7 @@ extension ReadView {
         try builder.complete(&section, page, gap)
         guard
             try !section.isEmpty || request.isExpected || request.fullState
-                || isIn && builder.hasOwnReceipt(head)
+                || isIn && (builder.hasOwnReceipt(head) || builder.hasExpiredUnread(head))
         else { return nil }
         section.countsThreads = request.filter.filter.unreadThreadNotifications
         let unread = service.caches.unread

@@ -391,11 +391,13 @@ extension ReadService {
 
     private func listen(_ sync: PreparedSync, isPeek: Bool) throws -> FeedListenResult {
         let user = sync.requester.userID
-        let listening = feed.listen(userID: user, account: sync.account, now: now())
-        guard listening.isNew else { return listening }
-        guard !isPeek else { throw WouldBlock() }
-        feed.follow(listening.subscription, rooms: try view().rooms(of: user))
-        return feed.listen(userID: user, account: sync.account, now: now())
+        // The feed drops the subscription again if the account's partition is replaced meanwhile.
+        while true {
+            let listening = feed.listen(userID: user, account: sync.account, now: now())
+            guard listening.isNew else { return listening }
+            guard !isPeek else { throw WouldBlock() }
+            feed.follow(listening.subscription, rooms: try view().rooms(of: user))
+        }
     }
 
     private func account(

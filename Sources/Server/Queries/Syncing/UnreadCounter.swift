@@ -37,6 +37,13 @@ final class UnreadCounter: Sendable {
         /// Events below this position are counted.
         var end: StreamPosition
         var counted: UnreadChunks
+        /// The room's `expiredEnd` at the last full count.
+        let expiredEnd: StreamPosition
+
+        /// Returns whether the count may include messages that have expired since.
+        func includesExpired(in room: Room) -> Bool {
+            room.expiredEnd != expiredEnd && room.expiredEnd > StreamPosition(read.floor).next
+        }
 
         /// Applies new receipts by recounting their threads from the new read positions. Returns
         /// false if a full recount is needed, because an unthreaded receipt changed or a receipt
@@ -75,11 +82,13 @@ final class UnreadCounter: Sendable {
         let partition: UInt16
         let room: UInt64
         let last: UInt64
+        let expiredEnd: UInt64
 
         init(_ rows: RoomRows, _ head: RoomHeadRow) {
             partition = rows.reader.partition.raw
             room = rows.room.number
             last = head.lastPosition.raw
+            expiredEnd = head.expiredEnd.raw
         }
     }
 
@@ -88,6 +97,8 @@ final class UnreadCounter: Sendable {
         let push: PushRoom
         /// The position of the power levels event, or zero if there is none.
         let power: UInt64
+        /// The position before which all messages have expired.
+        let expiredEnd: StreamPosition
     }
 
     private let rowsMax: Int
@@ -159,7 +170,7 @@ final class UnreadCounter: Sendable {
         let lastJoin =
             try known?.member == member ? known?.lastJoin ?? 0 : self.lastJoin(of: userID, in: rows)
         if var entry = known, entry.preferences == preferences.version, entry.power == room.power,
-            entry.lastJoin == lastJoin, entry.end <= end,
+            entry.lastJoin == lastJoin, entry.end <= end, !entry.includesExpired(in: room),
             try entry.take(receipts, { try scan($0, in: $1).count(from: $2, to: $3) })
         {
             entry.member = member
@@ -199,7 +210,8 @@ final class UnreadCounter: Sendable {
             member: member,
             read: found.read,
             end: end,
-            counted: chunks
+            counted: chunks,
+            expiredEnd: room.expiredEnd
         )
         if !budget.wasCutShort { keep(entry, key) }
         return chunks.counts
@@ -261,7 +273,8 @@ final class UnreadCounter: Sendable {
             member: member,
             read: read,
             end: end,
-            counted: chunks
+            counted: chunks,
+            expiredEnd: room.expiredEnd
         )
         keep(entry, key)
         return chunks.counts
@@ -441,7 +454,8 @@ final class UnreadCounter: Sendable {
         }
         let made = Room(
             push: PushRoom(memberCount: Int(head.counts.joined), power: power),
-            power: levels?.position ?? 0
+            power: levels?.position ?? 0,
+            expiredEnd: head.expiredEnd
         )
         let bytes: Int = (levels?.content.count ?? 0) + (create?.content.count ?? 0)
         rooms.withLock { $0.keep(made, key, cost: parsedCost(bytes)) }

@@ -1,7 +1,7 @@
 import ChangeFeeds
 import Keyspace
 package import MatrixModel
-import Primitives
+package import Primitives
 import Sync
 import Synchronization
 import Platform
@@ -238,6 +238,12 @@ package final class SyncWaiter: Sendable {
     package func releaseAll() {
         let all = table.withLock { $0.polls.values.flatMap { $0 } }
         for poll in all { release(poll) }
+    }
+
+    /// Completes the polls of all accounts in a partition with their current results.
+    package func releaseAll(in partition: PartitionID) {
+        let users = table.withLock { Array($0.polls.keys) }.sorted()
+        for user in users where service.map.partition(of: user) == partition { release(user) }
     }
 
     /// Completes a user's polls with their current results.

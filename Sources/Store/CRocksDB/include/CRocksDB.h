@@ -167,6 +167,9 @@ typedef struct wdb_snapshot wdb_snapshot;
 // Returns NULL if the store is closed. A snapshot may outlive wdb_close, but not wdb_release.
 wdb_snapshot *wdb_snapshot_new(wdb *db);
 void wdb_snapshot_free(wdb *db, wdb_snapshot *snapshot);
+// Reports the sequence numbers of the last write and of the oldest snapshot. They are equal if
+// there is no snapshot. A closed store leaves both unchanged.
+void wdb_sequence_numbers(wdb *db, uint64_t *latest, uint64_t *oldest_snapshot);
 
 typedef void (*wdb_value_fn)(void *context, size_t index, const uint8_t *value, size_t count);
 

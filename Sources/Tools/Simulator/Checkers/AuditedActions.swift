@@ -1,7 +1,6 @@
 import AuditLog
 import Homeserver
 import MatrixModel
-import MessageLog
 import Partitions
 import Primitives
 
@@ -28,12 +27,10 @@ extension Simulation {
     /// truncation cannot separate them. The audit log must contain exactly one entry for each
     /// action.
     func checkAuditEntries() throws {
-        let node = nodes[present[0]]
         var balance: [ByteString: Int] = [:]
         for partition in slots.partitions {
-            let log = try MessageLog.recover(partition, from: node.disk.log, watermark: nil).log
-            for record in try log.entries(log.firstIndex..<log.lastIndex.next, maxBytes: .max) {
-                let facts = try ApplyInput(record).facts
+            for record in references[slots[partition]].entries {
+                let facts = record.facts
                 for case .auditEntryAdded(let line) in facts {
                     balance[ByteString(AuditEntry(line.leaf)?.action ?? ""), default: 0] -= 1
                 }

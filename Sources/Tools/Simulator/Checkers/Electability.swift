@@ -44,8 +44,6 @@ extension DurableLog {
         index.raw <= base || self[index] == seal
     }
 
-    var lastTerm: Term { self[last]?.term ?? .zero }
-
     /// Compares logs as Raft does: by the term of the last entry, then by its index.
     fileprivate func isOlder(than other: DurableLog) -> Bool {
         lastTerm == other.lastTerm ? last < other.last : lastTerm < other.lastTerm

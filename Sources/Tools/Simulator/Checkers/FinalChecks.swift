@@ -14,14 +14,12 @@ extension Simulation {
     /// Checks that every command ran at most once, that every acknowledged command is in the log,
     /// and that outbox messages were delivered once and in order.
     func checkFinalLogs() throws {
-        let node = nodes[present[0]]
         var queued: [Pair: UInt64] = [:]
         var received: [Pair: UInt64] = [:]
         for partition in slots.partitions.sorted() {
-            let log = try MessageLog.recover(partition, from: node.disk.log, watermark: nil).log
             var results: [CommandID: (index: LogIndex, answer: [UInt8])] = [:]
-            for record in try log.entries(log.firstIndex..<log.lastIndex.next, maxBytes: .max) {
-                for fact in try ApplyInput(record).facts {
+            for record in references[slots[partition]].entries {
+                for fact in record.facts {
                     switch fact {
                     case .commandCompleted(let one):
                         let earlier = results.updateValue(
@@ -67,8 +65,6 @@ extension Simulation {
     /// Compares the events that each device received through successive `/sync` requests with the
     /// complete room timelines.
     func checkSyncClients() throws {
-        guard let rows = nodes[present[0]].process?.node.view() else { return }
-        var timelines: [Int: [EventID]] = [:]
         for client in population.clients {
             guard var follower = client.syncClient else { continue }
             if !nodes[follower.node].state.isPresent { follower.node = next(after: follower.node) }
@@ -88,25 +84,14 @@ extension Simulation {
                 )
             }
             for number in client.rooms {
-                let room = population.rooms[number]
-                let known = try timelines[number] ?? timeline(of: room, rows.reader(room.partition))
-                timelines[number] = known
-                try follower.check(room.id, against: known)
+                let room = population.rooms[number].id
+                try follower.check(
+                    room,
+                    against: retention.timeline(of: room),
+                    expired: retention.expired
+                )
             }
         }
-    }
-
-    func timeline(
-        of room: Population.Room,
-        _ rows: StateReader
-    ) throws -> [EventID] {
-        guard let row = try rows.room(room.id) else { return [] }
-        var events: [EventID] = []
-        try rows.timeline(of: row, from: .zero, to: .end, reverse: false) {
-            events.append($0.event.eventID)
-            return true
-        }
-        return events
     }
 
     private struct Pair: Hashable {

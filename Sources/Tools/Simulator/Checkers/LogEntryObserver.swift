@@ -1,3 +1,4 @@
+import Encryption
 import Homeserver
 import KeyValue
 import MessageLog
@@ -21,6 +22,47 @@ final class LogEntryObserver {
     private var seen: Set<UInt64> = []
     /// The hash of each ciphertext, keyed by a hash of the bytes that determine its key and nonce.
     private var sealed: [UInt64: UInt64] = [:]
+    /// Every entry by its hash chain value, with the membership configurations of its log.
+    private var entries: [Digest: (entry: LogEntry, groups: DurableLog.Groups)] = [:]
+
+    /// Keeps a copy of an entry, which no truncation removes.
+    func keep(_ record: RecordRow, groups: DurableLog.Groups) {
+        guard entries[record.seal.chain] == nil else { return }
+        let header = record.header
+        let entry = LogEntry(
+            term: header.term,
+            index: header.index,
+            kind: header.kind,
+            retention: header.retention,
+            clock: header.clock,
+            body: Array(record.body)
+        )
+        entries[record.seal.chain] = (entry, groups)
+    }
+
+    /// Adds the body of an entry that stores it separately.
+    func keep(_ body: ArraySlice<UInt8>, of seal: EntryFingerprint) {
+        entries[seal.chain]?.entry.body = Array(body)
+    }
+
+    func entry(_ seal: EntryFingerprint) -> LogEntry {
+        guard let known = entries[seal.chain] else { preconditionFailure("no disk had the entry") }
+        return known.entry
+    }
+
+    /// Returns the membership configurations up to the base of a log.
+    func groups(at base: LogTail) throws(Violation) -> DurableLog.Groups {
+        guard let known = entries[base.chain], known.entry.index == base.index,
+            known.entry.term == base.term, known.entry.clock == base.clock
+        else {
+            throw Violation(
+                "a truncated log continues the hash chain",
+                "a log begins after index \(base.index) in term \(base.term), but no disk has "
+                    + "stored that entry"
+            )
+        }
+        return known.groups
+    }
 
     /// Inspects the facts in an entry body.
     func read(_ body: ArraySlice<UInt8>, of record: EntryLocation) throws {

@@ -41,6 +41,11 @@ struct ReplicaHistory {
     /// The latest committed configuration.
     var members: VoterConfiguration { groups.last?.members ?? VoterConfiguration() }
 
+    /// Returns the configurations that committed entries after `index` have introduced.
+    func members(after index: LogIndex) -> [VoterConfiguration] {
+        groups.filter { $0.since > index }.map(\.members)
+    }
+
     /// The index of the entry that introduced `members`.
     var membersSince: LogIndex { groups.last?.since ?? .zero }
 

@@ -142,8 +142,8 @@ struct Devices {
         let room = rooms.isEmpty ? nil : random.one(of: rooms.keys.sorted())
         guard let room, let event = rooms[room]?.events.last else { return .checkToken }
         switch random.below(100) as Int {
-        case 0..<8: return .logout
-        case 8..<45: return .tag("u.\(device.number).\(device.requests)", room: room)
+        case 0..<15: return .logout
+        case 15..<45: return .tag("u.\(device.number).\(device.requests)", room: room)
         case 45..<65: return .receipt(event: event, room: room)
         case 65..<85: return .typing(room: room, milliseconds: random.within(500...3_000))
         default: return .checkToken

@@ -72,7 +72,13 @@ struct SimulatedSyncClient {
     }
 
     /// Compares the events received for a room with its complete timeline.
-    func check(_ room: RoomID, against timeline: [EventID]) throws(Violation) {
+    ///
+    /// - Parameter expired: The events that may have expired before the client received them.
+    func check(
+        _ room: RoomID,
+        against timeline: [EventID],
+        expired: Set<EventID>
+    ) throws(Violation) {
         guard let received = rooms[room] else {
             throw Violation("sync omits no events", "no sync response included \(room)")
         }
@@ -83,7 +89,11 @@ struct SimulatedSyncClient {
             guard let position = positions[event] else {
                 throw Violation("sync returns only stored events", "\(event) is not in \(room)")
             }
-            if let next, position != next, !(position > next && received.gaps.contains(number)) {
+            if let next,
+                position < next
+                    || !received.gaps.contains(number)
+                        && !timeline[next..<position].allSatisfy(expired.contains)
+            {
                 throw Violation(
                     "sync omits no events",
                     "expected event \(next) of \(room), but received event \(position)"
@@ -91,7 +101,7 @@ struct SimulatedSyncClient {
             }
             next = position + 1
         }
-        guard next == timeline.count else {
+        guard let end = next, timeline[end...].allSatisfy(expired.contains) else {
             throw Violation(
                 "sync omits no events",
                 "sync returned only \(next ?? 0) of \(timeline.count) events in \(room)"

@@ -31,7 +31,7 @@ struct Fault: Sendable {
         case removal
         /// The power fails for so long that another node, if one is available, replaces the voter.
         case longOutage
-        /// Bits flip in stored log entries.
+        /// Bits flip in stored log entries or in a Raft snapshot.
         case corruptEntries
         /// A node restarts with empty disks.
         case lostDisks

@@ -17,14 +17,18 @@ struct EntryFingerprint: Equatable {
 /// A model of one partition's log on one node's disk, built from all synced writes. Checkers use it
 /// to detect messages that were sent before their state was durable.
 struct DurableLog {
+    typealias Groups = [(since: LogIndex, members: VoterConfiguration)]
+
     /// The index of the last trimmed entry, or zero.
     private(set) var base: UInt64 = 0
+    private var baseTerm = Term.zero
+    var snapshots = DurableSnapshots()
     private var records: [EntryFingerprint] = []
     private(set) var hardState = LogHardState()
     /// The commit index stored on the disk.
     private(set) var committed = LogIndex.zero
     /// The membership configurations, each with the index of the entry that introduced it.
-    private(set) var groups: [(since: LogIndex, members: VoterConfiguration)] = []
+    private(set) var groups: Groups = []
     /// Set if the replica has lost acknowledged state and must no longer count towards a quorum.
     private(set) var loss: Loss?
 
@@ -38,6 +42,7 @@ struct DurableLog {
     }
 
     var last: LogIndex { LogIndex(base + UInt64(records.count)) }
+    var lastTerm: Term { records.last?.term ?? baseTerm }
     /// The replica that owns the log. A node that lost a log returns with a new replica ID.
     var replica: ReplicaID { loss == nil ? hardState.replica : .none }
 
@@ -61,14 +66,25 @@ struct DurableLog {
 
     mutating func lose(_ loss: Loss) { self.loss = loss }
 
+    /// Records the entry after which the log now begins.
+    ///
+    /// - Parameter groups: The membership configurations up to that entry.
+    mutating func setBase(_ tail: LogTail, groups: Groups) {
+        baseTerm = tail.term
+        guard records.isEmpty else {
+            return precondition(base == tail.index.raw, "the log must begin after its base")
+        }
+        base = tail.index.raw
+        self.groups = groups
+    }
+
     mutating func put(_ record: RecordRow, at index: LogIndex) {
-        if records.isEmpty { base = index.raw - 1 }
         precondition(index.raw > base && index <= last.next, "an append must not leave a gap")
         if index == last.next {
             records.append(record.seal)
             note(record.notice, at: index)
         } else {
-            // The entry was rewritten in place, because its body was pruned or it was repaired.
+            // The entry was rewritten in place, because it was repaired.
             records[Int(index.raw - base) - 1] = record.seal
         }
     }
@@ -91,7 +107,7 @@ struct DurableLog {
         if range.upperBound > end + 1 {
             if first <= end { records.removeLast(Int(end + 1 - first)) }
             groups.removeAll { $0.since.raw >= range.lowerBound }
-            if range.lowerBound == 0 { base = 0 }
+            if range.lowerBound == 0 { (base, baseTerm) = (0, .zero) }
         } else if first < range.upperBound {
             precondition(first == base + 1, "the log must be contiguous")
             records.removeFirst(Int(range.upperBound - first))
@@ -109,7 +125,10 @@ struct RecordRow {
     /// The entry's effect on the membership of the partition.
     let notice: ApplyInput.ControlChange?
     /// The encoded facts. Empty if there are none or they are stored separately.
-    let facts: ArraySlice<UInt8>
+    var facts: ArraySlice<UInt8> { header.kind == .facts ? body : [] }
+    let header: RecordHeader
+    /// Empty if the body is stored separately.
+    let body: ArraySlice<UInt8>
 
     init(_ row: ArraySlice<UInt8>) throws(DecodeError) {
         var reader = ByteReader(row)
@@ -124,7 +143,8 @@ struct RecordRow {
             chain: chain,
             clock: hasFacts ? header.clock : nil
         )
-        facts = header.kind == .facts ? body : []
+        self.header = header
+        self.body = body
         switch header.kind {
         case .timelineStarted:
             notice = .timelineBegun(try TimelineBegun(decoding: Array(body)))

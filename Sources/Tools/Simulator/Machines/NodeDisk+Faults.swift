@@ -81,15 +81,22 @@ extension NodeDisk {
 
     // MARK: Corruption
 
-    /// Flips bits in the stored log, as soon as no writes are waiting to be synced.
+    /// Flips bits in a stored log or Raft snapshot, as soon as no writes are waiting to be synced.
     func corrupt(_ choice: UInt64) throws {
         guard unsyncedCount == 0 else { return deferredCorruption.append(choice) }
         var random = SeededGenerator(seed: choice)
         let slot = Int(random.next() % UInt64(durable.count))
-        let (first, last) = (durable[slot].base + 1, durable[slot].last.raw)
-        guard first <= last else { return }
         let partition = slots.partitions[slot]
         let (prefix, _) = LogFamilies.keys(of: partition)
+        if durable[slot].snapshots.current != nil, random.next() % 3 == 0 {
+            // The first row is the description, and the others are chunks.
+            let end = prefix + [DurableSnapshots.truncationTag]
+            let rows = try log.rows(from: prefix, to: end, in: LogFamilies.snapshots)
+            let number = random.next() % 4 == 0 ? 0 : Int(random.next() % UInt64(rows.count))
+            return try flip(rows[number].key, LogFamilies.snapshots, &random)
+        }
+        let (first, last) = (durable[slot].base + 1, durable[slot].last.raw)
+        guard first <= last else { return }
         let index = first + random.next() % (last - first + 1)
         func record(_ index: UInt64) -> [UInt8] {
             prefix + (0..<8).map { UInt8(truncatingIfNeeded: index >> (56 - 8 * $0)) }
@@ -160,7 +167,7 @@ extension NodeDisk {
             let (prefix, _) = LogFamilies.keys(of: partition)
             let last = durable[slot].last.raw
             let isLost = corruptRows.contains { row in
-                row.key.starts(with: prefix)
+                row.key.starts(with: prefix) && row.family != LogFamilies.snapshots.id
                     && (row.family == LogFamilies.meta.id
                         || row.key.dropFirst(2).reduce(0) { $0 << 8 | UInt64($1) } == last)
             }

@@ -16,8 +16,6 @@ final class NodeDisk {
     var durable: [DurableLog]
     let slots: PartitionSlots
     private let observer: LogEntryObserver
-    /// The writes that are not yet synced. A power failure may preserve any prefix of them.
-    private var unsynced: [WriteBatch] = []
     /// The images available for a rollback, oldest first.
     var copies: [Copy] = []
     /// Whether the disk was rolled back and no peer has reported it yet.
@@ -41,8 +39,6 @@ final class NodeDisk {
 
     func write(_ write: StorageWrite) throws {
         guard !write.rows.isEmpty else { return }
-        // A write that fails may still have reached the disk.
-        unsynced.append(write.rows)
         try log.write(write.rows, sync: false)
     }
 
@@ -53,46 +49,62 @@ final class NodeDisk {
 
     func sync() throws {
         try log.write(WriteBatch(), sync: true)
-        for rows in unsynced { try note(rows) }
-        unsynced = []
+        try noteDurableWrites()
         try applyDeferredCorruption()
     }
 
-    private func note(_ rows: WriteBatch) throws {
-        try rows.forEach { operation in
-            noteRepaired(by: operation)
-            switch operation {
-            case .put(let key, let value, LogFamilies.records.id):
-                guard let (slot, index) = slots.record(key) else { return }
-                let record = try RecordRow(value)
-                durable[slot].put(record, at: LogIndex(index))
-                try observer.read(
-                    record.facts,
-                    of: LogEntryObserver.EntryLocation(
-                        partition: slots.partitions[slot],
-                        index: LogIndex(index),
-                        seal: record.seal
-                    )
-                )
-            case .put(let key, let value, LogFamilies.meta.id):
-                guard let slot = slots.hardState(key) else { return }
-                durable[slot].set(try HardStateFields(value))
-            case .put(let key, let body, LogFamilies.compactable.id):
-                guard let (slot, index) = slots.record(key) else { return }
-                try observer.read(
-                    body,
-                    of: LogEntryObserver.EntryLocation(
-                        partition: slots.partitions[slot],
-                        index: LogIndex(index)
-                    )
-                )
-            case .deleteRange(let lower, let upper, LogFamilies.records.id):
-                guard let (slot, first) = slots.record(lower),
-                    let (_, end) = slots.record(upper)
-                else { return }
-                durable[slot].delete(first..<max(first, end))
-            default: break
+    /// Updates the model with the writes that have become durable.
+    func noteDurableWrites() throws {
+        for rows in log.takeDurableWrites() {
+            try rows.forEach { operation in
+                noteRepaired(by: operation)
+                try note(operation)
             }
+        }
+    }
+
+    private func note(_ operation: WriteBatch.Operation) throws {
+        switch operation {
+        case .put(let key, let value, LogFamilies.records.id):
+            guard let (slot, index) = slots.record(key) else { return }
+            let record = try RecordRow(value)
+            durable[slot].put(record, at: LogIndex(index))
+            observer.keep(record, groups: durable[slot].groups)
+            try observer.read(
+                record.facts,
+                of: LogEntryObserver.EntryLocation(
+                    partition: slots.partitions[slot],
+                    index: LogIndex(index),
+                    seal: record.seal
+                )
+            )
+        case .put(let key, let value, LogFamilies.meta.id):
+            guard key.count == 3, let slot = slots.slot(of: key) else { return }
+            if key.last == 1 { durable[slot].set(try HardStateFields(value)) }
+            if key.last == 2 {
+                let base = try LogTail(row: Array(value))
+                durable[slot].setBase(base, groups: try observer.groups(at: base))
+            }
+        case .put(let key, let body, LogFamilies.compactable.id):
+            guard let (slot, index) = slots.record(key) else { return }
+            if let seal = durable[slot][LogIndex(index)] { observer.keep(body, of: seal) }
+            try observer.read(
+                body,
+                of: LogEntryObserver.EntryLocation(
+                    partition: slots.partitions[slot],
+                    index: LogIndex(index)
+                )
+            )
+        case .deleteRange(let lower, let upper, LogFamilies.records.id):
+            guard let (slot, first) = slots.record(lower), let (_, end) = slots.record(upper)
+            else { return }
+            durable[slot].delete(first..<max(first, end))
+        case .put(let key, _, LogFamilies.snapshots.id),
+            .delete(let key, LogFamilies.snapshots.id),
+            .deleteRange(let key, _, LogFamilies.snapshots.id):
+            guard let slot = slots.slot(of: key) else { return }
+            try durable[slot].snapshots.apply(operation)
+        default: break
         }
     }
 
@@ -116,14 +128,15 @@ final class NodeDisk {
 
     /// Simulates a power failure that preserves only the first `kept` unsynced writes.
     func crash(keeping kept: Int) throws {
-        log.crash(.init(unsyncedKept: kept))
+        log.crash(keeping: kept)
         state.crash()
-        for rows in unsynced.prefix(kept) { try note(rows) }
-        unsynced = []
+        try noteDurableWrites()
         try applyDeferredCorruption()
     }
 
-    var unsyncedCount: Int { unsynced.count }
+    /// The number of writes that are not yet synced. A power failure may preserve any prefix of
+    /// them.
+    var unsyncedCount: Int { log.memory.unsyncedBatches }
 
     /// Initialises the disk for a node that bootstraps a cluster.
     func found(_ cluster: ClusterID, as replica: ReplicaID, of voters: [ReplicaID]) throws {
@@ -134,7 +147,7 @@ final class NodeDisk {
             try bootstrap.begin(&log, as: replica, voters: voters)
         }
         try log.write(bootstrap.rows, sync: true)
-        try note(bootstrap.rows)
+        try noteDurableWrites()
         hasFiles = true
         watermark = DurabilityWatermark(bootEpoch: 0, entries: bootstrap.watermarks)
     }
@@ -152,14 +165,15 @@ struct PartitionSlots: Sendable {
 
     var count: Int { partitions.count }
 
+    /// The slots of the data partitions.
+    var data: [Int] { map.all.map { self[$0] } }
+
     subscript(_ partition: PartitionID) -> Int {
         partition == .keys ? 0 : partition == .audit ? count - 1 : Int(partition.raw) + 1
     }
 
-    /// Returns the slot of the partition whose hard state is stored under a key of the `meta`
-    /// family.
-    fileprivate func hardState(_ key: ArraySlice<UInt8>) -> Int? {
-        guard key.count == 3, key.last == 1 else { return nil }
+    /// Returns the slot of the partition to which a key of the log database belongs.
+    fileprivate func slot(of key: ArraySlice<UInt8>) -> Int? {
         let slot = self[PartitionID(key.prefix(2).reduce(0) { $0 << 8 | UInt16($1) })]
         return slot < count ? slot : nil
     }

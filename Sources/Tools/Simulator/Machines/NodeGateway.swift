@@ -38,6 +38,7 @@ final class NodeGateway: Sendable {
             isMultiRegion: { node.topology.isMultiRegion }
         )
         readService.whenTokensEnd { [sessions] in sessions.remove($0, devices: $1) }
+        readService.whenPartitionReplaced { [sessions] in sessions.removeAll(in: $0) }
     }
 
     private func respond(_ request: Device.Request, _ result: DeviceResponse.Result) {
@@ -89,6 +90,25 @@ final class NodeGateway: Sendable {
                 if let owner { found(owner) } else { respond(request, .unknownToken) }
             } catch {
                 respond(request, .unavailable)
+            }
+        }
+    }
+
+    /// Returns a job that fails if a token is still cached that is cached now although the local
+    /// rows no longer have it.
+    func checkOfEndedSessions(_ revoked: [Device.Request]) -> SimulatedReadPath.Job {
+        let ended = revoked.filter { request in
+            guard sessions.session(of: Digest(request.token)) != nil else { return false }
+            return (try? readService.localOwner(of: request.token, in: request.home)) == nil
+        }
+        return { [self] in
+            for request in ended where sessions.session(of: Digest(request.token)) != nil {
+                let violation = Violation(
+                    "a token that was revoked in skipped entries is rejected",
+                    "a node installed a Raft snapshot of \(request.home), but still accepts a "
+                        + "revoked token of \(request.user)"
+                )
+                output.change { $0.failure = violation }
             }
         }
     }

@@ -76,7 +76,7 @@ struct RowDigests: Sendable {
     }
 
     /// Hashes a row without its generation, because a rebuilt replica uses a different generation.
-    private static func hash(_ key: ArraySlice<UInt8>, _ value: ArraySlice<UInt8>) -> UInt64 {
+    static func hash(_ key: ArraySlice<UInt8>, _ value: ArraySlice<UInt8>) -> UInt64 {
         let key = key.dropFirst(RowSpace.prefixBytes)
         var hash = UInt64(key.count) << 32 | UInt64(value.count)
         key.withUnsafeBytes { mix($0, into: &hash) }

@@ -84,7 +84,8 @@ final class SimulatedNode {
         _ cluster: ClusterKeyRing,
         _ secrets: RandomStreams,
         peers: [NodeID],
-        awaySeconds: UInt64
+        awaySeconds: UInt64,
+        snapshots: SnapshotSettings
     ) throws {
         processEpoch += 1
         receivedFloors = [:]
@@ -99,6 +100,7 @@ final class SimulatedNode {
         settings.scheduler.steadyTicks = 30
         settings.scheduler.balanceTicks = 30
         settings.scheduler.requiresFilesToVote = true
+        settings.scheduler.snapshots = snapshots
         settings.appendBytes = appendBytes ?? settings.appendBytes
         let process = try NodeProcess(on: self, cluster, settings, secrets)
         for slot in 0..<slots.count {
@@ -168,6 +170,8 @@ struct NodeOutput: Sendable {
 
     var messages: [(to: NodeID, message: PeerMessage)] = []
     var applied: [(partition: PartitionID, index: LogIndex)] = []
+    /// The partitions whose rows were replaced by those of a Raft snapshot.
+    var replaced: [PartitionID] = []
     var outcomes: [Outcome] = []
     var syncs: [Sync] = []
     var reads: [Read] = []
@@ -221,6 +225,9 @@ final class NodeProcess {
                 for one in changes {
                     feed.publish(one.changes, partition: one.partition, applied: one.applied)
                     output.change { $0.applied.append((one.partition, one.applied)) }
+                    for case .partitionReplaced(let partition) in one.changes {
+                        output.change { $0.replaced.append(partition) }
+                    }
                 }
             },
             onTyping: { feed.receive($0, now: wall()) },

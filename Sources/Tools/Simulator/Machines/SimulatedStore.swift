@@ -8,6 +8,9 @@ final class SimulatedStore: KeyValueStore, Sendable {
     /// The digests of the state store. They stay empty for the log database.
     private let digests = Mutex(RowDigests())
     private let isStateStore: Bool
+    /// The writes to the log database that `takeDurableWrites` has not returned yet, and the number
+    /// of them that are durable.
+    private let journal = Mutex<(writes: [WriteBatch], durableCount: Int)>(([], 0))
 
     init(families: [ColumnFamily], isStateStore: Bool) {
         self.isStateStore = isStateStore
@@ -33,28 +36,56 @@ final class SimulatedStore: KeyValueStore, Sendable {
         }
     }
 
-    /// Simulates a power failure.
-    func crash(_ crash: MemoryKeyValueStore.Crash = .init()) {
+    /// Simulates a power failure that preserves only the first `kept` unsynced writes.
+    func crash(keeping kept: Int = 0) {
         digests.withLock { $0.crash() }
-        memory.crash(crash)
+        memory.crash(.init(unsyncedKept: kept))
+        journal.withLock { journal in
+            journal.writes = Array(journal.writes.prefix(journal.durableCount + kept))
+            journal.durableCount = journal.writes.count
+        }
     }
+
+    /// Returns the writes to the log database that have become durable since the previous call.
+    func takeDurableWrites() -> [WriteBatch] {
+        journal.withLock { journal in
+            guard journal.durableCount > 0 else { return [] }
+            let durable = Array(journal.writes.prefix(journal.durableCount))
+            journal.writes.removeFirst(journal.durableCount)
+            journal.durableCount = 0
+            return durable
+        }
+    }
+
+    private func markDurable() { journal.withLock { $0.durableCount = $0.writes.count } }
 
     // MARK: KeyValueStore
 
     func view() -> MemoryView { memory.view() }
 
     func write(_ batch: WriteBatch, sync: Bool) throws(StoreError) {
-        if isStateStore {
+        guard !isStateStore else {
             try digests.withLock { digests throws(StoreError) in
                 try digests.write(batch, over: memory)
             }
+            return try memory.write(batch, sync: sync)
         }
-        try memory.write(batch, sync: sync)
+        let unsyncedCount = memory.unsyncedBatches
+        do { try memory.write(batch, sync: sync) } catch {
+            // A write that fails may still have reached the disk.
+            if memory.unsyncedBatches > unsyncedCount {
+                journal.withLock { $0.writes.append(batch) }
+            }
+            throw error
+        }
+        journal.withLock { $0.writes.append(batch) }
+        if sync { markDurable() }
     }
 
     func flush(wait: Bool) throws(StoreError) {
         try memory.flush(wait: wait)
         digests.withLock { $0.flush() }
+        markDurable()
     }
 
     func get(_ key: [UInt8], in family: ColumnFamily) throws(StoreError) -> [UInt8]? {

@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 import Backups
+import Glibc
 import Primitives
 
 /// The `warbler backup` command group.
@@ -13,7 +14,8 @@ struct BackupCommands: ParsableCommand {
             The cluster copies new data to each backup target within seconds. A target is either a \
             directory that is mounted at the same path on every node, or an rclone remote (S3, \
             SFTP and others). Write a remote as NAME:PATH, and create it first with \
-            `rclone config`. A backup keeps the complete history, so it grows continuously.
+            `rclone config`. Any time in the last 30 days can be restored, unless \
+            `warbler backup keep` sets another period. Older data is deleted from the target.
 
             Backups are encrypted. A restore requires the recovery key, which is stored in the \
             recovery file and not in the cluster. To restore the latest data, or the data as of \
@@ -23,7 +25,7 @@ struct BackupCommands: ParsableCommand {
             """,
         subcommands: [
             BackupStart.self, BackupStatus.self, BackupVerify.self, BackupDrillCommand.self,
-            BackupReport.self, BackupStop.self,
+            BackupReport.self, BackupKeep.self, BackupStop.self,
         ]
     )
 }
@@ -91,6 +93,14 @@ struct BackupStatus: ParsableCommand {
             (log entries) and pending files (uploaded files) are waiting to be copied to the \
             target. Lost files are uploaded files of which no node has an intact copy.
 
+            `content removal` shows how long an expired or redacted message can stay on the disks \
+            of the nodes and in the targets. The times apply while the nodes are running and the \
+            targets are healthy.
+
+            `checks` shows when the background check last read the whole target, and how many \
+            missing or corrupt files it has found. Lost objects could not be uploaded again. Newer \
+            objects supersede them, but some earlier times may no longer be restorable.
+
             A target is healthy if its first backup is complete, it is less than 30 seconds \
             behind, and it has no error. It is an error if the last restore drill failed, or if \
             none has run for 15 days. A drill is `partial` if there was not enough disk space to \
@@ -120,9 +130,9 @@ struct BackupVerify: ParsableCommand {
         abstract: "Verify the integrity of a backup without restoring it.",
         discussion:
             """
-            The command reads and decrypts all keys and log entries in the backup and checks \
-            their signatures. It does not read uploaded files; `warbler backup drill` checks \
-            those. A running node is not required.
+            The command reads and decrypts all keys, base backups and log entries in the backup \
+            and checks their signatures. It also reads every uploaded file that the backup refers \
+            to. A running node is not required.
 
             Exits with status 0 if the backup is intact. Exits with status 2 if the backup is \
             unreadable, incomplete or corrupt; the error message identifies the affected \
@@ -151,7 +161,90 @@ struct BackupVerify: ParsableCommand {
         }
         try checkBackup(at: location, json: json) {
             var reader = try BackupReader(key.open(location), with: key.credentials)
-            return try verifyContents(&reader)
+            return try Self.verify(&reader)
+        }
+    }
+
+    private static func verify(_ reader: inout BackupReader) throws -> AdminValue {
+        let summary = try verifyContents(&reader)
+        var problems: [String] = []
+        let damaged = try reader.verifyRemainingObjects()
+        if !damaged.isEmpty {
+            problems.append(
+                "\(damaged.count) objects are missing or corrupt, but a restore of the newest "
+                    + "data does not need them: \(damaged.prefix(10).joined(separator: " "))"
+            )
+        }
+        var shown = 0
+        let (count, files) = try reader.verifyFiles { percent in
+            guard isatty(STDERR_FILENO) == 1, percent >= shown + 10 else { return }
+            shown = percent
+            Terminal.note("Verifying uploaded files: \(percent)%\n")
+        }
+        // The manifest counts the files that were still waiting to be copied.
+        if files.corrupt > 0 || files.missing > reader.newest.files.waiting {
+            problems.append(
+                "of \(count) uploaded files, \(files.missing) are missing and \(files.corrupt) "
+                    + "are corrupt, for example \(files.example ?? "")"
+            )
+        }
+        guard problems.isEmpty else { throw ArchiveError.corrupt(problems.joined(separator: "; ")) }
+        return .object(
+            (summary.object ?? []) + [
+                .init("files", .integer(Int64(count - files.missing))),
+                .init("pending_files", .integer(Int64(files.missing))),
+                .init("lost_objects", .integer(Int64(reader.newest.check.lostCount))),
+            ]
+        )
+    }
+}
+
+struct BackupKeep: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "keep",
+        abstract: "Set the backup window: the number of days that can be restored.",
+        discussion: """
+            The window applies to all targets, and is 30 days by default. Data that a restore \
+            within the window does not need is deleted from the targets. The newest complete base \
+            backup is never deleted. A longer window does not bring back deleted data.
+
+            If the change shortens the window, the command shows what it deletes and asks for \
+            confirmation. After `warbler login`, such a change also needs two-person approval.
+            """
+    )
+
+    @Argument(help: "The length of the window in days, from 1 to 36500.") var days: Int64
+    @Flag(help: "Show what the change would delete, but change nothing.") var dryRun = false
+    @Flag(help: "Do not ask for confirmation.") var yes = false
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        var request = BackupKeepRequest(days: days)
+        let preview = try node.call(\.backupPreview, request)
+        guard !dryRun else { return node.show(preview) }
+        if let deletes = preview.deletes {
+            try confirm(deletes)
+            request.shorten = true
+        }
+        switch try node.call(\.backupKeep, request) {
+        case .pending(let approval): node.show(approval)
+        case .completed(var response):
+            response.deletes = preview.deletes
+            node.show(response)
+        }
+    }
+
+    private func confirm(_ deletes: [BackupKeepResponse.Deletion]) throws {
+        // Without a target, there is nothing to delete.
+        guard !deletes.isEmpty else { return }
+        Terminal.note(
+            "This change shortens the backup window. It permanently deletes these objects, and "
+                + "more as they age:\n\(Report.text(AdminValue(encoding: deletes)))\n"
+        )
+        guard !yes else { return }
+        Terminal.note("Continue? [yes/no] ")
+        guard readLine() == "yes" else {
+            throw Outcome.fail("Cancelled. The backup window is unchanged.", Outcome.refused)
         }
     }
 }

@@ -50,6 +50,9 @@ struct LogVerify: ParsableCommand {
 
             The command exits with status 2 if it finds a problem. Each problem has a loss ID, \
             which `warbler log accept-loss` takes as confirmation.
+
+            The command also verifies the Raft snapshots, which replace the older entries of a log. \
+            A corrupt Raft snapshot has no loss ID, because a running node replaces it by itself.
             """
     )
 
@@ -66,7 +69,9 @@ struct LogVerify: ParsableCommand {
         let request = LogVerifyRequest(partition: partition.map(AdminValue.string))
         let response = try node.callOrRunOffline(\.logVerify, request)
         node.show(response)
-        if !response.corrupt.isEmpty { throw Outcome.checkFailed }
+        if !response.corrupt.isEmpty || response.corruptSnapshots != nil {
+            throw Outcome.checkFailed
+        }
     }
 }
 
@@ -78,8 +83,7 @@ struct LogInspect: ParsableCommand {
             The output shows each entry's index, Raft term (election number), kind, timestamp, \
             size and chain hash (a hash that also covers all earlier entries). It lists the types \
             of the entry's changes as "facts". It never shows message content. A blank entry has \
-            no body, because the body was temporary data that has been pruned, or because its loss \
-            was accepted.
+            no body, because its loss was accepted.
             """
     )
 

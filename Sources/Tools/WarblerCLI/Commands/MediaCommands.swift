@@ -67,7 +67,8 @@ struct MediaPurge: ParsableCommand {
         commandName: "purge",
         abstract: "Permanently delete one file, or all files of a user.",
         discussion: """
-            The command deletes the files from all nodes and active backup targets. \
+            The command deletes the files from all nodes. Active backup targets keep them for 7 \
+            more days, during which a restore with --restore-keys-as-of can bring them back. \
             Existing snapshots and stopped backups keep their copies.
             """
     )

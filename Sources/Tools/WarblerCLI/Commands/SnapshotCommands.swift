@@ -45,7 +45,8 @@ struct SnapshotExport: ParsableCommand {
     @Option(
         help: ArgumentHelp(
             "Export the data as of this earlier time (UTC), for example \"2026-12-24 "
-                + "17:30\". Defaults to the current time.",
+                + "17:30\". Defaults to the current time. The time must not precede the "
+                + "node's latest Raft snapshot.",
             valueName: "time"
         )
     )

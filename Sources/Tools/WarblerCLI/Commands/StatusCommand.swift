@@ -24,8 +24,8 @@ struct StatusCommand: ParsableCommand {
         help: """
             Also list the partitions, into which the data is divided. Each row shows whether this \
             node is the leader, the Raft term (election number), and the indexes of the last log \
-            entries that are stored here, committed (stored by a quorum) and applied to the state \
-            store.
+            entries that are stored here, committed (stored by a quorum), applied to the state \
+            store, included in the Raft snapshot, and removed from the disk (compacted).
             """
     )
     var partitions = false
@@ -87,6 +87,9 @@ struct StatusSummary {
         }
         for fault in status.unavailablePartitions ?? [] {
             problems.append("partition \(fault.partition) unavailable on this node [\(fault.code)]")
+        }
+        for fault in status.failedSnapshots ?? [] {
+            problems.append("Raft snapshot of partition \(fault.partition) failed [\(fault.code)]")
         }
         let lostFiles = status.node?.media.lost ?? 0
         if lostFiles > 0 { problems.append("\(counted(lostFiles, "media file")) lost") }

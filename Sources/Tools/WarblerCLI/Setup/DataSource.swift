@@ -57,12 +57,20 @@ struct DataSource: ParsableArguments {
         help: ArgumentHelp(
             "With --restore: also restore the encryption keys that were destroyed after this "
                 + "time (UTC), which makes erased messages readable again. You do not need --to. "
-                + "Deleted media files are not restored, and an erased user remains deactivated. "
-                + "A backup target keeps destroyed keys for 7 days.",
+                + "Purged files are restored too, but an erased user remains deactivated. "
+                + "A backup target keeps destroyed keys and purged files for 7 days.",
             valueName: "time"
         )
     )
     var restoreKeysAsOf: String?
+
+    @Flag(
+        help: """
+            With --restore: restore a damaged backup although some data is lost. Run the restore \
+            without this option first, to see what is lost.
+            """
+    )
+    var acceptLoss = false
 
     @Option(
         help: ArgumentHelp(
@@ -81,6 +89,7 @@ struct DataSource: ParsableArguments {
             restore != nil || (to ?? restoreKeysAsOf) == nil,
             "--to and --restore-keys-as-of require --restore."
         )
+        try require(restore != nil || !acceptLoss, "--accept-loss requires --restore.")
         try require(from == nil || isGiven, "--from requires --restore or --join.")
         try require(
             address == nil || join != nil,
@@ -105,11 +114,16 @@ struct DataSource: ParsableArguments {
             ("--recovery-file", recoveryFile), ("--restore", restore), ("--from", from),
             ("--to", to), ("--restore-keys-as-of", restoreKeysAsOf),
         ]
-        let arguments = daemon + options.flatMap { name, value in value.map { [name, $0] } ?? [] }
+        var arguments = daemon + options.flatMap { name, value in value.map { [name, $0] } ?? [] }
+        if acceptLoss { arguments.append("--accept-loss") }
         let line = try output(of: arguments, input: token ?? "").split(separator: "\n").last ?? ""
         guard case .result(let result)? = try? AdminReply(line: Array(line.utf8)),
             let name = result["server_name"]?.string, let partitions = result["partitions"]?.integer
-        else { throw SetupError("The configuration is unchanged.") }
+        else {
+            throw SetupError(
+                "The setup stopped because of the error above. The configuration is unchanged."
+            )
+        }
         Terminal.show(
             restore.map { Self.report(result, name: name, recoveryFile: $0) }
                 ?? "This machine has joined the cluster of \(name)."
@@ -145,6 +159,9 @@ struct DataSource: ParsableArguments {
                 ? nil
                 : "Restored these destroyed keys, so their data is readable again: "
                     + keys.joined(separator: " "),
+            result["restored_files"]?.integer.flatMap {
+                $0 > 0 ? "Restored \($0) files that had been purged." : nil
+            },
             "Backups are disabled after a restore. To enable them, run:",
             "    warbler backup start TARGET --recovery-file \(recoveryFile)",
         ]

@@ -18,6 +18,10 @@ package enum AccessAction: String, CaseIterable, Sendable {
     case eraseUsers = "users.erase"
     case moderateRooms = "rooms.moderate"
     case eraseRooms = "rooms.erase"
+    case manageRetention = "retention.manage"
+    case readHolds = "holds.read"
+    case manageHolds = "holds.manage"
+    case exportHolds = "holds.export"
     case readApprovals = "approvals.read"
     case decideApprovals = "approvals.decide"
     case readAccess = "access.read"
@@ -53,6 +57,9 @@ package enum AccessAction: String, CaseIterable, Sendable {
         case .eraseUsers: .roles([.owner, .administrator])
         case .moderateRooms: .roles([.owner, .administrator, .moderator])
         case .eraseRooms: .roles([.owner, .administrator, .moderator])
+        case .manageRetention: .roles([.owner, .administrator])
+        case .readHolds: .roles([.owner, .administrator, .auditor])
+        case .manageHolds, .exportHolds: .roles([.owner, .administrator])
         case .readApprovals: .roles([.owner, .administrator, .moderator, .auditor])
         case .decideApprovals: .roles([.owner, .administrator, .moderator])
         case .readAccess: .roles([.owner, .administrator, .auditor])
@@ -69,7 +76,10 @@ package enum AccessAction: String, CaseIterable, Sendable {
     }
 
     /// Whether remote use of the permission needs two-person approval.
-    package var requiresApproval: Bool { self == .eraseUsers || self == .eraseRooms }
+    package var requiresApproval: Bool { isErasure || self == .exportHolds }
+
+    /// Whether the permission is for an erasure, which the server runs as soon as it is approved.
+    package var isErasure: Bool { self == .eraseUsers || self == .eraseRooms }
 
     /// A one-sentence description for the CLI and the permissions reference.
     package var summary: String {
@@ -85,11 +95,11 @@ package enum AccessAction: String, CaseIterable, Sendable {
         case .ownAccess:
             "Check your own permissions, and fetch the hashes that reveal audit log tampering."
         case .readCluster:
-            "View the status of nodes, the cluster, encryption keys and backups."
+            "View the status of nodes, the cluster, encryption keys, backups and retention."
         case .manageCluster:
             "Drain and remove nodes, rotate keys, verify logs and run restore drills."
         case .stopBackups:
-            "Stop continuous backup to a target."
+            "Stop continuous backup to a target, and change the backup window."
         case .exportData:
             """
             Run operations that expose all keys or discard data: start backups, export snapshots, \
@@ -107,6 +117,14 @@ package enum AccessAction: String, CaseIterable, Sendable {
             "List and close abuse reports, show rooms, and list, quarantine and delete media."
         case .eraseRooms:
             "Permanently erase the contents of a room by destroying its key."
+        case .manageRetention:
+            "Change how long messages are kept, and resume expiry. Shortening needs approval."
+        case .readHolds:
+            "List the rooms that are under a legal hold."
+        case .manageHolds:
+            "Place and lift legal holds on rooms."
+        case .exportHolds:
+            "Export the content of a room that is under a legal hold."
         case .readApprovals:
             "View pending approval requests."
         case .decideApprovals:

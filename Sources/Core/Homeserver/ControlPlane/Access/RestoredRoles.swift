@@ -1,4 +1,4 @@
-import MatrixModel
+package import MatrixModel
 import Primitives
 
 /// The calculation of roles after a point-in-time restore, which never raises privileges.
@@ -16,6 +16,9 @@ package struct RestoredRoles: Sendable {
     private var lasting: [ByteString: ApprovalRow] = [:]
 
     package init() {}
+
+    /// Records an account that was created as an administrator, according to a Raft snapshot.
+    package mutating func keep(initialOwner user: UserID) { initialOwners.insert(user) }
 
     /// Processes a fact from before the restore point.
     package mutating func keep(_ fact: Fact) {

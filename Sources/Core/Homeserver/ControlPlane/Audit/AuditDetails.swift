@@ -173,6 +173,18 @@ extension RemoveMedia {
     }
 }
 
+extension DeferMediaPurge {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
+        [AuditDetail("files_held", String(files.mediaIDs.count))]
+    }
+}
+
+extension SetLegalHold {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
+        AuditDetail.change(from: isHeld ? "not held" : "held", to: isHeld ? "held" : "not held")
+    }
+}
+
 extension QuarantineMedia {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         [AuditDetail("after", isQuarantined ? "quarantined" : "released")]
@@ -195,6 +207,12 @@ extension SetBackupPlan {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         let was = try decider.rows.backupPlans().contains { $0.target == target }
         return AuditDetail.change(from: was ? "on" : "off", to: plan == nil ? "off" : "on")
+    }
+}
+
+extension SetBackupWindow {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
+        AuditDetail.change(from: "\(try decider.rows.backupWindow().days) days", to: "\(days) days")
     }
 }
 

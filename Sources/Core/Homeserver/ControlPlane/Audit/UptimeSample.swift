@@ -49,6 +49,22 @@ extension StateReader {
         return found
     }
 
+    /// Returns the time before which data is older than `milliseconds` according to the cluster's
+    /// uptime alone. Call it on the audit partition.
+    ///
+    /// The calculation assumes that a full hour has passed since the latest sample, so that it does
+    /// not delay periods that are shorter than the interval between samples.
+    func uptimeCutoff(milliseconds: UInt64) throws -> WallTime {
+        let hour: UInt64 = 3_600_000
+        let required = milliseconds / 100 * UptimeSample.requiredPercent
+        guard let latest = try uptimeSample(), (latest.hours + 1) * hour > required else {
+            return .zero
+        }
+        let uptime = (latest.hours + 1) * hour - required
+        guard let sample = try uptimeSample(before: uptime / hour + 1) else { return .zero }
+        return sample.time.adding(milliseconds: uptime - sample.hours * hour)
+    }
+
     /// Returns the time before which data is older than `days`, according to both the date and the
     /// cluster's uptime. Call it on the audit partition.
     package func retentionCutoff(days: UInt64, now: WallTime) throws -> WallTime {

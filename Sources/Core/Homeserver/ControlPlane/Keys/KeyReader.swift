@@ -1,5 +1,6 @@
 package import Encryption
 package import MatrixModel
+import Primitives
 
 /// The result of looking up an encryption key.
 package enum Lookup<Key: Sendable>: Sendable {
@@ -39,4 +40,15 @@ package protocol KeyReader: Sendable {
     var signer: SigningKey? { get }
     /// Unwraps a key without caching it. Returns nil if the key cannot be decrypted.
     func unwrap(_ wrapped: [UInt8]) -> SecretKey?
+}
+
+extension SigningKey {
+    /// Returns the key that signs this server's events. Its ID is derived from the seed.
+    package static func server(seed: SecretKey) -> SigningKey? {
+        seed.withExposedBytes { seed in
+            let name = Base64.encode(Digest(of: seed).bytes.prefix(4), urlSafe: true)
+                .replacing("-", with: "_")
+            return SigningKey(version: "w_" + name, seed: seed)
+        }
+    }
 }

@@ -143,6 +143,7 @@ package struct MediaRemoved: FactPayload {
             guard let row = try rows[rows.keys.media(id)], row.userID == userID else { continue }
             rows.delete(rows.keys.media(id))
             rows.delete(rows.keys.mediaOfUser(userID, id))
+            rows.delete(rows.keys.deferredPurge(userID, id))
             usage.awaited.removeAll { $0.mediaID == id }
             if case .stored(let media) = row.content {
                 usage.files -= min(usage.files, 1)

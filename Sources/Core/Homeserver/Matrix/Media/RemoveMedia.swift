@@ -7,9 +7,14 @@ package struct RemoveMedia: CommandPayload {
 
     package var userID: UserID
     package var mediaIDs: [String]
-    package init(userID: UserID, mediaIDs: [String]) {
+    /// The partition's applied index before the legal holds were read, or nil to ignore holds. See
+    /// `FenceDeletions`.
+    package var checkedAt: LogIndex?
+
+    package init(userID: UserID, mediaIDs: [String], checkedAt: LogIndex? = nil) {
         self.userID = userID
         self.mediaIDs = mediaIDs
+        self.checkedAt = checkedAt
     }
 
     package static var kind: UInt8 { 112 }
@@ -17,11 +22,14 @@ package struct RemoveMedia: CommandPayload {
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
         writer.strings(mediaIDs)
+        writer.bool(checkedAt != nil)
+        if let checkedAt { writer.varint(checkedAt.raw) }
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         mediaIDs = try reader.strings(limit: Self.countMax)
+        checkedAt = try reader.bool() ? LogIndex(try reader.varint()) : nil
     }
 
     package var scopes: [ByteString] { [AwaitMedia.scope(of: userID)] }
@@ -32,6 +40,7 @@ package struct RemoveMedia: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
+        if let decision = decider.fenceDecision(checkedAt: checkedAt, context) { return decision }
         let known = try mediaIDs.filter { try decider.rows.media($0)?.userID == userID }
         guard !known.isEmpty else { return .rejected(.noMedia) }
         return .append([.mediaRemoved(MediaRemoved(userID: userID, mediaIDs: known))], .done)

@@ -46,26 +46,21 @@ extension Projector {
         for ancestor in ancestors {
             putBlind(keys.relation(room.number, ancestor, position), row)
         }
+        put(
+            keys.relationTargets(room.number, position),
+            RelationTargetsRow(parent: target.position, ancestors: ancestors)
+        )
     }
 
-    /// Removes a redacted event from the relation indexes and from its parent's summary.
-    mutating func unrelate(
-        _ event: StoredEvent,
-        at position: StreamPosition,
-        in room: RoomRow
-    ) throws {
-        guard let relation = event.relation,
-            let target = try self.event(relation.eventID, before: position, in: room)
-        else { return }
-        let key = keys.relation(room.number, target.position, position)
+    /// Removes a redacted or expired event from the relation indexes and from its parent's summary.
+    mutating func unrelate(at position: StreamPosition, in room: RoomRow) throws {
+        guard let targets = try self[keys.relationTargets(room.number, position)] else { return }
+        let key = keys.relation(room.number, targets.parent, position)
         guard let row = try self[key] else { return }
         delete(key)
-        delete(
-            keys.relation(room.number, target.position, relation.kind, by: event.sender, position)
-        )
-        for ancestor in try self.ancestors(of: target, in: room).found {
-            delete(keys.relation(room.number, ancestor, position))
-        }
+        delete(keys.relationTargets(room.number, position))
+        delete(keys.relation(room.number, targets.parent, row.kind, by: row.sender, position))
+        for ancestor in targets.ancestors { delete(keys.relation(room.number, ancestor, position)) }
         if row.isCounted { try uncount(row, at: position, in: room) }
     }
 

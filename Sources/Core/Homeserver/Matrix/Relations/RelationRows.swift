@@ -84,7 +84,33 @@ package struct RelationSummaryRow: Row {
     }
 }
 
+/// The positions of the events under which an event's relation is indexed. These events expire
+/// first, so their rows cannot be used to find the index rows.
+struct RelationTargetsRow: Row {
+    var parent: StreamPosition
+    var ancestors: [StreamPosition]
+
+    init(parent: StreamPosition, ancestors: [StreamPosition]) {
+        self.parent = parent
+        self.ancestors = ancestors
+    }
+    func encode(into writer: inout ByteWriter) {
+        writer.varint(parent.raw)
+        writer.varint(ancestors.count)
+        for ancestor in ancestors { writer.varint(ancestor.raw) }
+    }
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        parent = StreamPosition(try reader.varint())
+        ancestors = try reader.list(limit: Relation.stepsMax) { reader throws(DecodeError) in
+            StreamPosition(try reader.varint())
+        }
+    }
+}
+
 extension StateKeys {
+    func relationTargets(_ room: UInt64, _ position: StreamPosition) -> RowKey<RelationTargetsRow> {
+        RowKey(key(.relationTargets).u64(room).u64(position.raw))
+    }
     /// - Parameter target: Position of the event that `position` relates to.
     package func relation(
         _ room: UInt64,

@@ -46,6 +46,9 @@ package struct ContentParts: Hashable, Sendable {
             }
         } else if type == "m.room.redaction" {
             self.init(splitting: content, clear: ["redacts"]) { _ in false }
+        } else if type == "m.room.retention", stateKey != nil {
+            // If the lifetime were erased with its sender, messages could expire early.
+            self.init(splitting: content, clear: ["max_lifetime"]) { _ in false }
         } else if type == "m.room.aliases", version.keptContent[type.raw] != nil {
             // Content that survives a redaction must be readable without a key.
             self.init(splitting: content, clear: ["aliases"]) { _ in false }

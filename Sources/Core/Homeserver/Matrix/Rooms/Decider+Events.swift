@@ -84,7 +84,7 @@ extension Decider {
         let salt = givenSalt ?? random.bytes(PDU.saltCount)
         let pdu: PDU
         do throws(EventError) {
-            pdu = try builder.build(
+            pdu = try builder.buildUnsigned(
                 EventDraft(
                     roomID: namesRoom ? nil : head.roomID,
                     type: draft.type.raw,
@@ -125,6 +125,9 @@ extension Decider {
             facts.append(
                 try membershipMessage(event, member, in: &head, at: position, author.isDirect)
             )
+        }
+        if let target = event.redacts {
+            facts += try strippedStateMessages(redacting: target, by: event.eventID, in: head)
         }
         return .success(facts)
     }
@@ -332,8 +335,6 @@ extension Decider {
                 previousEvents: pdu.prevEvents,
                 authEvents: pdu.authEvents,
                 contentHash: pdu.contentHash,
-                signature: pdu.signatures.first?.bytes ?? [],
-                signingKeyID: ByteString(pdu.signatures.first?.keyID ?? ""),
                 clear: parts.clear,
                 senderSealed: senderSealed,
                 senderKeyID: author.senderKeyID,

@@ -58,10 +58,17 @@ package struct EventAppended: FactPayload {
     ) throws {
         let key = rows.keys.currentState(room.number, event.type, stateKey)
         let word = historyValue(event)
-        head.counts.replace(try rows[key]?.event, by: event)
+        let previous = try rows[key]
+        head.counts.replace(previous?.event, by: event)
         if event.type == "m.room.member" {
             let member = UserID(trusted: stateKey.raw)
             rows.notify(.membership(userID: member, roomID: roomID, membership: word))
+            if let previous, isPending(membershipValue(previous.event)) {
+                rows.delete(rows.keys.pendingMember(room.number, previous.position))
+            }
+            if isPending(word) {
+                rows.putBlind(rows.keys.pendingMember(room.number, position), BareRow(member.raw))
+            }
         }
         rows.put(key, StateRow(position: position, event: event))
         rows.putBlind(
@@ -75,7 +82,7 @@ package struct EventAppended: FactPayload {
     }
 
     /// Redacts an event in its timeline row and, if it is current state, in its state row. The
-    /// encrypted content remains in the log until its segment is rewritten.
+    /// encrypted content remains in the log until the log is truncated.
     private func redact(
         _ target: EventID,
         at position: StreamPosition,
@@ -88,10 +95,16 @@ package struct EventAppended: FactPayload {
             let original = try rows[rows.keys.timeline(room.number, location.position)]?.event,
             original.redactedBy == nil
         else { return }
+        if try rows.isHeld(roomID) {
+            rows.putBlind(
+                rows.keys.heldOriginal(room.number, location.position),
+                TimelineRow(original)
+            )
+        }
         let stripped = original.redacted(by: event.eventID, in: version)
         rows.put(rows.keys.timeline(room.number, location.position), TimelineRow(stripped))
         rows.notify(.redaction(roomID: roomID, index: position.index))
-        if original.relation != nil { try rows.unrelate(original, at: location.position, in: room) }
+        if original.relation != nil { try rows.unrelate(at: location.position, in: room) }
         guard let stateKey = stripped.stateKey else { return }
         let key = rows.keys.currentState(room.number, stripped.type, stateKey)
         if let current = try rows[key], current.event.eventID == target {
@@ -104,6 +117,11 @@ package struct EventAppended: FactPayload {
 /// Returns the `membership` of a member event, read from its unencrypted content.
 package func membershipValue(_ event: StoredEvent) -> String {
     word("membership", in: event) ?? "leave"
+}
+
+/// Returns whether the account of a user with this membership stores the room's stripped state.
+private func isPending(_ membership: String) -> Bool {
+    membership == "invite" || membership == "knock"
 }
 
 /// Returns the value of a state event that history visibility checks need, or an empty string.

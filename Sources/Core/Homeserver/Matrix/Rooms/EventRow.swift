@@ -27,7 +27,7 @@ package struct EventRow {
         var reader = ByteReader(bytes)
         let version = try reader.u8()
         guard version == StoredEvent.version else { throw .unknownVersion(UInt64(version)) }
-        eventID = try reader.string()
+        eventID = EventID(packed: try reader.blob())
         type = try reader.string()
         stateKey = try reader.optionalString()
         sender = try reader.string()
@@ -36,7 +36,7 @@ package struct EventRow {
         for _ in 0..<2 {  // previous and auth events
             for _ in 0..<(try reader.count(limit: 20)) { _ = try reader.blob() }
         }
-        for _ in 0..<3 { _ = try reader.blob() }  // content hash, signature, signing key ID
+        _ = try reader.blob()  // content hash
         clear = try reader.blob()
         senderSealed = try reader.blob()
         _ = try reader.varint()
@@ -122,8 +122,7 @@ package struct EventHeaderView {
             guard let count = cursor.number(), count <= 20 else { return nil }
             cursor.skipTexts(count)
         }
-        // content hash, signature, signing key ID, clear content, sender's content
-        cursor.skipTexts(5)
+        cursor.skipTexts(3)  // content hash, clear content, sender's content
         cursor.skipNumbers(1)
         cursor.skipTexts(1)  // content encrypted with the subject's key
         cursor.skipNumbers(1)

@@ -36,14 +36,19 @@ package struct RoomHeadRow: Row {
     package var lastEventID: EventID?
     package var depth: UInt64
     package var lastPosition: StreamPosition
-    /// Log index of the entry that last changed a receipt; zero for none.
+    /// Log index of the entry that last changed a receipt or deleted expired messages; zero for
+    /// none.
     package var lastReceipt: LogIndex
     package var counts = RoomCounts()
     package var isPublic: Bool
     /// The position of the latest event that has bundled aggregations, or zero if there is none.
     package var lastRelated = StreamPosition.zero
+    /// The position before which all messages have expired, so that only state events remain.
+    package var expiredEnd = StreamPosition.zero
+    /// Log index of the entry that last deleted expired messages; zero for none.
+    package var lastExpiry = LogIndex.zero
 
-    package static let version: UInt8 = 3
+    package static let version: UInt8 = 4
 
     package init(lastEventID: EventID?, depth: UInt64, lastPosition: StreamPosition) {
         self.lastEventID = lastEventID
@@ -60,6 +65,8 @@ package struct RoomHeadRow: Row {
         counts.encode(into: &writer)
         writer.bool(isPublic)
         writer.varint(lastRelated.raw)
+        writer.varint(expiredEnd.raw)
+        writer.varint(lastExpiry.raw)
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         lastEventID = try reader.stringOrNil()
@@ -69,6 +76,8 @@ package struct RoomHeadRow: Row {
         counts = try RoomCounts(from: &reader)
         isPublic = try reader.bool()
         lastRelated = StreamPosition(try reader.varint())
+        expiredEnd = StreamPosition(try reader.varint())
+        lastExpiry = LogIndex(try reader.varint())
     }
 }
 
@@ -100,12 +109,12 @@ package struct EventLocationRow: Row {
         self.position = position
     }
     package func encode(into writer: inout ByteWriter) {
-        writer.u64(room)
-        writer.u64(position.raw)
+        writer.varint(room)
+        writer.varint(position.raw)
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        room = try reader.u64()
-        position = StreamPosition(try reader.u64())
+        room = try reader.varint()
+        position = StreamPosition(try reader.varint())
     }
 }
 
@@ -192,7 +201,7 @@ extension StateKeys {
         RowPrefix(key(.timeline).u64(room))
     }
     package func event(_ eventID: EventID) -> RowKey<EventLocationRow> {
-        RowKey(key(.eventByID).last(eventID))
+        RowKey(key(.eventByID).raw(eventID.packed))
     }
     package func currentState(
         _ room: UInt64,

@@ -15,7 +15,8 @@ package struct Relation: Hashable, Sendable {
 /// An event as stored in the log: an unencrypted envelope, and content in up to three parts (see
 /// `ContentParts`).
 ///
-/// Each part is a canonical JSON object or its encrypted form.
+/// Each part is a canonical JSON object or its encrypted form. The signature is not stored, because
+/// the server can compute it from the unencrypted fields.
 package struct StoredEvent: Hashable, Sendable {
     package var eventID: EventID
     package var type: ByteString
@@ -28,9 +29,6 @@ package struct StoredEvent: Hashable, Sendable {
     package var authEvents: [EventID]
     /// SHA-256 of the event without hashes and signatures.
     package var contentHash: [UInt8]
-    /// The 64-byte Ed25519 signature of the redacted event.
-    package var signature: [UInt8]
-    package var signingKeyID: ByteString
     /// The unencrypted content that authorisation needs, as a JSON object. It is `{}` if there is
     /// none.
     package var clear: [UInt8]
@@ -63,8 +61,6 @@ package struct StoredEvent: Hashable, Sendable {
         previousEvents: [EventID],
         authEvents: [EventID],
         contentHash: [UInt8],
-        signature: [UInt8],
-        signingKeyID: ByteString,
         clear: [UInt8],
         senderSealed: [UInt8],
         senderKeyID: UInt64,
@@ -86,8 +82,6 @@ package struct StoredEvent: Hashable, Sendable {
         self.previousEvents = previousEvents
         self.authEvents = authEvents
         self.contentHash = contentHash
-        self.signature = signature
-        self.signingKeyID = signingKeyID
         self.clear = clear
         self.senderSealed = senderSealed
         self.senderKeyID = senderKeyID
@@ -103,21 +97,21 @@ package struct StoredEvent: Hashable, Sendable {
 
     package var isState: Bool { stateKey != nil }
 
-    package static let version: UInt8 = 1
+    package static let version: UInt8 = 2
 
     package func encode(into writer: inout ByteWriter) {
         writer.u8(Self.version)
-        writer.string(eventID)
+        writer.blob(eventID.packed)
         writer.string(type)
         writer.optional(stateKey)
         writer.string(sender)
         writer.varint(originServerTimestamp)
         writer.varint(depth)
-        writer.strings(previousEvents)
-        writer.strings(authEvents)
+        for ids in [previousEvents, authEvents] {
+            writer.varint(ids.count)
+            for id in ids { writer.blob(id.packed) }
+        }
         writer.blob(contentHash)
-        writer.blob(signature)
-        writer.string(signingKeyID)
         writer.blob(clear)
         writer.blob(senderSealed)
         writer.varint(senderKeyID)
@@ -133,7 +127,7 @@ package struct StoredEvent: Hashable, Sendable {
     }
 
     /// The approximate encoded size, in bytes.
-    package var sizeHint: Int { 384 + clear.count + senderSealed.count + subjectSealed.count }
+    package var sizeHint: Int { 288 + clear.count + senderSealed.count + subjectSealed.count }
 
     package var encoded: [UInt8] {
         var writer = ByteWriter(reserving: sizeHint)
@@ -144,17 +138,18 @@ package struct StoredEvent: Hashable, Sendable {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         let version = try reader.u8()
         guard version == Self.version else { throw .unknownVersion(UInt64(version)) }
-        eventID = try reader.string()
+        eventID = EventID(packed: try reader.blob())
         type = try reader.string()
         stateKey = try reader.optionalString()
         sender = try reader.string()
         originServerTimestamp = try reader.wallTime()
         depth = try reader.varint()
-        previousEvents = try reader.strings(limit: 20)
-        authEvents = try reader.strings(limit: 20)
+        func id(_ reader: inout ByteReader) throws(DecodeError) -> EventID {
+            EventID(packed: try reader.blob())
+        }
+        previousEvents = try reader.list(limit: 20, id)
+        authEvents = try reader.list(limit: 20, id)
         contentHash = Array(try reader.blob())
-        signature = Array(try reader.blob())
-        signingKeyID = try reader.string()
         clear = Array(try reader.blob())
         senderSealed = Array(try reader.blob())
         senderKeyID = try reader.varint()

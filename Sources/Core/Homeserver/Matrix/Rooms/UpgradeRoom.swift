@@ -74,8 +74,8 @@ package struct UpgradeRoom: CommandPayload {
         }
     }
 
-    /// No scope is needed, because the `RoomHead` includes changes that are in flight.
-    package var scopes: [ByteString] { [] }
+    /// The `RoomHead` includes changes that are in flight, so only the legal hold needs a scope.
+    package var scopes: [ByteString] { [SetLegalHold.scope(of: roomID)] }
     package var largestContent: Int { events.lazy.map(\.content.count).max() ?? 0 }
     package var bytesRecorded: Int {
         events.reduce(0) { $0 + $1.content.count + Command.entryOverheadBytes }
@@ -154,6 +154,11 @@ package struct UpgradeRoom: CommandPayload {
         case .success(let more): facts += more
         }
         decider.rooms[replacement] = replacementHead
+        // Members must not be able to escape a legal hold by upgrading the room.
+        if try decider.rows.legalHold(on: roomID) != nil {
+            let hold = LegalHoldRow(placedAt: context.now)
+            facts.append(.legalHoldSet(LegalHoldSet(roomID: replacement, hold: hold)))
+        }
         if head.isPublic {
             facts.append(.roomPublished(RoomPublished(roomID: roomID, isPublic: false)))
             head.isPublic = false

@@ -4,56 +4,13 @@ import MessageLog
 import Primitives
 import Testing
 
-/// Tests of pruning entry bodies and of trimming a prefix of the log.
-@Suite("Pruning and trimming")
-struct PruningTests {
+/// Tests of trimming a prefix of the log.
+@Suite("Truncation")
+struct TruncationTests {
     private var uncached: MessageLogSettings {
         var settings = MessageLogSettings()
         settings.cacheBytesMax = 0
         return settings
-    }
-
-    @Test(
-        "A pruned body is deleted, its entry reads as blank, and the hash chain still verifies",
-        arguments: [0, 1 << 20]
-    )
-    func prune(cacheBytes: Int) throws {
-        var settings = MessageLogSettings()
-        settings.cacheBytesMax = cacheBytes
-        var fixture = LogFixture(settings: settings)
-        try fixture.append(entries(from: 1, count: 20))
-        let compactable = try fixture.log.compactableEntries(in: 1...20, limit: 100)
-        #expect(compactable == [5, 10, 15, 20])
-        try fixture.writeSynced { log, batch in
-            let compacted = try log.prune(compactable.prefix(3), into: &batch)
-            let redacted = try log.prune([7], into: &batch)
-            #expect(compacted == 3 && redacted == 1)
-        }
-        #expect(try fixture.log.compactableEntries(in: 1...20, limit: 100) == [20])
-        #expect(fixture.row(7)?.count == 98)
-        for log in [fixture.log, fixture.reopened(watermark: fixture.log.watermarkEntry).log] {
-            let report = try log.verify()
-            #expect(report.intact == 20 && report.blank == 4 && report.firstCorrupt == nil)
-            #expect(try log.record(at: 5).body == nil)
-            #expect(try log.record(at: 7).entry.isBlank)
-            #expect(try log.record(at: 20).body?.count == 40)
-            let read = try log.entries(1..<21, maxBytes: .max)
-            #expect(read.filter(\.isBlank).map(\.index) == [5, 7, 10, 15])
-        }
-        try fixture.writeSynced { log, batch in
-            let again = try log.prune([5, 7], into: &batch)
-            #expect(again == 0, "nothing is left to prune")
-        }
-    }
-
-    @Test("A body that is not yet durable cannot be pruned")
-    func pruneInFlight() throws {
-        var fixture = LogFixture()
-        var batch = WriteBatch()
-        try fixture.log.append(entries(from: 1, count: 5), into: &batch)
-        #expect(throws: LogError.refused("log entry 5 is not durable yet")) {
-            try fixture.log.prune([5], into: &batch)
-        }
     }
 
     @Test("A trimmed prefix is deleted, and the remaining log verifies from the new base")

@@ -1,0 +1,117 @@
+import KeyValue
+import Keyspace
+import MessageLog
+import Partitions
+package import Primitives
+package import Projections
+import RaftSnapshots
+
+/// The error thrown when a partition's rows must be loaded from a Raft snapshot whose layout this
+/// release cannot read.
+package struct UnknownSnapshotLayout: Error, Sendable {
+    package var partition: PartitionID
+    package var layout: RowLayout
+    /// The layout that this release reads.
+    package var expected: RowLayout
+}
+
+/// Starts partitions from their Raft snapshots, and tells the scheduler what backups still need.
+extension Node {
+    /// Reports, for each data partition, the last index that no backup target needs any more. All
+    /// nodes keep the later entries, for a limited time. Repeat the call every few seconds, because
+    /// the message to the other nodes can be lost.
+    package func reportShipped(_ ends: [PartitionID: LogIndex]) {
+        scheduler.inbox.put(.input(.shipped(ShippedEnds(ends), isLocal: true)))
+    }
+
+    /// Returns a partition's current snapshot, or nil if it has none that this node can use. The
+    /// replica then asks its leader for a new one.
+    func usableSnapshot(of partition: PartitionID) throws -> RaftSnapshot? {
+        let snapshot = try ignoringCorruption { try RaftSnapshotStore(logStore).current(partition) }
+        return snapshot?.layout == settings.layout ? snapshot : nil
+    }
+
+    /// Loads the rows of each data partition whose log alone cannot bring its rows up to date.
+    ///
+    /// A partition with a corrupt snapshot is left as it is, and the check of its log then reports
+    /// it as lost.
+    ///
+    /// - Parameter usesThreads: Whether to load several partitions at once.
+    /// - Throws: `UnknownSnapshotLayout`, before any row is changed.
+    func loadRowsFromSnapshots(usesThreads: Bool, _ progress: (String) -> Void) throws {
+        let partitions = try map.all.filter(needsRowsFromSnapshot)
+        guard !partitions.isEmpty else { return }
+        progress("loading \(partitions.count) partitions from their Raft snapshots")
+        let spaces = try assignRowSpaces(partitions) { _ in }
+        let load: @Sendable (PartitionID) throws -> Void = { [self] in
+            try loadRows(into: spaces[$0])
+        }
+        if usesThreads { try inParallel(partitions, load) } else { try partitions.forEach(load) }
+        try stateStore.flush(wait: false)
+    }
+
+    private func needsRowsFromSnapshot(_ partition: PartitionID) throws -> Bool {
+        let store = RaftSnapshotStore(logStore)
+        guard let snapshot = try ignoringCorruption({ try store.current(partition) }) else {
+            return false
+        }
+        var recovery = LogRecovery(log: logStore, rows: stateStore, watermark: nil)
+        recovery.layout = settings.layout
+        recovery.settings.recoveryEntries = 1
+        let applied = try recovery.applied(partition)
+        guard applied < snapshot.index else { return false }
+        let isBehindLog = try applied < recovery.recover(partition).log.base.index
+        if snapshot.layout == settings.layout { return isBehindLog || applied == .zero }
+        guard isBehindLog else { return false }
+        throw UnknownSnapshotLayout(
+            partition: partition,
+            layout: snapshot.layout,
+            expected: settings.layout
+        )
+    }
+
+    /// Replaces the rows in `space` with those of the partition's current snapshot. Does nothing if
+    /// there is no intact snapshot.
+    func loadRows(into space: RowSpace) throws {
+        guard let snapshot = try usableSnapshot(of: space.partition) else { return }
+        let store = RaftSnapshotStore(logStore)
+        if try space.isUsed(in: stateStore) {
+            // If the snapshot is corrupt, the outdated rows are the only copy of most of the data.
+            let isIntact = try ignoringCorruption {
+                for number in snapshot.chunks.indices { _ = try store.chunk(number, of: snapshot) }
+                return true
+            }
+            guard isIntact == true else { return }
+        }
+        let isLoaded = try ignoringCorruption {
+            try store.load(snapshot, into: space, of: stateStore)
+            return true
+        }
+        guard isLoaded == nil else { return }
+        // A replay from the first entry, or a new replica, must find no rows.
+        var batch = WriteBatch()
+        batch.deleteRange(from: space.prefix, to: space.end, in: .state)
+        try stateStore.write(batch, sync: false)
+    }
+
+    /// Deletes the chunks of the snapshots that were being written or received when the node last
+    /// stopped.
+    func discardIncompleteSnapshots() throws {
+        var batch = WriteBatch()
+        for partition in map.all {
+            _ = try ignoringCorruption {
+                try RaftSnapshotStore(logStore).discardIncomplete(of: partition, into: &batch)
+                return true
+            }
+        }
+        if !batch.isEmpty { try logStore.write(batch, sync: true) }
+    }
+
+    private func ignoringCorruption<Value>(_ body: () throws -> Value?) throws -> Value? {
+        do {
+            return try body()
+        } catch let error as StoreError where error.code == .corruption {
+            return nil
+        }
+    }
+}

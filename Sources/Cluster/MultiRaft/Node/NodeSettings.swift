@@ -1,0 +1,51 @@
+package import Homeserver
+package import Partitions
+package import Primitives
+package import Projections
+
+/// The settings with which a node starts.
+package struct NodeSettings: Sendable {
+    package var serverName: String
+    package var partitions: Int
+    package var scheduler = SchedulerSettings()
+    package var accounts = AccountLimits()
+    /// The state store layout. Partitions whose rows have another layout are replayed at startup.
+    package var layout = RowLayout.current
+    /// The node's ID in the cluster. A stored ID takes precedence.
+    package var node = NodeID(1)
+    /// The other nodes to contact until the state store lists any. A node with no peers and empty
+    /// disks bootstraps a new cluster.
+    package var peers: [NodeID] = []
+    /// Whether the logs were pre-filled before the first start, in which case the replicas continue
+    /// from them.
+    package var isSeeded = false
+    /// The maximum size of the entries in one append message, in bytes.
+    package var appendBytes = NodeBounds.appendBytes
+    package init(serverName: String, partitions: Int) {
+        self.serverName = serverName
+        self.partitions = partitions
+    }
+}
+
+/// Limits on the memory and work of each partition. They are small because a node has dozens of
+/// partitions.
+enum NodeBounds {
+    /// The size of the cache of recent entries for followers, in addition to entries that are not
+    /// yet durable.
+    static let logCacheBytes = 1 << 20
+    /// The maximum size of proposed but uncommitted entries. Above it, commands are rejected until
+    /// the disk catches up.
+    static let uncommittedBytes = 8 << 20
+    /// The maximum size of in-flight appends to one peer, shared equally by all partitions. A node
+    /// that returns is sent the tails of dozens of logs at once.
+    static let inflightBytes = 64 << 20
+    static let appendBytes = 256 << 10
+    /// The maximum number of bytes read from disk for one message to a follower. All other messages
+    /// wait while it is encoded and encrypted.
+    static let catchUpReadBytes = 128 << 10
+    /// The maximum size of the entries read at once during a replay.
+    static let applyingBytes = 1 << 20
+    /// The number of replayed entries from which startup flushes the state store. Replaying fewer
+    /// entries again is faster than flushing their rows.
+    static let flushAfterReplayEntries = 256
+}

@@ -1,0 +1,57 @@
+import Homeserver
+import KeyValue
+package import Keyspace
+import MatrixModel
+import MessageLog
+package import Primitives
+import Projections
+import Raft
+package import RaftSnapshots
+
+/// A downloaded Raft snapshot that is ready to be installed. Its chunks are in the `log` database,
+/// and its rows are in a generation of the state store that is not in use yet.
+///
+/// It is a class so that it does not enlarge the replicas and the scheduler's inputs.
+package final class LoadedSnapshot: Sendable {
+    package let snapshot: RaftSnapshot
+    package let space: RowSpace
+    /// The replica for which the snapshot was downloaded.
+    let replica: ReplicaID
+    /// The members as of the snapshot.
+    let members: VoterConfiguration
+    let decider: Decider
+    let projector: Projector
+    /// The changes to publish when the rows take effect.
+    let changes: [Change]
+    /// A reference that prevents the deletion of the rows.
+    private let lease: any Sendable
+
+    /// Reads the position and the members from the rows in `space`.
+    package init(
+        _ snapshot: RaftSnapshot,
+        in space: RowSpace,
+        for replica: ReplicaID,
+        factory: ReplicaFactory,
+        seed: [UInt8],
+        lease: any Sendable
+    ) throws {
+        let rows = StateReader(space, factory.rows)
+        guard let applied = try rows.applied, applied.index == snapshot.index,
+            let group = try rows.group
+        else { throw DecodeError.invalid("the rows do not match the Raft snapshot's description") }
+        self.snapshot = snapshot
+        self.space = space
+        self.replica = replica
+        self.lease = lease
+        members = try ReplicaGroup(decoding: group.group).members
+        decider = factory.decider(in: space, random: RandomStream(seed: seed))
+        projector = Projector(space: space, store: factory.rows, applied: applied)
+        // The role cache cannot read these itself, because the partition may be out of service.
+        var changes = [Change.partitionReplaced(space.partition)]
+        try rows.accounts { user, account in
+            if account.isAdministrator { changes.append(.initialOwner(userID: user)) }
+            return true
+        }
+        self.changes = changes
+    }
+}

@@ -1,0 +1,186 @@
+import Homeserver
+import KeyValue
+import MessageLog
+import Primitives
+import Raft
+import RaftSnapshots
+
+/// Truncates each log behind its current Raft snapshot, and then compacts both databases so that
+/// the deleted bytes leave the disk.
+extension ReplicaScheduler {
+    /// The minimum interval between compactions (1 s).
+    private static var compactionTicks: UInt64 { 10 }
+    /// The pause after a compaction, as a multiple of its duration.
+    private static var compactionPauseFactor: UInt64 { 10 }
+    /// Two partitions are compacted together if less than about one table file lies between them.
+    /// Separate compactions would rewrite that file twice.
+    private static var compactionGapBytes: UInt64 { 32 << 20 }
+
+    /// Records which entries the backup targets still need, and tells the other nodes.
+    mutating func take(shipped: ShippedEnds, isLocal: Bool, _ output: inout SchedulerOutput) {
+        snapshots.shippedEnds = shipped.ends
+        guard isLocal else { return }
+        for node in peerTracker.nodes { output.peerMessages.append((node, .shippedEnds(shipped))) }
+    }
+
+    mutating func truncateLogs(
+        _ stores: SnapshotStores,
+        _ log: inout LogBatch,
+        _ reading: ClockReading
+    ) throws {
+        let pending = dataPartitions.filter { id in
+            with(id) { replica in
+                if replica.snapshotting.truncation == nil {
+                    replica.snapshotting.truncation = RaftSnapshotStore(stores.log).truncation(
+                        of: id
+                    )
+                }
+                // After a restart, the replica may still need the entries for its own rows.
+                return replica.raft.reader.log.base.index < replica.snapshotIndex
+                    && replica.snapshotIndex <= replica.visible
+            } ?? false
+        }
+        guard !pending.isEmpty else { return }
+        // A control partition that is behind may not know of a target yet.
+        let hasNoTargets =
+            try isServing(.control)
+            && with(.control) { try $0.decider.rows.backupPlans().isEmpty } == true
+        var commits: [PartitionID: [ReplicaID: LogIndex]] = [:]
+        for node in peerTracker.nodes {
+            for other in peerTracker.lastHeartbeats[node] ?? [] where other.state != .gone {
+                commits[other.partition, default: [:]][other.replica] = other.commit
+            }
+        }
+        for id in pending {
+            let shipped = hasNoTargets ? nil : snapshots.shippedEnds[id] ?? .zero
+            try with(id) { [settings] replica in
+                let own = replica.raft.id
+                let others = replica.raft.configuration.members.filter { $0 != own }
+                let replicated = others.map { commits[id]?[$0] ?? .zero }.min()
+                try replica.truncateLog(
+                    replicated: replicated,
+                    shipped: shipped,
+                    settings.snapshots,
+                    reading,
+                    into: &log
+                )
+            }
+        }
+    }
+
+    // MARK: Compaction
+
+    /// Collects the partitions that were truncated since their last compaction.
+    mutating func planCompaction(_ log: LogBatch) {
+        guard snapshots.compaction == nil, tick >= snapshots.nextCompactionTick else { return }
+        snapshots.nextCompactionTick = tick + Self.compactionTicks
+        var plan = SnapshotCoordinator.Compaction()
+        var gapBytes: UInt64 = 0
+        for id in dataPartitions {
+            with(id) { replica in
+                let base = replica.raft.reader.log.base.index
+                let compacted = replica.snapshotting.truncation?.compactedIndex ?? base
+                guard compacted != base || replica.snapshotting.hasGarbage else {
+                    gapBytes += replica.snapshotting.rows.snapshot.byteCount
+                    gapBytes += replica.snapshotting.logBytes ?? 0
+                    return
+                }
+                replica.snapshotting.hasGarbage = false
+                plan.bases.append((id, base))
+                let previous = gapBytes < Self.compactionGapBytes ? plan.ranges.popLast() : nil
+                plan.ranges.append((previous?.lowerBound ?? id)...id)
+                gapBytes = 0
+            }
+        }
+        guard !plan.bases.isEmpty else { return }
+        snapshots.compaction = plan
+        snapshots.awaitedBatch = log.id
+    }
+
+    /// Returns the planned compaction once every view that can still read the deleted rows has been
+    /// released. A compaction must keep those rows.
+    mutating func compactionTask(_ stores: SnapshotStores) -> SnapshotTask? {
+        guard var plan = snapshots.compaction else { return nil }
+        let (log, state) = (stores.log.sequenceNumbers(), stores.state.sequenceNumbers())
+        let needed = plan.sequences ?? (log: log.latest, state: state.latest)
+        plan.sequences = needed
+        plan.startTick = tick
+        snapshots.compaction = plan
+        guard log.oldestView >= needed.log, state.oldestView >= needed.state else { return nil }
+        return SnapshotTask(compacting: plan.ranges, stores)
+    }
+
+    /// Records a finished compaction. A failed one is planned again after the pause.
+    mutating func finishCompaction(isComplete: Bool, _ log: inout LogBatch) {
+        guard let plan = snapshots.compaction.take() else { return }
+        let pause = (tick - plan.startTick) * Self.compactionPauseFactor
+        snapshots.nextCompactionTick =
+            tick + max(Self.compactionTicks, min(pause, settings.snapshots.pauseTicksMax))
+        guard isComplete else { return }
+        for (id, base) in plan.bases {
+            with(id) { replica in
+                guard var progress = replica.snapshotting.truncation else { return }
+                progress.compactedIndex = base
+                replica.store(progress, into: &log)
+            }
+        }
+    }
+}
+
+extension PartitionReplica {
+    /// Truncates the log as far towards the current snapshot as its other readers allow. A reader
+    /// that has delayed the truncation for too long no longer counts.
+    ///
+    /// - Parameter replicated: The last index that all other replicas have, or nil without them.
+    /// - Parameter shipped: The last index that no backup target needs, or nil if there are none.
+    fileprivate mutating func truncateLog(
+        replicated: LogIndex?,
+        shipped: LogIndex?,
+        _ settings: SnapshotSettings,
+        _ reading: ClockReading,
+        into log: inout LogBatch
+    ) throws {
+        guard let snapshot = raft.reader.currentSnapshot, var progress = snapshotting.truncation
+        else { return }
+        // The wait belongs to the oldest snapshot that the log still reaches behind. If each new
+        // snapshot restarted it, a busy partition would wait for ever.
+        if progress.waitingIndex <= raft.reader.log.base.index
+            || progress.waitingIndex > snapshot.index
+        {
+            progress.waitingIndex = snapshot.index
+            progress.waitingSince = snapshot.tail.clock.wallTime
+        }
+        var limit = snapshot.index
+        #if PLANTED_BUGS
+        if PlantedBug.truncatedPastSnapshot.isActive { limit = visible }
+        #endif
+        for (end, seconds) in [
+            (replicated, settings.replicaWaitSeconds), (shipped, settings.truncationWaitSeconds),
+        ] {
+            guard let end, !reading.isAtLeast(seconds: seconds, from: progress.waitingSince)
+            else { continue }
+            limit = min(limit, end)
+        }
+        if limit >= progress.waitingIndex {
+            do throws(LogError) {
+                try raft.reader.log.truncatePrefix(through: limit, into: &log.rows)
+                log.mustSync = true
+                // No snapshot between the new base and the current one is older than the base.
+                progress.waitingIndex = snapshot.index
+                progress.waitingSince = raft.reader.log.base.clock.wallTime
+            } catch {
+                guard case .corrupt = error else { throw error }
+                // The entry that would become the base is unreadable. Its repair or the next
+                // snapshot lets the truncation continue.
+            }
+        }
+        store(progress, into: &log)
+    }
+
+    fileprivate mutating func store(_ progress: TruncationProgress, into log: inout LogBatch) {
+        guard progress != snapshotting.truncation else { return }
+        snapshotting.truncation = progress
+        RaftSnapshotStore.put(progress, of: id, into: &log.rows)
+        log.mustSync = true
+    }
+}

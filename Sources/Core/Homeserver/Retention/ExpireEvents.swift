@@ -1,0 +1,128 @@
+package import MatrixModel
+import MatrixRules
+package import Primitives
+import Projections
+
+/// A command that deletes the oldest expired messages of a room. `ExpiryPlanner` creates it.
+///
+/// The command has no effect if the room is under a legal hold or its lifetime has changed.
+package struct ExpireEvents: CommandPayload {
+    /// The limits on the events that one command reads, which bound the scheduler's work.
+    package static let eventsMax = 500
+    private static let bytesMax = 1 << 20
+
+    package var roomID: RoomID
+    package var policy: RetentionPolicy
+    /// The room's lifetime in milliseconds, for which `cutoff` was calculated.
+    package var lifetime: UInt64
+    /// The time before which events have expired.
+    package var cutoff: WallTime
+
+    package init(roomID: RoomID, policy: RetentionPolicy, lifetime: UInt64, cutoff: WallTime) {
+        self.roomID = roomID
+        self.policy = policy
+        self.lifetime = lifetime
+        self.cutoff = cutoff
+    }
+
+    package static var kind: UInt8 { 232 }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(roomID)
+        policy.encode(into: &writer)
+        writer.varint(lifetime)
+        writer.varint(cutoff)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        roomID = try reader.string()
+        policy = try RetentionPolicy(from: &reader)
+        lifetime = try reader.varint()
+        cutoff = try reader.wallTime()
+    }
+
+    package static var storesResult: Bool { false }
+    package var scopes: [ByteString] { [SetLegalHold.scope(of: roomID)] }
+    package var isAllowedOnLowDisk: Bool { true }
+
+    package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        let unchanged = Decision.repeated(.done, after: .zero)
+        let slot = StateSlot("m.room.retention")
+        // The decider's head includes a change of the room's lifetime that is still in flight.
+        guard try decider.rows.legalHold(on: roomID) == nil,
+            let head = try decider.head(roomID, loading: [slot]),
+            policy.lifetime(under: head.event(at: slot)) == lifetime,
+            let room = try decider.rows.room(roomID)
+        else { return unchanged }
+        var fact = EventsExpired(roomID: roomID, positions: [], end: .zero)
+        var (eventsLeft, bytesLeft) = (Self.eventsMax, Self.bytesMax)
+        let cutoff = min(self.cutoff, context.now.subtracting(milliseconds: lifetime))
+        try decider.rows.events(of: room, before: cutoff) { position, isState, byteCount in
+            if !isState { fact.positions.append(position) }
+            fact.end = position.next
+            eventsLeft -= 1
+            bytesLeft -= byteCount
+            return eventsLeft > 0 && bytesLeft > 0
+        }
+        return fact.end == .zero ? unchanged : .append([.eventsExpired(fact)], .done)
+    }
+}
+
+/// A fact that deletes expired messages of a room.
+///
+/// State events stay, because authorization and history visibility need them.
+package struct EventsExpired: FactPayload {
+    package static var kind: UInt8 { 232 }
+    package static var retention: Retention { .permanent }
+    package var roomID: RoomID
+    /// The positions of the messages, in ascending order.
+    package var positions: [StreamPosition]
+    /// The position before which only state events remain.
+    package var end: StreamPosition
+
+    package init(roomID: RoomID, positions: [StreamPosition], end: StreamPosition) {
+        self.roomID = roomID
+        self.positions = positions
+        self.end = end
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(roomID)
+        writer.varint(positions.count)
+        for position in positions { writer.varint(position.raw) }
+        writer.varint(end.raw)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        roomID = try reader.string()
+        positions = try reader.list(limit: EntryBody.factsMax) { reader throws(DecodeError) in
+            StreamPosition(try reader.varint())
+        }
+        end = StreamPosition(try reader.varint())
+    }
+
+    package func apply(into rows: inout Projector, at place: FactPosition) throws {
+        guard let room = try rows.room(roomID), var head = try rows.head(room.number) else {
+            return
+        }
+        var byteCount = 0
+        for position in positions {
+            let key = rows.keys.timeline(room.number, position)
+            guard let event = try rows[key]?.event, !event.isState else { continue }
+            rows.delete(key)
+            rows.delete(rows.keys.event(event.eventID))
+            if event.relation != nil { try rows.unrelate(at: position, in: room) }
+            byteCount += event.sizeHint
+        }
+        head.expiredEnd = max(head.expiredEnd, end)
+        if byteCount > 0 {
+            // Unread counts change without a new event, as they do after a receipt.
+            head.lastReceipt = place.index
+            head.lastExpiry = place.index
+            rows.notify(.redaction(roomID: roomID, index: place.index))
+            rows.notify(.receipts(roomID: roomID, index: place.index))
+            try rows.noteExpired(bytes: byteCount)
+        }
+        rows.setHead(room.number, head)
+    }
+}

@@ -1,0 +1,90 @@
+import Keyspace
+package import MatrixModel
+package import Primitives
+package import Projections
+
+/// A planner that finds the rooms with expired messages. It only reads rows, which may be stale,
+/// because the leader validates each command again.
+package struct ExpiryPlanner: Sendable {
+    private let policy: RetentionPolicy
+    private let now: WallTime
+    private let audit: StateReader?
+
+    /// Creates a planner.
+    ///
+    /// - Parameter now: A time at or before the moment at which `policy` was read. A delayed
+    ///   command then deletes only messages that expired while the policy was in force.
+    /// - Parameter audit: The rows of the audit partition. If they are given, a message expires
+    ///   only when the cluster's uptime confirms its age.
+    package init(policy: RetentionPolicy, now: WallTime, audit: StateReader? = nil) {
+        self.policy = policy
+        self.now = now
+        self.audit = audit
+    }
+
+    /// Returns one command for each room of a partition that has expired events.
+    package func commands(in rows: StateReader) throws -> [ExpireEvents] {
+        guard policy != RetentionPolicy() else { return [] }
+        return try rows.named(rows.keys.rooms, as: RoomID.self).compactMap {
+            try command(for: $0.name, $0.row, in: rows)
+        }
+    }
+
+    /// Returns the next command for a room, or nil if the room has no expired events.
+    package func command(for roomID: RoomID, in rows: StateReader) throws -> ExpireEvents? {
+        try rows.room(roomID).flatMap { try command(for: roomID, $0, in: rows) }
+    }
+
+    private func command(
+        for roomID: RoomID,
+        _ room: RoomRow,
+        in rows: StateReader
+    ) throws -> ExpireEvents? {
+        let event = try rows.state("m.room.retention", in: room)?.event
+        guard let lifetime = policy.lifetime(under: event), try rows.legalHold(on: roomID) == nil
+        else { return nil }
+        var cutoff = now.subtracting(milliseconds: lifetime)
+        if let audit { cutoff = min(cutoff, try audit.uptimeCutoff(milliseconds: lifetime)) }
+        var isDue = false
+        try rows.events(of: room, before: cutoff) { _, _, _ in
+            isDue = true
+            return false
+        }
+        guard isDue else { return nil }
+        return ExpireEvents(roomID: roomID, policy: policy, lifetime: lifetime, cutoff: cutoff)
+    }
+
+    /// Returns the number and the stored size of the messages that `command` and its successors
+    /// would delete.
+    package static func measure(
+        _ command: ExpireEvents,
+        in rows: StateReader
+    ) throws -> (messages: Int, bytes: Int) {
+        var (messages, bytes) = (0, 0)
+        guard let room = try rows.room(command.roomID) else { return (0, 0) }
+        try rows.events(of: room, before: command.cutoff) { _, isState, byteCount in
+            if !isState { (messages, bytes) = (messages + 1, bytes + byteCount) }
+            return true
+        }
+        return (messages, bytes)
+    }
+}
+
+extension StateReader {
+    /// Visits the events that expiry has not passed yet, oldest first, until `body` returns false
+    /// or an event was sent at or after `cutoff`.
+    func events(
+        of room: RoomRow,
+        before cutoff: WallTime,
+        _ body: (_ position: StreamPosition, _ isState: Bool, _ byteCount: Int) -> Bool
+    ) throws {
+        guard let start = try head(room)?.expiredEnd else { return }
+        let first = keys.timeline(room.number, start)
+        try scan(keys.timeline(room.number), from: first) { key, value in
+            guard let position = key.u64(), let event = TimelineRow.event(in: value),
+                let header = EventHeaderView(event), let time = header.timestamp, time < cutoff
+            else { return false }
+            return body(StreamPosition(position), header.isState, value.count)
+        }
+    }
+}

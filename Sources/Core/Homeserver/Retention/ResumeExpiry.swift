@@ -1,0 +1,41 @@
+package import Primitives
+import Projections
+
+/// A command that ends the pause of expiry that a point-in-time restore began.
+package struct ResumeExpiry: CommandPayload {
+    package init() {}
+
+    package static var kind: UInt8 { 231 }
+
+    package func encode(into writer: inout ByteWriter) {}
+    package init(from reader: inout ByteReader) throws(DecodeError) {}
+
+    package static var isUrgent: Bool { true }
+    package var scopes: [ByteString] { [] }
+    package var isAllowedOnLowDisk: Bool { true }
+
+    package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        .append([.expiryPauseSet(ExpiryPauseSet(isPaused: false))], .done)
+    }
+}
+
+/// A fact of the control partition that pauses or resumes the expiry of messages and files.
+package struct ExpiryPauseSet: FactPayload {
+    package static var kind: UInt8 { 231 }
+    package static var retention: Retention { .permanent }
+    package var isPaused: Bool
+
+    package init(isPaused: Bool) { self.isPaused = isPaused }
+
+    package func encode(into writer: inout ByteWriter) { writer.bool(isPaused) }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) { isPaused = try reader.bool() }
+
+    package func apply(into rows: inout Projector, at place: FactPosition) throws {
+        if isPaused {
+            rows.put(rows.keys.expiryPause, .empty)
+        } else {
+            rows.delete(rows.keys.expiryPause)
+        }
+    }
+}

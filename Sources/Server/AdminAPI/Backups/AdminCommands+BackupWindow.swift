@@ -1,0 +1,105 @@
+import AdminDefinitions
+import AdminProtocol
+import BackupService
+import Backups
+import Configuration
+import Dispatch
+import Homeserver
+import MultiRaft
+import NodeRuntime
+import Platform
+import Primitives
+
+/// The commands that show and change the backup window.
+extension AdminCommands {
+    /// The shortest allowance for taking a Raft snapshot and compacting the databases, in seconds.
+    private static var removalSlackMin: Int { 20 }
+
+    /// Returns the backup window, including any change that another node has acknowledged.
+    private func latestBackupWindow() throws(AdminFailure) -> BackupWindow {
+        try waiting { [node] in try await node.readBarrier([.control]) }
+        return try backupWindow()
+    }
+
+    func backupWindow() throws(AdminFailure) -> BackupWindow {
+        try reading { try source.backupWindow(daySeconds: configuration.testing.backupDaySeconds) }
+    }
+
+    /// Returns the longest times for which expired and redacted content stays on disk.
+    func contentRemoval(with window: BackupWindow) -> ContentRemoval {
+        let settings = configuration.testing
+        let snapshot =
+            settings.expiryIntervalSeconds + settings.snapshotIntervalSeconds
+            + max(settings.backupDaySeconds / 24, Self.removalSlackMin)
+        return ContentRemoval(
+            fromNodesWithinSeconds: Int64(snapshot + settings.truncationWaitSeconds),
+            fromTargetsWithinSeconds: Int64(snapshot) + Int64((window.removalTime + 999) / 1_000)
+        )
+    }
+
+    /// Returns what a new backup window would delete, without changing anything.
+    func previewBackupWindow(
+        _ request: BackupKeepRequest
+    ) throws(AdminFailure) -> BackupKeepResponse {
+        let (old, now) = (try latestBackupWindow(), source.clusterTime ?? .now)
+        let window = BackupWindow(days: try request.validDays(), day: old.day, shortenedAt: now)
+        let (plans, beginning) = (try backupPlans(), try reading { try source.beginning() })
+        let deadline = DispatchTime.now() + .seconds(Self.checkTimeoutSeconds)
+        let checks = plans.map {
+            startCheck(of: $0.target, $0.plan, deadline: deadline, withSizes: true)
+        }
+        var shortens = window.days < old.days
+        var deletes: [BackupKeepResponse.Deletion] = []
+        for (plan, check) in zip(plans, checks) {
+            let found = check()
+            var deletion = BackupKeepResponse.Deletion(target: plan.target)
+            deletion.error = found.errorMessage
+            if var before = found.newest {
+                shortens = shortens || before.branches.contains { old.days(of: $0) > window.days }
+                before.expire(outside: old, at: now)
+                var after = before
+                after.expire(outside: window, at: now)
+                let removed = Set(before.objects).subtracting(after.objects)
+                deletion.objects = Int64(removed.count)
+                deletion.sizeBytes = removed.reduce(0) {
+                    $0 + Int64(found.sizes[ByteString($1.name)] ?? 0)
+                }
+                deletion.historyStartsAt = before.historyStart(notBefore: beginning)
+                deletion.newHistoryStartsAt = after.historyStart(notBefore: beginning)
+            }
+            deletes.append(deletion)
+        }
+        var response = keepResponse(window)
+        response.deletes = shortens ? deletes : nil
+        return response
+    }
+
+    func setBackupWindow(_ request: BackupKeepRequest) throws(AdminFailure) -> BackupKeepResponse {
+        let change = SetBackupWindow(days: try request.validDays(), mayShorten: request.shorten)
+        _ = try submit(.setBackupWindow(change), to: .control)
+        shipper.wake()
+        return keepResponse(try latestBackupWindow())
+    }
+
+    private func keepResponse(_ window: BackupWindow) -> BackupKeepResponse {
+        .init(windowDays: Int64(window.days), contentRemoval: contentRemoval(with: window))
+    }
+}
+
+extension BackupKeepRequest {
+    fileprivate func validDays() throws(AdminFailure) -> UInt64 {
+        guard let days = UInt64(exactly: days), BackupWindowRow.allowedDays.contains(days) else {
+            throw .badArgument("The backup window must be 1 to 36,500 days long.")
+        }
+        return days
+    }
+}
+
+extension BackupManifest {
+    /// Returns the earliest time that can be restored, in milliseconds since the Unix epoch.
+    ///
+    /// - Parameter beginning: The time of the cluster's first log entry.
+    func historyStart(notBefore beginning: HybridTimestamp) -> Int64? {
+        earliestClock.map { Int64(max($0, beginning).milliseconds) }
+    }
+}

@@ -1,0 +1,165 @@
+import AdminDefinitions
+import AdminProtocol
+import Blobs
+import Encryption
+import GatewayCore
+import Homeserver
+import Keyspace
+import MatrixModel
+import Media
+import MultiRaft
+import NodeRuntime
+import Primitives
+import Queries
+
+/// The commands that place, lift, list and export legal holds.
+///
+/// An approval permits one command, but an export needs many. `hold.export` therefore returns a
+/// ticket, which `hold.read` requires. A ticket has the form `EXPIRY.SCOPE.MAC`. Its scope is the
+/// end of the exported timeline or a media ID. It is valid for one caller and one hold.
+extension AdminCommands {
+    private static var ticketMilliseconds: UInt64 { 24 * 3_600 * 1_000 }
+    private static var exportPageBytes: Int { 2 << 20 }
+
+    func placeHold(_ request: RoomRequest) throws(AdminFailure) -> LegalHoldResponse {
+        let roomID = try request.room()
+        let hold = try waiting { [gateway] in
+            try await gateway.placeLegalHold(on: roomID)
+            return try await gateway.reading.latest([roomID]).legalHold(on: roomID)
+        }
+        return Self.response(roomID, hold)
+    }
+
+    func liftHold(_ request: RoomRequest) throws(AdminFailure) -> LegalHoldResponse {
+        let roomID = try request.room()
+        try waiting { [gateway] in try await gateway.liftLegalHold(on: roomID) }
+        return Self.response(roomID, nil)
+    }
+
+    func listHolds() throws(AdminFailure) -> LegalHoldListResponse {
+        let view = try waiting { [gateway] in try await gateway.reading.legalHolds() }
+        let holds = view.holds.sorted { $0.row.placedAt < $1.row.placedAt }
+        return LegalHoldListResponse(holds: holds.map { Self.response($0.name, $0.row) })
+    }
+
+    private static func response(_ roomID: RoomID, _ hold: LegalHoldRow?) -> LegalHoldResponse {
+        LegalHoldResponse(
+            roomID: roomID.raw,
+            placedAt: hold.map { Int64(clamping: $0.placedAt.milliseconds) }
+        )
+    }
+
+    // MARK: Export
+
+    func beginHoldExport(
+        _ request: RoomRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> HoldExportResponse {
+        let roomID = try request.room()
+        let (_, tickets) = try heldRoom(roomID, for: caller)
+        let index = try waiting { [gateway] in
+            try await gateway.reading.latestIndex(of: gateway.node.map.partition(of: roomID))
+        }
+        let expiry = gateway.time.adding(milliseconds: Self.ticketMilliseconds)
+        return HoldExportResponse(
+            ticket: tickets.ticket(for: "\(StreamPosition.after(index).raw)", until: expiry)
+        )
+    }
+
+    func readHeldContent(
+        _ request: HoldReadRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> HoldReadResponse {
+        let roomID = try RoomRequest(roomID: request.roomID).room()
+        let (view, tickets) = try heldRoom(roomID, for: caller)
+        guard let (scope, expiry) = tickets.verify(request.ticket), gateway.time < expiry else {
+            throw .denied("The export is not approved or has expired. Run `warbler hold export`.")
+        }
+        if let id = MediaID(scope) { return try readFile(id, from: Int(max(0, request.from))) }
+        let start = StreamPosition(UInt64(max(0, request.from)))
+        let end = StreamPosition(UInt64(scope) ?? 0)
+        let page = try waiting {
+            try view.heldEventsPage(
+                of: roomID,
+                from: start,
+                to: end,
+                bytesMax: Self.exportPageBytes
+            )
+        }
+        return HoldReadResponse(
+            data: Base64.encode(page.lines),
+            files: page.mediaIDs.sorted().map {
+                HoldReadResponse.File(
+                    id: $0.raw,
+                    ticket: tickets.ticket(for: $0.raw, until: expiry)
+                )
+            },
+            next: page.next.map { Int64(clamping: $0.raw) }
+        )
+    }
+
+    /// Reads a part of a file, even if the file is quarantined.
+    private func readFile(_ id: MediaID, from offset: Int) throws(AdminFailure) -> HoldReadResponse
+    {
+        let library = nodeStatus.blobReplicator.library
+        return try waiting { [gateway] in
+            guard let row = try await gateway.reading.mediaRow(id),
+                let view = try gateway.reading.media(id, row)
+            else { return HoldReadResponse(data: nil) }
+            let file = try await library.open(view.media.blob, with: view.key)
+            let start = min(offset, file.size)
+            let end = min(start + Self.exportPageBytes, file.size)
+            do {
+                return HoldReadResponse(
+                    data: Base64.encode(try file.read(start..<end)),
+                    next: end < file.size ? Int64(end) : nil
+                )
+            } catch {
+                library.repair(view.media.blob)
+                throw error
+            }
+        }
+    }
+
+    private func heldRoom(
+        _ roomID: RoomID,
+        for caller: AdminCaller
+    ) throws(AdminFailure) -> (ReadView, ExportTickets) {
+        let (view, hold) = try waiting { [gateway] () -> (ReadView, LegalHoldRow) in
+            let view = try await gateway.reading.latest([roomID])
+            guard let hold = try view.legalHold(on: roomID) else {
+                throw MatrixError.notHeld(roomID)
+            }
+            return (view, hold)
+        }
+        let tickets = ExportTickets(
+            key: Cipher.derive(from: node.serverSecret(.pepper), for: .holdExportTicket),
+            binding: [caller.remoteUser?.raw ?? "", roomID.raw, "\(hold.placedAt.milliseconds)"]
+        )
+        return (view, tickets)
+    }
+}
+
+/// The issuer and verifier of one caller's tickets for one legal hold.
+private struct ExportTickets {
+    let key: SecretKey
+    let binding: [String]
+
+    func ticket(for scope: String, until expiry: WallTime) -> String {
+        let claim = "\(expiry.milliseconds).\(scope)"
+        var writer = ByteWriter(reserving: 256)
+        writer.strings(binding + [claim])
+        return "\(claim).\(hexadecimal(Cipher.hmacSHA256(key: key, writer.bytes)))"
+    }
+
+    /// Returns the scope and the expiry time of a ticket, or nil if it is not authentic.
+    func verify(_ text: String) -> (String, WallTime)? {
+        guard text.utf8.count <= 256 else { return nil }
+        let parts = text.split(separator: ".")
+        guard parts.count == 3, let milliseconds = UInt64(parts[0]) else { return nil }
+        let (scope, expiry) = (String(parts[1]), WallTime(milliseconds: milliseconds))
+        let expected = ticket(for: scope, until: expiry)
+        return Cipher.constantTimeEquals(Array(expected.utf8), Array(text.utf8))
+            ? (scope, expiry) : nil
+    }
+}

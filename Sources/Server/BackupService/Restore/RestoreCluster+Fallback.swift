@@ -1,0 +1,171 @@
+import AdminProtocol
+import Backups
+import NodeRuntime
+import Platform
+import Primitives
+
+/// The choice among backup targets, and the alternatives that a restore tries if a backup is
+/// damaged.
+extension RestoreCluster {
+    /// The time by which a target may be behind the newest one and still replace it, in
+    /// milliseconds. Healthy targets differ by a few seconds.
+    private static let lagMax: UInt64 = 10_000
+
+    /// The backup targets that a restore may use.
+    struct Targets {
+        /// The target with the most recent data, followed by those that have the same data.
+        var current: [String] = []
+        /// The targets that lack recent data. They supply only uploaded files.
+        var outdated: [String] = []
+    }
+
+    /// Orders the targets of a recovery file. Some may hold backups from before an earlier restore.
+    func targets(of recovery: RecoveryFile) throws -> Targets {
+        var found: [(name: String, manifest: BackupManifest, erased: RangeSet<UInt64>?)] = []
+        var failures: [(name: String, error: any Error)] = []
+        for name in recovery.targets {
+            do {
+                let target = try recovery.open(name)
+                guard let manifest = try target.newestManifest(signedBy: recovery.signer),
+                    manifest.state.clock > .zero
+                else {
+                    writeError("Skipping \(name), because it contains no complete backup.")
+                    continue
+                }
+                let erased = try target.erasedKeys(of: manifest, signedBy: recovery.signer)
+                found.append((name, manifest, erased))
+            } catch { failures.append((name, error)) }
+        }
+        found.sort {
+            ($0.manifest.state.timelineNumber, $0.manifest.latestClock)
+                > ($1.manifest.state.timelineNumber, $1.manifest.latestClock)
+        }
+        guard let newest = found.first else {
+            guard let (name, error) = failures.first else { return Targets() }
+            throw StartFailure(
+                ArchiveError.versionCode(of: error) ?? "E-SNAPSHOT-READ",
+                "Cannot read the backup target \(name): \(error). To restore from a different "
+                    + "source, specify it with --from.",
+                exitStatus: 78
+            )
+        }
+        for (name, error) in failures {
+            writeError(
+                "Warning: cannot read the backup target \(name): \(error). It may contain newer "
+                    + "data than \(newest.name), which ends at \(utc(newest.manifest.latestClock))."
+            )
+        }
+        var targets = Targets()
+        for (name, manifest, erased) in found {
+            let lag = newest.manifest.latestClock.wallTime.milliseconds(
+                since: manifest.latestClock.wallTime
+            )
+            let lacksErasure = newest.erased?.isSubset(of: erased ?? RangeSet()) == false
+            if manifest.lineage == newest.manifest.lineage, !lacksErasure,
+                lag <= Self.lagMax || manifest.ends == newest.manifest.ends
+            {
+                targets.current.append(name)
+            } else {
+                targets.outdated.append(name)
+            }
+        }
+        return targets
+    }
+
+    /// Restores from the first target and base backup that lose no data. If there is none, it
+    /// describes the loss, and restores only if the administrator has accepted the loss.
+    func restore(from targets: Targets, with recovery: RecoveryFile) throws -> AdminValue {
+        var firstError: (any Error)?
+        var windowError: String?
+        var damagedBases: Set<BackupObject> = []
+        for tolerance in [DamageTolerance.strict, .dataLoss] {
+            for name in targets.current {
+                let others = (targets.current + targets.outdated).filter { $0 != name }
+                func open() throws -> BackupReader {
+                    var reader = try BackupReader(
+                        recovery.open(name),
+                        with: recovery.credentials,
+                        at: try restorePoint.map { try Self.time($0).adding(milliseconds: 999) },
+                        keysOf: try keysOf.map(Self.time),
+                        tolerating: tolerance,
+                        avoiding: damagedBases
+                    )
+                    reader.otherTargets = others.compactMap { try? recovery.open($0) }
+                    return reader
+                }
+                while true {
+                    do {
+                        if tolerance == .dataLoss, !acceptsLoss {
+                            try refuseLoss(in: try open(), of: name, outdated: targets.outdated)
+                        }
+                        var reader = try open()
+                        if firstError != nil { Self.announce(reader, of: name) }
+                        return try restore(backup: &reader, from: name)
+                    } catch ArchiveError.outsideWindow(let reason) {
+                        // Another target may reach further back.
+                        windowError = windowError ?? reason
+                        break
+                    } catch let error where Self.isDamage(error) {
+                        if tolerance == .strict { writeError("Cannot use \(name): \(error)") }
+                        firstError = firstError ?? error
+                        guard let object = (error as? DamagedObject)?.object, object.kind == .base,
+                            damagedBases.insert(object).inserted
+                        else { break }
+                    }
+                }
+            }
+        }
+        if firstError == nil, let windowError { throw ArchiveError.outsideWindow(windowError) }
+        let reason = firstError.map { "\($0)" } ?? "the target contains no backup"
+        throw ArchiveError.corrupt("\(reason).\(Self.hint(targets.outdated))")
+    }
+
+    private static func isDamage(_ error: any Error) -> Bool {
+        switch error {
+        case ArchiveError.corrupt, ArchiveError.unreachable: true
+        default: error is DamagedObject || error is RcloneError
+        }
+    }
+
+    private static func announce(_ reader: BackupReader, of name: String) {
+        writeError(
+            "Trying \(name) with the base backup of \(utc(reader.baseTime)). The backup ends at "
+                + "\(utc(reader.newest.latestClock))."
+        )
+    }
+
+    private static func hint(_ outdated: [String]) -> String {
+        guard !outdated.isEmpty else { return "" }
+        return " These targets have older data, which you can restore with --from: "
+            + outdated.joined(separator: " ")
+    }
+
+    /// Reads a backup without restoring it, and throws a description of any data that it lacks up
+    /// to the restore point. A later gap needs no consent, and only ends the affected sessions.
+    private func refuseLoss(in opened: BackupReader, of name: String, outdated: [String]) throws {
+        var reader = opened
+        while try reader.next() != nil {}
+        let end = try restorePoint.map { try Self.time($0).adding(milliseconds: 999) }
+        guard reader.loss.affects(end) else { return }
+        let lines =
+            ["Nothing was restored from \(name), because the backup is damaged."]
+            + reader.loss.paragraphs + [
+                "To restore the remaining data, repeat the command with --accept-loss. To restore "
+                    + "a time before lost log entries, use --to.\(Self.hint(outdated))"
+            ]
+        throw StartFailure("E-SNAPSHOT-READ", lines.joined(separator: "\n"), exitStatus: 78)
+    }
+
+    private func restore(backup reader: inout BackupReader, from name: String) throws -> AdminValue
+    {
+        let result = try restore(&reader)
+        let loss = reader.loss.isEmpty ? [] : reader.loss.paragraphs
+        for line in loss { writeError("Warning: \(line)") }
+        return .object(
+            (result.object ?? []) + [
+                .init("restored_files", .integer(Int64(reader.revivedFileCount))),
+                .init("lost", .array(loss.map { .string($0) })), .init("source", .string(name)),
+            ]
+        )
+    }
+}

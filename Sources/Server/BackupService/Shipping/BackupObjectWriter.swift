@@ -1,0 +1,109 @@
+import Backups
+import Encryption
+import MessageLog
+import MultiRaft
+import NodeRuntime
+import Primitives
+import RocksKeyValue
+
+/// A writer of single objects to a backup target. An object replaces any file of the same name.
+struct BackupObjectWriter {
+    /// The size at which an object ends, in bytes. Its last item may exceed it.
+    static let objectBytes = 32 << 20
+
+    let source: SnapshotSource
+    let target: BackupTarget
+    let recipient: RecoveryRecipient
+    /// Called after each item. It throws to abandon the object.
+    var checkNotStopped: () throws -> Void = {}
+
+    /// Writes the keys in a range of IDs and returns their number.
+    func writeKeys(_ object: BackupObject, ids: Range<UInt64>) throws -> UInt64 {
+        var count: UInt64 = 0
+        try write(object) { archive in
+            count = try source.writeKeys(ids, into: &archive)
+            return BackupObjectSummary()
+        }
+        return count
+    }
+
+    /// Writes the log entries from after `starts` up to the cut, or as many as fit.
+    ///
+    /// - Returns: The position that the object reaches, and the size of its items in bytes.
+    func writeLog(
+        _ object: BackupObject,
+        _ cut: LogCut<RocksView>,
+        after starts: [PartitionID: LogIndex],
+        bytesMax: Int = BackupObjectWriter.objectBytes
+    ) throws -> (written: SnapshotSource.Written, byteCount: UInt64) {
+        var written = SnapshotSource.Written()
+        let byteCount = try write(object) { archive in
+            written = try source.write(cut, behind: starts, into: &archive, bytesMax: bytesMax) {
+                _ in try checkNotStopped()
+            }
+            return Self.summary(from: starts, to: written, of: cut)
+        }
+        return (written, byteCount)
+    }
+
+    /// Writes the next object of a base backup.
+    ///
+    /// - Returns: The position that the object reaches, and the size of its items in bytes.
+    func writeBase(
+        _ object: BackupObject,
+        _ cut: LogCut<RocksView>,
+        after earlier: SnapshotSource.Written
+    ) throws -> (written: SnapshotSource.Written, byteCount: UInt64) {
+        var written = earlier
+        let byteCount = try write(object) { archive in
+            written = try source.writeBase(
+                cut,
+                after: earlier,
+                into: &archive,
+                bytesMax: Self.objectBytes
+            ) { _ in try checkNotStopped() }
+            return Self.summary(from: earlier.ends, to: written, of: cut)
+        }
+        return (written, byteCount)
+    }
+
+    /// Writes the items of consecutive log objects as one object.
+    func write(_ object: BackupObject, joining parts: [BackupObjectContents]) throws {
+        try write(object) { archive in
+            for frame in parts.flatMap(\.frames) { try archive.write(frame) }
+            var summary = parts.last?.summary ?? BackupObjectSummary()
+            summary.starts = parts.first?.summary.starts ?? [:]
+            return summary
+        }
+    }
+
+    private static func summary(
+        from starts: [PartitionID: LogIndex],
+        to written: SnapshotSource.Written,
+        of cut: LogCut<RocksView>
+    ) -> BackupObjectSummary {
+        .init(starts: starts, ends: written.ends, clock: written.isComplete ? cut.clock : .zero)
+    }
+
+    /// Writes an object and returns the size of the items that `body` wrote, in bytes.
+    @discardableResult
+    private func write(
+        _ object: BackupObject,
+        _ body: (inout ArchiveWriter) throws -> BackupObjectSummary
+    ) throws -> UInt64 {
+        try target.storage.put(object.name) { path in
+            var archive = try ArchiveWriter(
+                path,
+                as: object.signedName,
+                for: recipient,
+                and: object.kind == .keys ? nil : source.recordsKey,
+                signedBy: source.signer
+            )
+            let header = archive.count
+            let summary = try body(&archive)
+            let byteCount = UInt64(archive.count - header)
+            try archive.finish(summary.encoded)
+            return byteCount
+        }
+    }
+}

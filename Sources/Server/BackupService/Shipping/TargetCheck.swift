@@ -1,0 +1,197 @@
+import Backups
+import Blobs
+import Dispatch
+import Encryption
+import Homeserver
+import Keyspace
+import MultiRaft
+import NodeRuntime
+import Platform
+import Primitives
+import Synchronization
+
+/// The background check of one backup target. It lists the target to find missing files, and reads
+/// every file in turn to find corrupt ones. It writes nothing: the shipper repairs what it finds.
+///
+/// `@unchecked Sendable`: apart from the atomic flags and `findings`, mutable state is accessed
+/// only on the queue.
+final class TargetCheck: @unchecked Sendable {
+    /// The number of listings per check period.
+    private static let listingsPerPeriod: UInt64 = 24
+    /// The most bytes that are read per period. A larger backup takes several periods. The limit of
+    /// a remote is lower, because providers charge for downloads.
+    private static let directoryBytesMax = 1 << 40
+    private static let remoteBytesMax = 16 << 30
+    /// The size that is charged for each request, so that many small files are paced too.
+    private static let requestBytes = 16 << 10
+    /// The idle time that the check may make up for at once, in milliseconds.
+    private static let burstMilliseconds: UInt64 = 4_000
+
+    /// The files that the target should contain.
+    struct Expected: Sendable {
+        let manifest: BackupManifest
+        /// The index up to which each partition's uploaded files have been copied or queued.
+        let mediaEnds: [PartitionID: LogIndex]
+        let pendingBlobs: Set<Digest>
+    }
+
+    /// The progress of the check, and the files that appear to be damaged.
+    struct Findings: Sendable {
+        var position = ""
+        var completedAt = WallTime.zero
+        var objects: Set<BackupObject> = []
+        var blobs: Set<Digest> = []
+        /// Whether a manifest or the list of destroyed keys appears to be damaged.
+        var hasSmallFile = false
+    }
+
+    private enum File {
+        case object(BackupObject)
+        case blob(Digest)
+    }
+
+    private let source: SnapshotSource
+    private let target: BackupTarget
+    private let periodMilliseconds: UInt64
+    private let bytesMax: Int
+    private let queue = DispatchQueue(label: "wbl-backup-check", qos: .utility)
+    private let isBusy = Atomic(false)
+    private let findings: Mutex<Findings>
+    /// The files that the current pass has yet to read, in descending order of name.
+    private var unread: [(name: String, bytes: Int, file: File)] = []
+    private var bytesPerPeriod = 1
+    private var listAt = MonotonicTime.zero
+    private var readAt: MonotonicTime
+
+    /// Creates a check that continues where `state` ends.
+    init(
+        _ target: BackupTarget,
+        of source: SnapshotSource,
+        isRemote: Bool,
+        periodSeconds: Int,
+        resuming state: BackupCheckState
+    ) throws {
+        self.source = source
+        self.target = BackupTarget(try target.storage.forAnotherThread())
+        periodMilliseconds = UInt64(periodSeconds) * 1_000
+        bytesMax = isRemote ? Self.remoteBytesMax : Self.directoryBytesMax
+        findings = Mutex(Findings(position: state.position, completedAt: state.completedAt))
+        // A new leader has other work first.
+        readAt = MonotonicTime.now.adding(milliseconds: UInt64(periodSeconds) * 1_000 / 500)
+    }
+
+    /// Returns the findings, and forgets the damage among them.
+    func takeFindings() -> Findings {
+        findings.withLock { found in
+            defer { found = Findings(position: found.position, completedAt: found.completedAt) }
+            return found
+        }
+    }
+
+    /// Does the work that is due in the background, unless earlier work is still running.
+    func run(
+        _ expected: Expected,
+        _ checkNotStopped: @escaping @Sendable () throws -> Void
+    ) {
+        guard !isBusy.exchange(true, ordering: .acquiring) else { return }
+        queue.async { [self] in
+            defer { isBusy.store(false, ordering: .releasing) }
+            do {
+                if listAt <= MonotonicTime.now { try list(expected, checkNotStopped) }
+                try read(checkNotStopped)
+            } catch {
+                // The shipper reports a target that is unreachable. One file whose transfer always
+                // fails must not stop the check, so the pass continues after it.
+                readAt = MonotonicTime.now.adding(milliseconds: periodMilliseconds / 500)
+            }
+        }
+    }
+
+    /// Finds the missing files and plans the rest of the pass.
+    private func list(_ expected: Expected, _ checkNotStopped: () throws -> Void) throws {
+        listAt = MonotonicTime.now.adding(milliseconds: periodMilliseconds / Self.listingsPerPeriod)
+        let (manifest, signer) = (expected.manifest, try source.signer.publicKey)
+        if try !target.damagedManifests(upTo: manifest, signedBy: signer).isEmpty
+            || target.erasedKeys(of: manifest, signedBy: signer) == nil
+        {
+            findings.withLock { $0.hasSmallFile = true }
+        }
+        var sizes: [ByteString: Int] = [:]
+        for kind in [BackupTarget.Kind.base, .merged, .log, .keys] {
+            for (name, bytes) in try target.storage.files(in: kind.rawValue) {
+                sizes[ByteString("\(kind)/\(name)")] = bytes
+            }
+        }
+        var files: [(name: String, bytes: Int, file: File)] = []
+        for object in manifest.restorableObjects where !manifest.check.isLost(object) {
+            guard let bytes = sizes[ByteString(object.name)] else {
+                report(.object(object))
+                continue
+            }
+            files.append((object.name, bytes + Self.requestBytes, .object(object)))
+        }
+        let listing = try target.media()
+        for (partition, end) in expected.mediaEnds {
+            try checkNotStopped()
+            try source.node.readBlobChanges(of: partition) { changes, last in
+                for change in changes where change.index <= end {
+                    let blob = change.blob
+                    guard let size = change.size, !expected.pendingBlobs.contains(blob) else {
+                        continue
+                    }
+                    let bytes = BlobDirectory.fileSize(of: Int(clamping: size))
+                    guard listing[blob] == bytes else {
+                        report(.blob(blob))
+                        continue
+                    }
+                    files.append(
+                        (BackupTarget.name(of: blob), bytes + Self.requestBytes, .blob(blob))
+                    )
+                }
+                return last < end
+            }
+        }
+        bytesPerPeriod = min(files.reduce(1) { $0 + $1.bytes }, bytesMax)
+        let position = findings.withLock { $0.position }
+        unread = files.filter { $0.name > position }.sorted { $0.name > $1.name }
+        if unread.isEmpty { endPass() }
+    }
+
+    /// Reads files at the pace that spreads a pass over the period.
+    private func read(_ checkNotStopped: () throws -> Void) throws {
+        let now = MonotonicTime.now
+        let idle = now.milliseconds(since: readAt)
+        readAt = readAt.adding(milliseconds: idle - min(idle, Self.burstMilliseconds))
+        while readAt <= now, let (name, bytes, file) = unread.popLast() {
+            try checkNotStopped()
+            let share = Double(bytes) / Double(bytesPerPeriod)
+            readAt = readAt.adding(nanoseconds: UInt64(share * Double(periodMilliseconds) * 1e6))
+            findings.withLock { $0.position = name }
+            let isIntact =
+                switch file {
+                case .object(let object): try target.isIntact(object, with: source.opener)
+                case .blob(let blob): try target.isIntact(blob)
+                }
+            if !isIntact { report(file) }
+            if unread.isEmpty { endPass() }
+        }
+    }
+
+    private func endPass() {
+        let now = source.clusterTime ?? .now
+        findings.withLock { found in
+            found.position = ""
+            found.completedAt = now
+        }
+        listAt = .zero
+    }
+
+    private func report(_ file: File) {
+        findings.withLock { found in
+            switch file {
+            case .object(let object): _ = found.objects.insert(object)
+            case .blob(let blob): _ = found.blobs.insert(blob)
+            }
+        }
+    }
+}

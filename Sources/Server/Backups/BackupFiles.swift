@@ -1,0 +1,97 @@
+import Encryption
+import Homeserver
+import Keyspace
+import MatrixModel
+import MessageLog
+import Primitives
+import Projections
+
+/// The uploaded files that a restored server needs, collected from the rows and log entries of a
+/// backup.
+///
+/// As with an erasure, a purge stays in effect at every restore point unless the administrator
+/// asks for the keys of an earlier time.
+struct BackupFiles {
+    /// The restore point, or nil for the end of the backup.
+    private let end: HybridTimestamp?
+    /// Purges after this time are undone if the target still has the file.
+    private let undoAfter: WallTime?
+    private let stored: Set<Digest>
+    /// The blob of each media ID.
+    private var blobs: [ByteString: Digest] = [:]
+    /// The purges after the restore point, which the restore applies again.
+    private(set) var laterPurges: [PartitionID: [Fact]] = [:]
+    /// The number of files whose purge has been undone.
+    private(set) var revivedCount = 0
+
+    init(until end: HybridTimestamp?, undoingAfter time: WallTime? = nil, stored: Set<Digest> = [])
+    {
+        self.end = end
+        undoAfter = time
+        self.stored = stored
+    }
+
+    var needed: Set<Digest> { Set(blobs.values) }
+
+    mutating func take(chunk: [UInt8]) throws {
+        try snapshotRows(in: chunk) { table, key, value in
+            guard table == .media, let id = key.last(),
+                case .stored(let media) = try MediaRow(Array(value)).content
+            else { return }
+            blobs[ByteString(id)] = media.blob
+        }
+    }
+
+    /// Notes the uploads and purges in `entries`, and removes the purges that are undone.
+    ///
+    /// - Parameter isLater: Whether the entries belong to a timeline after the restored one.
+    /// - Returns: Whether an entry was changed.
+    mutating func take(
+        _ entries: inout [LogEntry],
+        of partition: PartitionID,
+        isLater: Bool = false
+    ) throws -> Bool {
+        var isChanged = false
+        for (offset, entry) in entries.enumerated() where entry.kind == .facts {
+            let kind = EntryBody.firstKind(of: entry.body)
+            guard
+                kind == MediaStored.kind || kind == MediaRemoved.kind
+                    || kind == MediaPurgeDeferred.kind
+            else { continue }
+            let isRestored = !isLater && entry.clock <= end ?? entry.clock
+            var facts = try entry.facts
+            for (position, fact) in facts.enumerated() {
+                if case .mediaStored(let file) = fact, isRestored {
+                    blobs[ByteString(file.mediaID)] = file.blob
+                }
+                if case .mediaPurgeDeferred = fact, !isRestored,
+                    entry.clock.wallTime <= undoAfter ?? .distantFuture
+                {
+                    laterPurges[partition, default: []].append(fact)
+                }
+                guard case .mediaRemoved(let purge) = fact else { continue }
+                let kept = apply(purge, at: entry.clock.wallTime)
+                if !isRestored {
+                    laterPurges[partition, default: []].append(.mediaRemoved(kept))
+                } else if kept.mediaIDs.count < purge.mediaIDs.count {
+                    facts[position] = .mediaRemoved(kept)
+                    entries[offset].body = EntryBody.encode(facts)
+                    isChanged = true
+                }
+            }
+        }
+        return isChanged
+    }
+
+    /// Returns the part of a purge that stays in effect, and forgets those files.
+    private mutating func apply(_ purge: MediaRemoved, at time: WallTime) -> MediaRemoved {
+        let isUndone = undoAfter.map { $0 < time } ?? false
+        var kept = purge
+        if isUndone {
+            kept.mediaIDs.removeAll { blobs[ByteString($0)].map(stored.contains) == true }
+        }
+        revivedCount += purge.mediaIDs.count - kept.mediaIDs.count
+        for id in kept.mediaIDs { blobs[ByteString(id)] = nil }
+        return kept
+    }
+}

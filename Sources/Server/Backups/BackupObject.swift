@@ -1,0 +1,117 @@
+package import Primitives
+
+/// A file in a backup target that contains keys, log entries or a part of a base backup. Each
+/// object can be verified without reading any other object.
+package struct BackupObject: Hashable, Sendable {
+    package let kind: BackupTarget.Kind
+    package let number: UInt64
+    package let writer: BackupChain.Writer
+
+    /// The path within the target.
+    package var name: String { BackupTarget.object(kind, number, term: writer.term) }
+
+    /// The text that the object's signature covers.
+    package var signedName: String { "\(name) \(writer.id)" }
+}
+
+/// The last frame of every backup object. It states which log entries the object contains.
+package struct BackupObjectSummary: Hashable, Sendable {
+    private static let version: UInt8 = 1
+
+    /// The index of each partition's last entry before this object.
+    package var starts: [PartitionID: LogIndex]
+    /// The index of each partition's last entry in this object or before it.
+    package var ends: [PartitionID: LogIndex]
+    /// The time up to which all partitions are complete with this object, or zero if it is unknown.
+    package var clock: HybridTimestamp
+
+    package init(
+        starts: [PartitionID: LogIndex] = [:],
+        ends: [PartitionID: LogIndex] = [:],
+        clock: HybridTimestamp = .zero
+    ) {
+        self.starts = starts
+        self.ends = ends
+        self.clock = clock
+    }
+
+    package var encoded: [UInt8] {
+        var writer = ByteWriter(reserving: 16 + 8 * (starts.count + ends.count))
+        writer.u8(Self.version)
+        writer.positions(starts)
+        writer.positions(ends)
+        writer.u64(clock.raw)
+        return writer.bytes
+    }
+
+    package init(_ bytes: [UInt8]) throws(DecodeError) {
+        var reader = ByteReader(bytes)
+        let version = try reader.u8()
+        guard version == Self.version else { throw .unknownVersion(UInt64(version)) }
+        starts = try reader.positions()
+        ends = try reader.positions()
+        clock = HybridTimestamp(try reader.u64())
+        try reader.expectEnd()
+    }
+}
+
+/// The decrypted contents of a backup object whose signature has been verified.
+package struct BackupObjectContents: Sendable {
+    /// The encoded items. The caller must wipe those of a key object. It is empty if the
+    /// credentials cannot decrypt the object.
+    package var frames: [[UInt8]] = []
+    package var summary = BackupObjectSummary()
+    /// The size of the object, in bytes.
+    package var byteCount = 0
+}
+
+extension BackupTarget {
+    /// Reads, verifies and decrypts an object.
+    ///
+    /// - Parameter next: The object that will be read next, which is downloaded in the background.
+    /// - Throws: `ArchiveError.corrupt` if the object is missing or corrupt, and
+    ///   `ArchiveError.unreachable` if the transfer failed.
+    package func read(
+        _ object: BackupObject,
+        with credentials: ArchiveCredentials,
+        prefetching next: BackupObject? = nil
+    ) throws -> BackupObjectContents {
+        do {
+            return try storage.get(object.name) { path in
+                var archive = try ArchiveReader(path, as: object.signedName, with: credentials)
+                if let next { storage.prefetch(next.name) }
+                var contents = BackupObjectContents(byteCount: archive.count)
+                while let frame = try archive.next() {
+                    if archive.canDecrypt { contents.frames.append(frame) }
+                }
+                if let last = contents.frames.popLast() {
+                    contents.summary = try BackupObjectSummary(last)
+                }
+                return contents
+            }
+        } catch let error as RcloneError where !error.message.contains("not found") {
+            throw ArchiveError.unreachable("\(object.name): \(error)")
+        } catch { throw ArchiveError.corrupt("\(object.name): \(error)") }
+    }
+}
+
+extension ByteWriter {
+    mutating func positions(_ ends: [PartitionID: LogIndex]) {
+        varint(ends.count)
+        for (partition, last) in ends.sorted(by: { $0.key < $1.key }) {
+            u16(partition.raw)
+            varint(last.raw)
+        }
+    }
+}
+
+extension ByteReader {
+    mutating func positions() throws(DecodeError) -> [PartitionID: LogIndex] {
+        var ends: [PartitionID: LogIndex] = [:]
+        for _ in 0..<(try count(limit: remaining)) {
+            let partition = PartitionID(try u16())
+            ends[partition] = LogIndex(try varint())
+        }
+        return ends
+    }
+}

@@ -1,0 +1,60 @@
+import Homeserver
+import Keyspace
+package import MatrixModel
+import Primitives
+package import Queries
+
+/// An error that indicates that a legal hold defers the erasure of a user. The erasure stays
+/// recorded, and is completed after the hold is lifted.
+package struct ErasureDeferred: Error {
+    package let roomID: RoomID
+    package init(by roomID: RoomID) { self.roomID = roomID }
+}
+
+/// Places and lifts legal holds, and orders them against the deletion of keys and files.
+extension Gateway {
+    /// Places a legal hold on a room. After this returns, no deletion that the hold forbids can
+    /// take effect, even if it started earlier. An interrupted call can be repeated.
+    package func placeLegalHold(on roomID: RoomID) async throws {
+        let command = SetLegalHold(roomID: roomID, isHeld: true)
+        _ = try await perform(.setLegalHold(command), in: node.map.partition(of: roomID))
+        try await AuditScope.recording(nil) {
+            for partition in [PartitionID.keys] + self.node.map.shared {
+                _ = try await self.perform(.fenceDeletions(FenceDeletions()), in: partition)
+            }
+        }
+    }
+
+    /// Lifts the legal hold on a room.
+    package func liftLegalHold(on roomID: RoomID) async throws {
+        let command = SetLegalHold(roomID: roomID, isHeld: false)
+        _ = try await perform(.setLegalHold(command), in: node.map.partition(of: roomID))
+    }
+
+    /// Destroys keys if the legal holds permit it.
+    ///
+    /// - Parameter isPermitted: Returns false or throws to keep the keys. It is called again if a
+    ///   hold may have been placed in the meantime.
+    package func destroyKeys(
+        _ keyIDs: [UInt64],
+        if isPermitted: (LegalHoldView) throws -> Bool
+    ) async throws {
+        try await checkingHolds(toDeleteIn: .keys) { holds, index in
+            guard try isPermitted(holds) else { return }
+            _ = try await perform(.destroyKeys(DestroyKeys(keyIDs, checkedAt: index)), in: .keys)
+        }
+    }
+
+    /// Calls `delete` with the legal holds and the value for its command's `checkedAt`, until the
+    /// command is not rejected because of a `FenceDeletions`.
+    func checkingHolds(
+        toDeleteIn partition: PartitionID,
+        _ delete: (LegalHoldView, LogIndex) async throws -> Void
+    ) async throws {
+        try await retryingOnConflict {
+            // The index must be read before the holds.
+            let index = try await reading.latestIndex(of: partition)
+            try await delete(reading.legalHolds(), index)
+        }
+    }
+}

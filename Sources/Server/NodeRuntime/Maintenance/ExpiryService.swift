@@ -1,0 +1,160 @@
+package import Configuration
+package import GatewayCore
+import Homeserver
+import Keyspace
+package import Logging
+import MatrixModel
+import MultiRaft
+import Observability
+import Partitions
+import Platform
+import Primitives
+import Projections
+import Queries
+
+/// A service that deletes expired messages, login tokens and command results in the partitions that
+/// this node leads. `ExpiryPlanner` and the partition's leader make the decisions.
+///
+/// `@unchecked Sendable`: the mutable state is accessed only on the timer's queue.
+package final class ExpiryService: @unchecked Sendable {
+    /// The number of rooms whose commands are in flight together.
+    private static let concurrentRooms = 8
+    private static let reminderMilliseconds: UInt64 = 3_600_000
+
+    private let node: RocksNode
+    private let gateway: Gateway
+    private let logger: Logger
+    private let intervalMilliseconds: UInt64
+    /// The interval between searches for expired command results, which read a large table.
+    private let resultIntervalMilliseconds: UInt64
+    private let timer = EverySecond("wbl-expiry")
+    private var clock = ExpiryClock()
+    private var nextPass = MonotonicTime.zero
+    private var nextResultSweeps: [PartitionID: MonotonicTime] = [:]
+    private var nextReminder = MonotonicTime.zero
+    private var nextWarning = MonotonicTime.zero
+
+    package init(
+        _ node: RocksNode,
+        _ gateway: Gateway,
+        _ settings: Configuration.Testing,
+        _ logger: Logger
+    ) {
+        self.node = node
+        self.gateway = gateway
+        self.logger = logger
+        intervalMilliseconds = UInt64(settings.expiryIntervalSeconds) * 1_000
+        resultIntervalMilliseconds = UInt64(settings.commandResultSeconds) * 1_000 / 24
+    }
+
+    package func start() { timer.start { [self] in runIfDue() } }
+    package func stop() { timer.stop() }
+
+    private func runIfDue() {
+        guard MonotonicTime.now >= nextPass else { return }
+        nextPass = MonotonicTime.now.adding(milliseconds: intervalMilliseconds)
+        let dataPartitions = Set(node.map.all)
+        let led = node.partitions().filter(\.isLeader).map(\.partition)
+            .filter(dataPartitions.contains)
+        guard !led.isEmpty else { return }
+        attempt { try expireMessages(in: led) }
+        for partition in led { attempt { try sweep(partition) } }
+    }
+
+    /// Runs one step. A failure, such as a change of leader, is left to the next pass.
+    private func attempt(_ step: () throws -> Void) {
+        guard !timer.isStopped else { return }
+        do { try step() } catch {
+            guard !timer.isStopped, MonotonicTime.now >= nextWarning else { return }
+            nextWarning = MonotonicTime.now.adding(milliseconds: 60_000)
+            logger.log(
+                .warning,
+                "cannot delete expired data; will retry",
+                [.reason: LogValue("\(error)")]
+            )
+        }
+    }
+
+    // MARK: Messages
+
+    /// Deletes expired messages until none is left or the next pass is due. The rooms take turns,
+    /// so that a large room does not delay the others.
+    private func expireMessages(in partitions: [PartitionID]) throws {
+        // Without a policy or a pause, a pass needs no read barrier.
+        let control = node.view().reader(.control)
+        guard try control.retentionPolicy() != RetentionPolicy() || control.isExpiryPaused()
+        else { return }
+        var rooms: [RoomID] = []
+        for partition in partitions {
+            attempt {
+                rooms +=
+                    try planner()?.commands(in: node.view().reader(partition)).map(\.roomID)
+                    ?? []
+            }
+        }
+        repeat {
+            var unfinished: [RoomID] = []
+            for start in stride(from: 0, to: rooms.count, by: Self.concurrentRooms) {
+                attempt { unfinished += try expire(rooms[start...].prefix(Self.concurrentRooms)) }
+            }
+            rooms = unfinished
+        } while !rooms.isEmpty && MonotonicTime.now < nextPass
+    }
+
+    /// Submits one command for each room that has expired messages, and returns those rooms.
+    private func expire(_ rooms: ArraySlice<RoomID>) throws -> [RoomID] {
+        guard let planner = try planner() else { return [] }
+        let commands = try rooms.compactMap {
+            try planner.command(for: $0, in: node.view().reader(node.map.partition(of: $0)))
+        }
+        try gateway.waiting { [gateway, map = node.map] in
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                for command in commands {
+                    let partition = map.partition(of: command.roomID)
+                    group.addTask {
+                        _ = try await gateway.perform(.expireEvents(command), in: partition)
+                    }
+                }
+                try await group.waitForAll()
+            }
+        }
+        return commands.map(\.roomID)
+    }
+
+    /// Returns a planner for the latest policy, or nil if expiry is paused.
+    private func planner() throws -> ExpiryPlanner? {
+        let now = clock.time(wall: gateway.time, monotonic: .now)
+        let (policy, isPaused) = try gateway.waiting { [gateway] in
+            try await gateway.reading.latestRetention()
+        }
+        guard isPaused else {
+            return ExpiryPlanner(policy: policy, now: now, audit: node.view().reader(.audit))
+        }
+        if MonotonicTime.now >= nextReminder {
+            nextReminder = MonotonicTime.now.adding(milliseconds: Self.reminderMilliseconds)
+            logger.log(
+                .warning,
+                "expiry is paused after a restore",
+                [.status: LogValue("run `warbler retention resume`")]
+            )
+        }
+        return nil
+    }
+
+    // MARK: Login tokens and command results
+
+    private func sweep(_ partition: PartitionID) throws {
+        let includesResults = MonotonicTime.now >= nextResultSweeps[partition] ?? .zero
+        let commands = try node.view().reader(partition)
+            .sweepCommands(at: gateway.time, includingResults: includesResults)
+        for command in commands where !timer.isStopped {
+            try gateway.waiting { [gateway] in
+                _ = try await gateway.perform(.sweepRows(command), in: partition)
+            }
+        }
+        guard includesResults else { return }
+        nextResultSweeps[partition] = MonotonicTime.now.adding(
+            milliseconds: resultIntervalMilliseconds
+        )
+    }
+}

@@ -1,0 +1,161 @@
+package import Homeserver
+import Keyspace
+package import MatrixModel
+package import Primitives
+import Projections
+import Sync
+
+/// The legal holds of the cluster, with the queries that determine what they preserve.
+package struct LegalHoldView: Sendable {
+    package let holds: [(name: RoomID, row: LegalHoldRow)]
+    fileprivate let view: ReadView
+
+    /// Returns whether a room is held.
+    package func contains(_ roomID: RoomID) -> Bool { holds.contains { $0.name == roomID } }
+
+    /// Returns a held room whose content needs the key of a user, or nil if there is none.
+    package func room(needingKeyOf user: UserID) throws(MatrixError) -> RoomID? {
+        guard !holds.isEmpty else { return nil }
+        if let room = try view.mappingErrors({ try room(withMember: user) }) { return room }
+        let files = try view.mappingErrors {
+            try view.home(of: user).mediaIDs(of: user, limit: .max)
+        }
+        return try rooms(preserving: files, of: user).values.first
+    }
+
+    /// Returns the files among `ids` that a hold preserves, each with one of its held rooms.
+    ///
+    /// The server cannot see which files an encrypted message refers to, so a hold preserves all
+    /// files of the room's past and present members. For other users, this reads the held rooms.
+    package func rooms(
+        preserving ids: [String],
+        of user: UserID
+    ) throws(MatrixError) -> [ByteString: RoomID] {
+        guard !ids.isEmpty else { return [:] }
+        return try view.mappingErrors {
+            let wanted = Set(ids.map { ByteString($0) })
+            if let room = try room(withMember: user) {
+                return Dictionary(uniqueKeysWithValues: wanted.map { ($0, room) })
+            }
+            var found: [ByteString: RoomID] = [:]
+            for (roomID, _) in holds {
+                try view.heldEvents(in: roomID, from: .zero, to: .end) { event, _ in
+                    for id in view.mediaIDs(in: event.members) where wanted.contains(id) {
+                        found[id] = roomID
+                    }
+                    return true
+                }
+            }
+            return found
+        }
+    }
+
+    private func room(withMember user: UserID) throws -> RoomID? {
+        for (roomID, _) in holds {
+            guard let rows = try view.rows(of: roomID) else { continue }
+            if try rows.reader.state("m.room.member", ByteString(user), in: rows.room) != nil {
+                return roomID
+            }
+        }
+        return nil
+    }
+}
+
+/// A part of the export of a held room.
+package struct HeldEventsPage: Sendable {
+    /// One JSON object for each event, each followed by a line feed.
+    package var lines: [UInt8] = []
+    /// The IDs of the files that the events refer to.
+    package var mediaIDs: Set<ByteString> = []
+    /// The position of the next page, or nil if this page is the last.
+    package var next: StreamPosition?
+}
+
+extension ReadService {
+    /// Returns all acknowledged legal holds. Fails if any data partition is unavailable, because
+    /// that partition could contain a hold.
+    package func legalHolds() async throws -> LegalHoldView {
+        let view = try await latest(in: Set(map.all), .linearizable)
+        let holds = try mappingErrors { try map.all.flatMap { try view.reader($0).legalHolds() } }
+        return LegalHoldView(holds: holds, view: view)
+    }
+
+    /// Returns whether a room is held according to the local replica.
+    package func isHeldLocally(_ roomID: RoomID) throws(MatrixError) -> Bool {
+        try view().legalHold(on: roomID) != nil
+    }
+
+    /// Returns the applied index of a partition after a read barrier.
+    package func latestIndex(of partition: PartitionID) async throws -> LogIndex {
+        let view = try await latest(in: partition)
+        return try mappingErrors { try view.reader(partition).applied?.index ?? .zero }
+    }
+
+    /// Returns the IDs of a user's files whose removal waits for a legal hold to be lifted.
+    package func deferredPurges(of user: UserID) throws(MatrixError) -> Set<ByteString> {
+        try mappingErrors { Set(try view().home(of: user).deferredPurges(of: user)) }
+    }
+}
+
+extension ReadView {
+    /// Returns the legal hold on a room, or nil if the room is not held.
+    package func legalHold(on roomID: RoomID) throws(MatrixError) -> LegalHoldRow? {
+        try mappingErrors { try home(of: roomID).legalHold(on: roomID) }
+    }
+
+    /// Returns the events of a held room with `start ≤ position < end`, oldest first, until the
+    /// page has `bytesMax` bytes. The page includes content that users can no longer see.
+    package func heldEventsPage(
+        of roomID: RoomID,
+        from start: StreamPosition,
+        to end: StreamPosition,
+        bytesMax: Int
+    ) throws(MatrixError) -> HeldEventsPage {
+        try mappingErrors {
+            var page = HeldEventsPage()
+            try heldEvents(in: roomID, from: start, to: end) { event, redactedBy in
+                guard page.lines.count < bytesMax else {
+                    page.next = StreamPosition(event.position)
+                    return false
+                }
+                var writer = JSONWriter()
+                writer.object {
+                    $0.member("room_id", roomID.raw)
+                    if let redactedBy { $0.member("redacted_by", redactedBy.raw) }
+                    if event.isErased { $0.member("erased", true) }
+                }
+                page.lines += writer.finish().dropLast()
+                page.lines.append(UInt8(ascii: ","))
+                page.lines += event.members
+                page.lines += "}\n".utf8
+                page.mediaIDs.formUnion(mediaIDs(in: event.members))
+                return true
+            }
+            return page
+        }
+    }
+
+    /// Visits the events of a room, each with its original content if the hold preserved it, and
+    /// with the ID of its redaction. The event cache is bypassed, so no client can receive them.
+    fileprivate func heldEvents(
+        in roomID: RoomID,
+        from start: StreamPosition,
+        to end: StreamPosition,
+        _ body: (RenderedEvent, EventID?) -> Bool
+    ) throws {
+        guard let rows = try rows(of: roomID) else { return }
+        try rows.reader.timeline(of: rows.room, from: start, to: end, reverse: false) { placed in
+            var event = placed.event
+            if event.redactedBy != nil {
+                event = try rows.reader.heldOriginal(at: placed.position, in: rows.room) ?? event
+            }
+            let rendered = try rows.renderer.render(
+                EventRow(event),
+                at: placed.position,
+                roomID: roomID,
+                version: rows.version
+            )
+            return body(rendered, placed.event.redactedBy)
+        }
+    }
+}

@@ -1,0 +1,48 @@
+package import KeyValue
+package import Keyspace
+package import Primitives
+import Projections
+
+/// A decoder that converts the chunks of a Raft snapshot to batches for the state store.
+///
+/// The state store can be flushed after any batch. The loader therefore writes the applied index
+/// last, so that a crash cannot leave incomplete rows that appear complete.
+package struct RaftSnapshotLoader: Sendable {
+    private let space: RowSpace
+    private let appliedKey: [UInt8]
+    private var applied: [UInt8]?
+
+    /// - Parameter space: The destination, which must contain no rows.
+    package init(into space: RowSpace) {
+        self.space = space
+        appliedKey = StateKeys(space).applied.bytes
+    }
+
+    /// Returns the rows of a chunk, which the caller must have verified.
+    package mutating func rows(of chunk: [UInt8]) throws(DecodeError) -> WriteBatch {
+        var batch = WriteBatch()
+        batch.reserve(bytes: chunk.count + chunk.count / 4)
+        var reader = ByteReader(chunk)
+        var key = space.prefix
+        while !reader.isAtEnd {
+            let length = key.count - RowSpace.prefixBytes
+            key.removeLast(length - (try reader.count(limit: length)))
+            key.append(contentsOf: try reader.blob())
+            let value = try reader.blob()
+            if key == appliedKey {
+                applied = Array(value)
+            } else {
+                batch.put(key, value, in: .state)
+            }
+        }
+        return batch
+    }
+
+    /// Returns the last batch, which marks the rows as complete.
+    package func finish() throws(DecodeError) -> WriteBatch {
+        guard let applied else { throw .invalid("the Raft snapshot has no applied index") }
+        var batch = WriteBatch()
+        batch.put(appliedKey, applied, in: .state)
+        return batch
+    }
+}

@@ -1,0 +1,171 @@
+import AdminDefinitions
+import AdminProtocol
+import ArgumentParser
+import KeyFiles
+import Primitives
+
+/// The `warbler hold` command group.
+struct HoldCommands: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "hold",
+        abstract: "Place, lift and export legal holds on rooms.",
+        discussion: """
+            A legal hold preserves the content of a room against expiry, redaction, erasure and \
+            media purges. The room's members are not notified. See Specs/HowTo/PlaceLegalHold.md.
+            """,
+        subcommands: [HoldPlace.self, HoldList.self, HoldExport.self, HoldLift.self]
+    )
+}
+
+struct HoldPlace: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "place",
+        abstract: "Preserve a room's messages and files until the hold is lifted.",
+        discussion: """
+            The room's messages no longer expire, and the server keeps the original of each \
+            message that is redacted. The room cannot be erased, and the files of its past and \
+            present members cannot be purged. The erasure of those users waits for the hold to be \
+            lifted. While any hold exists, no uploaded file and no personal data in the audit log \
+            expires. If the command fails, run it again.
+            """
+    )
+
+    @Argument(help: "The ID of the room, which begins with an exclamation mark.") var room: String
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.holdPlace, .init(roomID: room))) }
+}
+
+struct HoldList: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "list",
+        abstract: "List the rooms that are under a legal hold, oldest hold first."
+    )
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        let response = try node.call(\.holdList)
+        node.show(response, asText: response.holds)
+    }
+}
+
+struct HoldLift: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "lift",
+        abstract: "Lift a legal hold, and resume the deletions that it prevented.",
+        discussion: """
+            The command permanently deletes the originals of the room's redacted messages. The \
+            server then expires old messages and completes the erasures that waited for the hold.
+            """
+    )
+
+    @Argument(help: "The ID of the room, which begins with an exclamation mark.") var room: String
+    @Flag(help: "Do not ask for confirmation.") var yes = false
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        if !yes {
+            Terminal.note("Lift the hold on \(room) and delete what it preserved? [yes/no] ")
+            guard readLine() == "yes" else {
+                throw Outcome.fail("Cancelled. The hold was not lifted.", Outcome.refused)
+            }
+        }
+        node.show(try node.call(\.holdLift, .init(roomID: room)))
+    }
+}
+
+struct HoldExport: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "export",
+        abstract: "Export the messages and files of a held room to a directory.",
+        discussion: """
+            The export is not encrypted, and includes the messages that were redacted under the \
+            hold. End-to-end encrypted messages are exported as ciphertext, without their files. \
+            After `warbler login`, the export needs two-person approval: the first run creates a \
+            request, and a second run after the approval writes the export.
+            """
+    )
+
+    @Argument(help: "The ID of the room, which begins with an exclamation mark.") var room: String
+    @Argument(help: "A new or empty directory on this machine.") var directory: String
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        do {
+            // An unusable directory must not use up the approval.
+            guard try fileNames(in: directory).isEmpty else {
+                throw Outcome.fail(
+                    "\(directory) is not empty. Specify a new or empty directory.",
+                    Outcome.refused
+                )
+            }
+            try ensureDirectory(directory)
+            switch try node.call(\.holdExport, .init(roomID: room)) {
+            case .pending(let approval): node.show(approval)
+            case .completed(let export): try write(export.ticket)
+            }
+        } catch let failure as SystemFailure {
+            throw Outcome.fail("Cannot write the export: \(failure).", Outcome.refused)
+        }
+    }
+
+    /// Writes the export. `events.jsonl` appears last, so an interrupted export has none.
+    private func write(_ ticket: String) throws {
+        let progress = ProgressLine(isShown: !node.json)
+        defer { progress.end() }
+        try ensureDirectory("\(directory)/files")
+        var events = try FileDraft("\(directory)/events.jsonl")
+        var (eventCount, fileCount): (Int64, Int64) = (0, 0)
+        var seen: Set<String> = []
+        var missing: [AdminValue] = []
+        var next: Int64? = 0
+        while let from = next {
+            let page = try node.call(\.holdRead, .init(roomID: room, ticket: ticket, from: from))
+            let lines = try bytes(of: page)
+            try events.append(lines)
+            eventCount += Int64(lines.count(where: { $0 == UInt8(ascii: "\n") }))
+            for file in page.files where seen.insert(file.id).inserted {
+                if try download(file) { fileCount += 1 } else { missing.append(.string(file.id)) }
+                progress.show(["events": .integer(eventCount), "files": .integer(fileCount)])
+            }
+            progress.show(["events": .integer(eventCount), "files": .integer(fileCount)])
+            next = page.next
+        }
+        try events.publish()
+        progress.end()
+        let result: AdminValue = [
+            "room_id": .string(room), "events": .integer(eventCount), "files": .integer(fileCount),
+            "missing_files": .array(missing),
+        ]
+        node.show(result)
+    }
+
+    /// Copies a file to the export. Returns false if the server no longer has the file.
+    private func download(_ file: HoldReadResponse.File) throws -> Bool {
+        func read(from: Int64) throws -> HoldReadResponse {
+            try node.call(\.holdRead, .init(roomID: room, ticket: file.ticket, from: from))
+        }
+        // The server must not be able to write outside the directory.
+        guard !file.id.utf8.contains(UInt8(ascii: "/")) else { throw malformed }
+        var part = try read(from: 0)
+        guard part.data != nil else { return false }
+        var draft = try FileDraft("\(directory)/files/\(file.id)")
+        try draft.append(bytes(of: part))
+        while let next = part.next {
+            part = try read(from: next)
+            try draft.append(bytes(of: part))
+        }
+        try draft.publish()
+        return true
+    }
+
+    private func bytes(of part: HoldReadResponse) throws -> [UInt8] {
+        guard let text = part.data, let bytes = Base64.decode(text) else { throw malformed }
+        return bytes
+    }
+
+    private var malformed: ExitCode {
+        Outcome.incompleteResponse("the node sent a malformed response")
+    }
+}

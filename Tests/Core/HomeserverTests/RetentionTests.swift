@@ -1,0 +1,285 @@
+import Homeserver
+import KeyValue
+import Keyspace
+import MatrixModel
+import Primitives
+import Projections
+import TestLiterals
+import Testing
+
+/// Tests of retention policies, the expiry of rows and the redaction of copies in invitations.
+///
+/// The clock of `Leader` advances by one second with each command.
+@Suite("Retention")
+struct RetentionTests {
+    private static let room = RandomRoom.roomID
+    private static let owner = RandomRoom.users[0]
+    private static let short = RetentionPolicy(defaultLifetime: 1)
+
+    private func leader() throws -> Leader {
+        var leader = try Leader(seed: 3)
+        #expect(try leader.run(.createRoom(RandomRoom.creation(.v11))).facts != nil)
+        return leader
+    }
+
+    private func event(
+        _ type: ByteString = "m.room.message",
+        key: ByteString? = nil,
+        _ content: String = "{}",
+        relation: Relation? = nil,
+        redacts: EventID? = nil
+    ) -> Command.Action {
+        .sendEvent(
+            SendEvent(
+                roomID: Self.room,
+                sender: Self.owner,
+                senderKeyID: RandomRoom.keyID(Self.owner),
+                draft: EventIntent(
+                    type: type,
+                    stateKey: key,
+                    content: Array(content.utf8),
+                    relation: relation,
+                    redacts: redacts
+                )
+            )
+        )
+    }
+
+    private func eventID(_ decision: Decision) throws -> EventID {
+        var found: EventID?
+        if case .append(_, .event(let id)) = decision { found = id }
+        return try #require(found, "\(decision)")
+    }
+
+    @discardableResult
+    private func send(_ action: Command.Action, _ leader: inout Leader) throws -> EventID {
+        try eventID(leader.run(action).decision)
+    }
+
+    private func stored(_ eventID: EventID, _ leader: Leader) throws -> StoredEvent? {
+        let room = try #require(try leader.reader.room(Self.room))
+        return try leader.reader.event(eventID, in: room)?.event
+    }
+
+    private func plan(
+        _ policy: RetentionPolicy,
+        at now: WallTime = .distantFuture,
+        _ leader: Leader
+    ) throws -> [ExpireEvents] {
+        try ExpiryPlanner(policy: policy, now: now).commands(in: leader.reader)
+    }
+
+    private func rowCount(_ table: Table, _ leader: Leader) throws -> Int {
+        let prefix = leader.reader.keys.key(table).bytes
+        return try leader.store.rows(from: prefix, to: keyAfter(prefix: prefix), in: .state).count
+    }
+
+    @Test("A room's lifetime has no effect without bounds and is clamped to them")
+    func lifetimes() {
+        #expect(RetentionPolicy().lifetime(requested: 5) == nil)
+        #expect(RetentionPolicy(defaultLifetime: 9).lifetime(requested: 5) == 9)
+        let policy = RetentionPolicy(bounds: .init(min: 10, max: 20))
+        #expect([nil, 0, 15, 99].map(policy.lifetime(requested:)) == [nil, 10, 15, 20])
+    }
+
+    @Test("A policy is shorter than another if any possible room loses messages earlier")
+    func shortening() {
+        let lifetimes: [UInt64?] = [nil, 10, 20, 30]
+        var bounds: [RetentionPolicy.Bounds?] = [nil]
+        for lower in [10, 20] as [UInt64] {
+            for upper in [20, 30, nil] as [UInt64?] { bounds.append(.init(min: lower, max: upper)) }
+        }
+        let policies = lifetimes.flatMap { lifetime in
+            bounds.map { RetentionPolicy(defaultLifetime: lifetime, bounds: $0) }
+        }
+        let requests: [UInt64?] = [nil, 0, 5, 10, 15, 20, 25, 30, 35]
+        for old in policies {
+            for new in policies {
+                let isShorter = requests.contains { request in
+                    let before: UInt64 = old.lifetime(requested: request) ?? .max
+                    let after: UInt64 = new.lifetime(requested: request) ?? .max
+                    return after < before
+                }
+                #expect(new.shortens(old) == isShorter, "\(old), \(new)")
+            }
+        }
+    }
+
+    @Test("A change of the policy is rejected if the policy has changed since it was read")
+    func concurrentChange() throws {
+        var leader = try Leader(seed: 1, of: .control)
+        let change = SetRetentionPolicy(Self.short, replacing: RetentionPolicy())
+        #expect(try leader.run(.setRetentionPolicy(change)).facts != nil)
+        #expect(try leader.run(.setRetentionPolicy(change)).rejection != nil)
+        #expect(try leader.reader.retentionPolicy() == Self.short)
+    }
+
+    @Test("Expiry deletes old messages and keeps state events and newer messages")
+    func expiry() throws {
+        var leader = try leader()
+        let old = try send(event(), &leader)
+        let name = try send(event("m.room.name", key: "", #"{"name":"N"}"#), &leader)
+        let new = try send(event(), &leader)
+        let now = try #require(try stored(new, leader)).originServerTimestamp.adding(
+            milliseconds: 1
+        )
+        #expect(try plan(RetentionPolicy(), leader).isEmpty)
+        let command = try #require(try plan(Self.short, at: now, leader).first)
+        #expect(try ExpiryPlanner.measure(command, in: leader.reader).messages == 1)
+        #expect(try leader.run(.expireEvents(command)).facts != nil)
+        #expect(try leader.reader.location(of: old) == nil)
+        #expect(try stored(name, leader) != nil && stored(new, leader) != nil)
+        #expect(try plan(Self.short, at: now, leader).isEmpty)
+        #expect(try leader.run(.expireEvents(command)).facts == nil)
+    }
+
+    @Test("The leader's clock limits a command from a node whose clock is ahead")
+    func plannerAhead() throws {
+        var leader = try leader()
+        try send(event(), &leader)
+        let command = try #require(try plan(RetentionPolicy(defaultLifetime: 60_000), leader).first)
+        #expect(try leader.run(.expireEvents(command)).facts == nil)
+    }
+
+    @Test("A longer lifetime that is still in flight stops a planned expiry")
+    func lifetimeInFlight() throws {
+        var leader = try leader()
+        try send(event(), &leader)
+        let policy = RetentionPolicy(defaultLifetime: 1, bounds: .init(min: 1, max: nil))
+        let command = try #require(try plan(policy, leader).first)
+        _ = try eventID(
+            leader.decide(event("m.room.retention", key: "", #"{"max_lifetime":999999}"#))
+        )
+        guard case .repeated = try leader.decide(.expireEvents(command)) else {
+            Issue.record("the messages expired under the previous lifetime")
+            return
+        }
+    }
+
+    @Test("A legal hold stops a planned expiry")
+    func hold() throws {
+        var leader = try leader()
+        try send(event(), &leader)
+        let command = try #require(try plan(Self.short, leader).first)
+        _ = try leader.run(.setLegalHold(SetLegalHold(roomID: Self.room, isHeld: true)))
+        #expect(try leader.run(.expireEvents(command)).facts == nil)
+        #expect(try plan(Self.short, leader).isEmpty)
+    }
+
+    @Test("No relation rows remain after a thread has expired one event at a time")
+    func relations() throws {
+        var leader = try leader()
+        var events = [try send(event(), &leader)]
+        let kinds: [(ByteString, Int)] = [
+            ("m.thread", 0), ("m.thread", 0), ("m.replace", 1), ("m.reference", 3), ("m.thread", 0),
+        ]
+        for (kind, target) in kinds {
+            let relation = Relation(kind: kind, eventID: events[target])
+            events.append(try send(event(relation: relation), &leader))
+        }
+        events.append(try send(event("m.room.redaction", redacts: events[3]), &leader))
+        for eventID in events {
+            let time = try #require(try stored(eventID, leader)).originServerTimestamp
+            for command in try plan(Self.short, at: time.adding(milliseconds: 2), leader) {
+                _ = try leader.run(.expireEvents(command))
+            }
+            #expect(try stored(eventID, leader) == nil)
+        }
+        for table in [
+            Table.relation, .relationBy, .relationSummary, .threadOrder, .relationTargets,
+        ] {
+            #expect(try rowCount(table, leader) == 0, "\(table)")
+        }
+        try send(event(), &leader)
+    }
+
+    @Test("A sweep deletes only expired login tokens and command results")
+    func sweep() throws {
+        var leader = try Leader(withAccount: Self.owner)
+        leader.limits.resultMilliseconds = 1
+        for (mac, end) in [(1, WallTime.zero), (2, .distantFuture)] as [(UInt8, WallTime)] {
+            let token = IssueLoginToken(userID: Self.owner, tokenMAC: [mac], expiresAt: end)
+            _ = try leader.run(.issueLoginToken(token))
+        }
+        #expect(try rowCount(.commandResult, leader) == 3)
+        for var command in try leader.reader.sweepCommands(
+            at: .distantFuture,
+            includingResults: true
+        ) {
+            command.loginTokenMACs.append([2])
+            _ = try leader.run(.sweepRows(command))
+        }
+        #expect(try rowCount(.commandResult, leader) == 1)
+        #expect(try leader.reader.loginToken([1]) == nil && leader.reader.loginToken([2]) != nil)
+    }
+
+    @Test("The expiry clock follows a jump of the wall clock only after an hour")
+    func clockJump() {
+        var clock = ExpiryClock()
+        func time(_ wall: UInt64, _ minutes: UInt64) -> UInt64 {
+            clock.time(
+                wall: WallTime(milliseconds: wall * 60_000),
+                monotonic: MonotonicTime(milliseconds: minutes * 60_000)
+            ).milliseconds / 60_000
+        }
+        let times = [time(100, 0), time(9_001, 1), time(102, 2), time(9_060, 60), time(9_120, 120)]
+        #expect(times == [100, 101, 102, 160, 9_120])
+    }
+
+    @Test("A clock that is ahead at startup expires nothing that the uptime does not confirm")
+    func uptime() throws {
+        var leader = try leader()
+        let sent = try #require(try stored(send(event(), &leader), leader)).originServerTimestamp
+        var audit = try Leader(seed: 1, of: .audit)
+        let policy = RetentionPolicy(defaultLifetime: 100 * 3_600_000)
+        for (hours, isDue) in [(0, false), (50, false), (95, true)] as [(UInt64, Bool)] {
+            let sample = UptimeSample(hours: hours, time: hours == 0 ? sent : .distantFuture)
+            _ = try audit.run(sample.command)
+            let planner = ExpiryPlanner(policy: policy, now: .distantFuture, audit: audit.reader)
+            #expect(try planner.commands(in: leader.reader).isEmpty != isDue)
+        }
+    }
+
+    /// Returns the messages that a decision sends to other partitions.
+    private func messages(_ decision: Decision) throws -> [Fact] {
+        guard case .append(let facts, _) = decision else { return [] }
+        return try facts.compactMap { fact in
+            guard case .outboxQueued(let queued) = fact else { return nil }
+            var reader = ByteReader(queued.message)
+            return try Fact(from: &reader)
+        }
+    }
+
+    @Test("A redaction removes the copy in an invitation", arguments: [false, true])
+    func invitation(isInFlight: Bool) throws {
+        var leader = try leader()
+        let guest = RandomRoom.users[1]
+        let name = try send(event("m.room.name", key: "", #"{"name":"secret"}"#), &leader)
+        let invite = event("m.room.member", key: ByteString(guest), #"{"membership":"invite"}"#)
+        let invited = isInFlight ? try leader.decide(invite) : try leader.run(invite).decision
+        var account = try Leader(seed: 1)
+        try account.record(messages(invited))
+        for target in [name, try eventID(invited)] {
+            try account.record(messages(leader.decide(event("m.room.redaction", redacts: target))))
+            let copies = try #require(try account.reader.membership(guest, Self.room)).strippedState
+            let copy = try #require(copies.first { $0.eventID == target })
+            #expect(copy.redactedBy != nil && copy.senderSealed.isEmpty)
+        }
+    }
+
+    @Test("The redaction of a state event that no invitation contains sends no message")
+    func noCopies() throws {
+        var leader = try leader()
+        let guest = ByteString(RandomRoom.users[1])
+        let before = try send(event("m.room.name", key: "", #"{"name":"1"}"#), &leader)
+        try send(event("m.room.name", key: "", #"{"name":"2"}"#), &leader)
+        try send(event("m.room.member", key: guest, #"{"membership":"invite"}"#), &leader)
+        let after = try send(event("m.room.name", key: "", #"{"name":"3"}"#), &leader)
+        for target in [before, after] {
+            let outcome = try leader.run(event("m.room.redaction", redacts: target))
+            #expect(try outcome.facts != nil && messages(outcome.decision).isEmpty)
+        }
+        try send(event("m.room.member", key: guest, #"{"membership":"leave"}"#), &leader)
+        #expect(try rowCount(.pendingMember, leader) == 0)
+    }
+}

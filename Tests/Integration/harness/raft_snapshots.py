@@ -1,0 +1,35 @@
+"""Settings that make Raft snapshots frequent, and a function that waits for them."""
+
+from .eventually import eventually
+
+#: Settings with which a partition takes a snapshot a second after any change and truncates its log without waiting.
+SHORT_SNAPSHOTS = {
+    "testing": {"snapshot_log_bytes": 16_384, "snapshot_interval_seconds": 1, "truncation_wait_seconds": 0},
+}
+
+
+def data_partitions(node):
+    """Returns the status of the node's data partitions, by number."""
+    numbered = (one for one in node.status()["partitions"] if one["partition"].isdigit())
+    return {int(one["partition"]): one for one in numbered if one["partition"] != "0"}
+
+
+def await_snapshots(node, seconds=120):
+    """Waits until every entry that the node has now is in a Raft snapshot and has left the node's disk.
+
+    The node needs a short `testing.snapshot_interval_seconds`. Returns the status of its data partitions.
+    """
+    ends = {number: one["last_index"] for number, one in data_partitions(node).items()}
+
+    def is_done(one, end):
+        # The entry that seals the last snapshot of an idle partition remains in the log.
+        is_idle = one["compacted_index"] == one["snapshot_index"] == one["last_index"] - 1 > 0
+        return is_idle or one["compacted_index"] >= end
+
+    return eventually(
+        lambda: data_partitions(node),
+        "every data partition is truncated and compacted",
+        seconds,
+        until=lambda seen: all(number in seen and is_done(seen[number], end) for number, end in ends.items()),
+        interval=0.2,
+    )

@@ -1,0 +1,194 @@
+"""Legal holds against redaction, erasure and media purges, and the export of held content."""
+
+import itertools
+import json
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from harness import media
+from harness.cluster import Cluster
+from harness.eventually import eventually
+from harness.matrix import Client, Refused
+from harness.raft_snapshots import data_partitions
+from harness.remote_cli import PUBLIC, RemoteUser
+
+from .test_access_table import _as_root
+from .test_backups import _shipped
+from .test_restore_from_raft_snapshots import _end_second
+from .test_roles import _json, _wait_for_audit_entry
+from .test_snapshots import restore
+
+SETTINGS = {"partitions": {"count": 4}, "server": PUBLIC}
+DEFERRED = "deferred by a legal hold"
+
+
+def _post_file(client, room, content):
+    """Uploads a file and posts it. Returns its content URI and the event ID."""
+    uri = "mxc://" + media.upload(client, content)
+    message = {"msgtype": "m.file", "body": "contract", "url": uri}
+    return uri, client.put(client.room_path(room, f"send/m.room.message/{uri[-24:]}"), message)["event_id"]
+
+
+def _redact(client, room, event):
+    client.put(client.room_path(room, f"redact/{event}/{event[1:]}"), {})
+
+
+def _content(client, room, event):
+    return client.get(client.room_path(room, f"event/{event}"))["content"]
+
+
+def _exported(directory):
+    events = map(json.loads, (directory / "events.jsonl").read_text().splitlines())
+    return {event["event_id"]: event for event in events}
+
+
+def _assert_held(node, *words):
+    done = node.cli(*words, "--yes", check=False)
+    assert done.returncode == 1 and "legal hold" in done.stderr, done
+
+
+@pytest.mark.ci
+def test_hold_preserves_redacted_messages_and_files_until_it_is_lifted(context, tmp_path):
+    node = context.node(settings=SETTINGS).start()
+    anna, bert = (Client.register(node.port, name) for name in ("anna", "bert"))
+    room = anna.create_room()
+    content = media.content(2_200_000)
+    uri, event = _post_file(anna, room, content)
+    forwarded, unrelated = ("mxc://" + media.upload(bert, text) for text in (b"forwarded", b"unrelated"))
+    anna.send(room, "1", f"see {forwarded}")
+    assert _json(node, "hold", "place", room)["held"]
+    _redact(anna, room, event)
+    assert _content(anna, room, event) == {}
+    _assert_held(node, "keys", "shred-room", room)
+    _assert_held(node, "media", "purge", uri)
+    _assert_held(node, "media", "purge", forwarded)
+    node.cli("media", "purge", unrelated, "--yes")
+    node.cli("media", "quarantine", uri)
+    assert _json(node, "hold", "export", room, str(tmp_path / "held"))["files"] == 2
+    original = _exported(tmp_path / "held")[event]
+    assert original["content"]["url"] == uri and original["redacted_by"]
+    assert (tmp_path / "held/files" / uri[-24:]).read_bytes() == content
+
+    replacement = anna.post(anna.room_path(room, "upgrade"), {"new_version": "11"})["replacement_room"]
+    assert {hold["room_id"] for hold in _json(node, "hold", "list")["holds"]} == {room, replacement}
+    for held in (room, replacement):
+        node.cli("hold", "lift", held, "--yes")
+    assert node.cli("hold", "export", room, str(tmp_path / "lifted"), check=False).returncode == 1
+    node.cli("media", "purge", uri, "--yes")
+    node.cli("hold", "place", room)
+    assert _json(node, "hold", "export", room, str(tmp_path / "again"))["missing_files"] == []
+    assert _exported(tmp_path / "again")[event]["content"] == {}
+
+
+@pytest.mark.timeout(300)
+def test_export_needs_approval_and_erasure_waits_for_the_hold(context, tmp_path):
+    nodes = list(Cluster(context, 3, SETTINGS).nodes.values())
+    first, second, third = nodes
+    anna, bert, carl = (Client.register(node.port, name) for node, name in zip(nodes, ("anna", "bert", "carl")))
+    room, other = (anna.create_room(preset="public_chat") for _ in range(2))
+    bert.join(room)
+    event = bert.send(room, "1", "evidence")
+    carl.join(other)
+    bert.join(other)
+    uri, _ = _post_file(bert, other, b"attachment")
+    olga, otto = (RemoteUser(context, node, name).create_with_role("owner").log_in() for node, name in zip(nodes, ("olga", "otto")))
+    olga.cli("hold", "place", room)
+    assert _json(second, "user", "deactivate", "bert", "--erase", "--yes")["erasure"] == DEFERRED
+    assert _json(third, "user", "deactivate", "carl", "--erase", "--yes")["erasure"] != DEFERRED
+    third.cli("keys", "shred-room", other, "--yes")
+    assert [(one["uri"], one["quarantined"]) for one in _json(first, "media", "list", "bert")["files"]] == [(uri, True)]
+
+    export = ("hold", "export", room, str(tmp_path / "held"))
+    request = olga.json(*export)
+    assert request["state"] == "pending" and not list((tmp_path / "held").iterdir())
+    ticket = _as_root(first, "hold.export", {"room_id": room})["result"]["ticket"]
+    stolen = olga.ask("hold.read", {"room_id": room, "ticket": ticket, "from": 0})[1]
+    assert stolen["code"] == "E-ACCESS-DENIED", stolen
+    otto.cli("approval", "approve", request["id"], room)
+    olga.cli(*export)
+    assert _exported(tmp_path / "held")[event]["content"]["body"] == "evidence"
+    assert olga.json("hold", "export", room, str(tmp_path / "twice"))["state"] == "pending"
+
+    otto.cli("hold", "lift", room, "--yes")
+    eventually(lambda: _content(anna, room, event) == {}, "the deferred erasure is completed", 60)
+    eventually(lambda: _json(first, "media", "list", "bert")["files"] == [], "the erased user's files are removed", 60)
+    _wait_for_audit_entry(first, action="hold.place", actor=olga.user)
+    _wait_for_audit_entry(first, action="hold.export", actor=olga.user, approver=otto.user)
+    _wait_for_audit_entry(first, action="hold.lift", actor=otto.user)
+    _wait_for_audit_entry(first, action="hold.defer-erasure")
+
+
+@pytest.mark.timeout(300)
+def test_erasure_that_races_with_a_hold_has_no_effect_after_the_hold_is_placed(context):
+    nodes = itertools.cycle(Cluster(context, 3, SETTINGS).nodes.values())
+    reader = Client.register(next(nodes).port, "reader")
+    for number in range(6):
+        user = Client.register(next(nodes).port, f"user{number}")
+        room = reader.create_room(preset="public_chat")
+        user.join(room)
+        event = user.send(room, "1", "evidence")
+        with ThreadPoolExecutor(1) as pool:
+            erasure = pool.submit(_as_root, next(nodes), "user.deactivate", {"name": user.user, "erase": True})
+            if number % 2:
+                eventually(lambda: reader.state(room, "m.room.member", user.user)["membership"] == "leave", "the erasure starts")
+            assert _as_root(next(nodes), "hold.place", {"room_id": room})["ok"]
+            was_preserved = bool(_content(reader, room, event))
+            is_deferred = erasure.result()["result"]["erasure"] == DEFERRED
+        assert was_preserved == is_deferred == bool(_content(reader, room, event))
+
+
+def _backed_up_node(context, **testing):
+    node = context.node("old", settings={"partitions": {"count": 2}, "testing": testing}).start()
+    start = ["backup", "start", str(context.scratch / "target"), "--recovery-file", str(context.scratch / "recovery")]
+    node.cli(*start)
+    _shipped(node)
+    return node, start
+
+
+def _restored(context, old, moment):
+    _shipped(old)
+    old.kill()
+    new = context.node("new", settings=old.settings)
+    done = restore(new, context.scratch / "recovery", moment=moment)
+    assert done.returncode == 0, done.stderr
+    return new.start()
+
+
+def test_restore_keeps_holds_and_deactivations_from_an_interruption_of_the_backup(context):
+    old, start = _backed_up_node(context, snapshot_interval_seconds=1)
+    anna = Client.register(old.port, "anna")
+    Client.register(old.port, "bert")
+    room = anna.create_room()
+    moment = _end_second()
+    anna.send(room, "1", "after the restore point")
+    _shipped(old)
+    old.cli("backup", "stop", start[2])
+    old.cli("hold", "place", room)
+    old.cli("user", "deactivate", "bert", "--yes")
+    end = data_partitions(old)[1]["last_index"]
+    eventually(lambda: data_partitions(old)[1]["compacted_index"] >= end, "the log is truncated", 60)
+    old.cli(*start)
+    new = _restored(context, old, moment)
+    assert [hold["room_id"] for hold in _json(new, "hold", "list")["holds"]] == [room]
+    assert _json(new, "user", "show", "bert")["deactivated"]
+    Client.login(new.port, "anna")
+
+
+def test_restore_keeps_the_purges_and_erasures_that_a_hold_deferred(context):
+    old, _ = _backed_up_node(context)
+    anna, bert, carl = (Client.register(old.port, name) for name in ("anna", "bert", "carl"))
+    held, erased = (anna.create_room(preset="public_chat") for _ in range(2))
+    uri, _ = _post_file(anna, erased, b"unlawful")
+    old.cli("hold", "place", held)
+    moment = _end_second()
+    old.cli("keys", "shred-room", erased, "--yes")
+    bert.join(held)
+    old.cli("user", "deactivate", "bert", "--erase", "--yes")
+    new = _restored(context, old, moment)
+    with carl.clone(new.port) as reader, pytest.raises(Refused):
+        media.download(reader, uri.removeprefix("mxc://"))
+    eventually(lambda: "erasure waits for `warbler retention resume`" in new.log_text(), "the erasure is postponed", 30)
+    assert "bert" in new.cli("approval", "list").stdout
+    new.cli("retention", "resume")
+    eventually(lambda: "bert" not in new.cli("approval", "list").stdout, "the erasure completes", 30)
