@@ -285,6 +285,7 @@ STATUS_SHAPE = {
 PARTITION_SHAPE = {
     "partition": str, "leader": bool, "term": int,
     "last_index": int, "commit_index": int, "applied_index": int,
+    "snapshot_index": int, "compacted_index": int,
 }  # fmt: skip
 
 
