@@ -40,10 +40,9 @@ package struct RecordFile: Sendable {
             while end - offset >= Self.headerBytes {
                 guard let fragment = WALFragment(file, at: offset, before: end) else {
                     firstError = firstError ?? offset
-                    let isCutOff =
-                        offset + Self.headerBytes + WALFragment.length(file, at: offset)
-                        > file.count
-                    if !isCutOff { unreadableAt = unreadableAt ?? offset }
+                    if unreadableAt == nil, !Self.isCutOff(file, at: offset, before: end) {
+                        unreadableAt = offset
+                    }
                     open = nil
                     guard let next = Self.next(file, after: offset, before: end) else { break }
                     offset = next
@@ -64,6 +63,17 @@ package struct RecordFile: Sendable {
                 corruptAt = corruptAt ?? firstError
             }
             block += Self.blockBytes
+        }
+    }
+
+    /// Returns whether the file ends inside the fragment at `offset`, as it does after an
+    /// interrupted write. A corrupt length can also point beyond the file, but then an intact
+    /// fragment follows.
+    private static func isCutOff(_ file: [UInt8], at offset: Int, before end: Int) -> Bool {
+        let begin = offset + headerBytes
+        guard begin + WALFragment.length(file, at: offset) > file.count else { return false }
+        return !stride(from: begin, through: end - headerBytes, by: 1).contains {
+            WALFragment(file, at: $0, before: end) != nil
         }
     }
 

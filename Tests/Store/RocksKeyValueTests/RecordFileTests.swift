@@ -57,6 +57,17 @@ struct RecordFileTests {
         }
     }
 
+    @Test("No flipped bit in a short file is mistaken for an interrupted write")
+    func flippedBitIsNoticed() {
+        let whole = RecordFile.encode([[1, 2, 3], Array(repeating: 9, count: 40), [4, 5]])
+        for bit in 0..<(whole.count * 8) {
+            var content = whole
+            content[bit / 8] ^= 1 << UInt8(bit % 8)
+            let file = RecordFile(reading: content)
+            #expect(file.corruptAt != nil || file.unreadableAt != nil, "bit \(bit)")
+        }
+    }
+
     @Test("A flipped bit loses at most the records that overlap its block")
     func flippedBit() {
         let records = (0..<150).map { number in
