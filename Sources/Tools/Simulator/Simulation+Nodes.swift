@@ -162,7 +162,13 @@ extension Simulation {
             let disks = nodes.map { $0.disk.durable[slot] }
             try histories[slot].observe(committed: content.commit, in: content.term, disks)
         }
-        for (partition, index) in output.applied {
+        for (offset, (partition, index)) in output.applied.enumerated() {
+            // A replica may apply entries and install a Raft snapshot in one iteration. The rows
+            // then belong to the later index.
+            let later = output.applied[(offset + 1)...]
+            if output.replaced.contains(partition), later.contains(where: { $0.0 == partition }) {
+                continue
+            }
             let slot = slots[partition]
             let before = histories[slot].membersSince
             let rows = node.disk.state.digest(of: partition)
