@@ -137,7 +137,11 @@ let package = Package(
         ),
         effectful("Configuration", in: "System", ["Primitives", "Platform", "CLibYAML"]),
         effectful("AdminProtocol", in: "System", ["MatrixModel"]),
-        effectful("AdminDefinitions", in: "System", ["AdminProtocol", "Homeserver"]),
+        effectful(
+            "AdminDefinitions",
+            in: "System",
+            ["AdminProtocol", "Configuration", "Homeserver"]
+        ),
         .target(name: "CBuildInfo", path: "Sources/System/CBuildInfo"),
         effectful("Observability", in: "System", ["CBuildInfo", logging]),
 
@@ -560,8 +564,8 @@ let package = Package(
             "AdminAPITests",
             at: "Server/AdminAPITests",
             [
-                "AdminAPI", "AdminDefinitions", "AdminProtocol", "AuditLog", "Homeserver",
-                "NodeRuntime",
+                "AdminAPI", "AdminDefinitions", "AdminProtocol", "AuditLog", "Configuration",
+                "Homeserver", "NodeRuntime",
             ]
         ),
         tests("AdminProtocolTests", at: "System/AdminProtocolTests", ["AdminProtocol"]),

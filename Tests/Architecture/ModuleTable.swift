@@ -61,7 +61,11 @@ enum ModuleTable {
         Module("System/CLibYAML", .foreign),
         Module("System/Configuration", .effectful, ["Primitives", "Platform", "CLibYAML"]),
         Module("System/AdminProtocol", .effectful, ["MatrixModel"]),
-        Module("System/AdminDefinitions", .effectful, ["AdminProtocol", "Homeserver"]),
+        Module(
+            "System/AdminDefinitions",
+            .effectful,
+            ["AdminProtocol", "Configuration", "Homeserver"]
+        ),
         Module("System/CBuildInfo", .foreign),
         Module("System/Observability", .effectful, ["CBuildInfo", "Logging"]),
     ]

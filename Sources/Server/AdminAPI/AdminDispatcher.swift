@@ -75,15 +75,15 @@ package struct AdminDispatcher: Sendable {
             guard let ready else { throw notReady }
             var command: CommandApproval?
             if !permit.needsApproval, request.remoteUser != nil,
-                ready.needsConfiguredApproval(request)
+                rule.needsApproval(request, under: ready.configuration.approvals)
             {
                 let wanted = CommandApproval(request, rule, auditEvent)
                 if try !ready.useApproval(wanted, of: request, in: &auditEvent) { command = wanted }
             }
             let isRequest = permit.needsApproval || command != nil
             if isRequest { auditEvent.action = "approval.request" }
-            value = try ready.audited(auditEvent, onlyReads: rule.audit == .read) {
-                () throws(AdminFailure) in
+            let isAtomic = isRequest || rule.audit == .atomicWrite
+            value = try ready.audited(auditEvent, isAtomic: isAtomic) { () throws(AdminFailure) in
                 if isRequest {
                     return AdminValue(encoding: try ready.requestApproval(request, rule, command))
                 }

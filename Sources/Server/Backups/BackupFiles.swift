@@ -5,6 +5,7 @@ import MatrixModel
 import MessageLog
 import Primitives
 import Projections
+import RaftSnapshots
 
 /// The uploaded files that a restored server needs, collected from the rows and log entries of a
 /// backup.

@@ -5,6 +5,7 @@ import MessageLog
 import Platform
 package import Primitives
 import Projections
+import RaftSnapshots
 
 /// The amount of damage that a reader of a backup passes instead of failing.
 package enum DamageTolerance: Sendable {
@@ -94,8 +95,8 @@ package struct BackupLoss: Sendable {
         var lines = causes.prefix(Self.listedMax).map { "Damaged: \($0)" }
         for gap in gaps.prefix(Self.listedMax) {
             let count = gap.counts.values.reduce(0, +)
-            let end = gap.end.map { utc($0.wallTime) } ?? "the end of the backup"
-            let start = gap.start > .zero ? utc(gap.start.wallTime) : "the base backup"
+            let end = gap.end.map { readableUTC($0.wallTime) } ?? "the end of the backup"
+            let start = gap.start > .zero ? readableUTC(gap.start.wallTime) : "the base backup"
             let names = gap.counts.keys.sorted().map(\.description).joined(separator: ", ")
             lines.append(
                 "Lost: \(count > 0 ? "\(count)" : "any") log entries between \(start) and \(end), "

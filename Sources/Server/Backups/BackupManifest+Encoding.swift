@@ -4,7 +4,7 @@ import Primitives
 /// The signed encoding of a manifest.
 extension BackupManifest {
     private static let magic = Array("WBLBACK1".utf8)
-    private static let version: UInt16 = 8
+    private static let version: UInt16 = 9
 
     /// Throws if `bytes` is a manifest of an older version. The signature is not checked, so that
     /// an older backup of another cluster is also recognised.

@@ -1,9 +1,7 @@
-import Dispatch
 import Encryption
 package import Homeserver
 import MessageLog
 package import Primitives
-import Synchronization
 import Platform
 
 /// A restore source that reads a backup target: the keys, one base backup, and the log objects
@@ -371,27 +369,5 @@ package struct BackupReader: RestoreSource {
             // A later timeline has other entries at the same indexes.
             return position > planCount ? item : order.withoutKnownEntries(item)
         }
-    }
-}
-
-/// A value that is computed on a background queue.
-private final class BackgroundResult<Value: Sendable>: Sendable {
-    private let result = Mutex<Result<Value, any Error>?>(nil)
-    private let group = DispatchGroup()
-
-    init(_ body: @escaping @Sendable () throws -> Value) {
-        DispatchQueue.global(qos: .utility).async(group: group) { [self] in
-            let found = Result { try body() }
-            result.withLock { $0 = found }
-        }
-    }
-
-    /// Waits for the result and returns it without keeping a copy. Call this only once.
-    func value() throws -> Value {
-        group.wait()
-        guard let found = result.withLock({ $0.take() }) else {
-            preconditionFailure("it is asked for once")
-        }
-        return try found.get()
     }
 }

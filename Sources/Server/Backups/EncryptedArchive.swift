@@ -43,7 +43,7 @@ package enum ArchiveError: Error, Sendable, CustomStringConvertible {
 /// for one recovery key. See `Specs/Reference/Formats/Snapshot.md`.
 enum ArchiveFormat {
     static let magic = Array("WBLSNAP1".utf8)
-    static let version: UInt16 = 5
+    static let version: UInt16 = 6
     static let suite = HPKE.Ciphersuite.XWingMLKEM768X25519_SHA256_AES_GCM_256
     static let prefixCount = 18
     static let encapsulatedCount = 1_120

@@ -166,12 +166,7 @@ package enum SnapshotItem: Sendable {
             for entry in entries {
                 writer.varint(entry.term.raw)
                 writer.blob(
-                    EntryEnvelope.encode(
-                        kind: entry.kind,
-                        retention: entry.retention,
-                        clock: entry.clock,
-                        body: entry.body
-                    )
+                    EntryEnvelope.encode(kind: entry.kind, clock: entry.clock, body: entry.body)
                 )
             }
         case .end(let records, let clock):

@@ -39,7 +39,7 @@ package final class ClientServices: Sendable {
         // from its cache. `confirmSession` depends on that order.
         reading.whenTokensEnd { [syncs] user, devices in syncs.revoke(user, devices: devices) }
         reading.whenLocked { [syncs] user in syncs.release(user) }
-        reading.whenPartitionReplaced { [syncs] in syncs.releaseAll(in: $0) }
+        reading.whenPartitionReplaced { [syncs] in syncs.interruptAll(in: $0) }
     }
 
     /// Adds every endpoint to a router.

@@ -67,6 +67,7 @@ package final class Gateway: Sendable {
         tokenFreshness = CachedTokenValidator(
             settings.accountContact,
             lag: node.lag,
+            isBehind: node.isBehind,
             catchUp: { [reading] in reading.catchUp($0, $1) },
             now: { .now },
             schedule: { timers.schedule(afterMilliseconds: $0, $1) },

@@ -26,6 +26,8 @@ package struct GatewayNode: Sendable {
     /// Returns how many milliseconds ago this node was last known to have every committed entry of
     /// a partition. Zero means that the replica is current.
     package let lag: @Sendable (PartitionID) -> UInt64
+    /// Returns whether this node is known to lack committed entries of a partition.
+    package let isBehind: @Sendable (PartitionID) -> Bool
     /// Sends a principal's use of a rate limit to the other nodes. `onPeerRateUsage` registers the
     /// handler for their reports.
     package let broadcastRateUsage: @Sendable (SpentLimit) -> Void
@@ -44,6 +46,7 @@ package struct GatewayNode: Sendable {
         map = node.map
         topology = { node.topology }
         lag = { node.lagMilliseconds($0) }
+        isBehind = { node.isBehind($0) }
         submit = { command, partition, done in
             if node.admitsWrite(to: partition, else: done) {
                 node.submit(command, to: partition, done)

@@ -7,7 +7,6 @@ package struct LogEntry: Hashable, Sendable {
     package var term: Term
     package var index: LogIndex
     package var kind: RecordKind
-    package var retention: RetentionClass
     package var clock: HybridTimestamp
     package var body: [UInt8]
     /// Whether the body was lost and the loss accepted. Applying such an entry only advances the
@@ -18,14 +17,12 @@ package struct LogEntry: Hashable, Sendable {
         term: Term,
         index: LogIndex,
         kind: RecordKind = .facts,
-        retention: RetentionClass = .permanent,
         clock: HybridTimestamp,
         body: [UInt8]
     ) {
         self.term = term
         self.index = index
         self.kind = kind
-        self.retention = retention
         self.clock = clock
         self.body = body
     }
@@ -35,7 +32,6 @@ package struct LogEntry: Hashable, Sendable {
             term: header.term,
             index: header.index,
             kind: header.kind,
-            retention: header.retention,
             clock: header.clock,
             body: body
         )
@@ -52,24 +48,20 @@ package struct LogEntry: Hashable, Sendable {
 ///
 /// Membership changes and the empty first entry of a term have no envelope.
 package enum EntryEnvelope {
-    package static let overhead = 11
-    private static let version: UInt8 = 1
+    package static let overhead = 10
+    private static let version: UInt8 = 2
 
     package static func encode(
         kind: RecordKind = .facts,
-        retention: RetentionClass,
         clock: HybridTimestamp,
         body: [UInt8]
     ) -> [UInt8] {
-        encode(kind: kind, retention: retention, clock: clock, reserving: body.count) {
-            $0.raw(body)
-        }
+        encode(kind: kind, clock: clock, reserving: body.count) { $0.raw(body) }
     }
 
     /// Encodes an envelope whose body `writeBody` writes in place.
     package static func encode(
         kind: RecordKind = .facts,
-        retention: RetentionClass,
         clock: HybridTimestamp,
         reserving bodyBytes: Int = 1_024,
         _ writeBody: (inout ByteWriter) -> Void
@@ -77,7 +69,6 @@ package enum EntryEnvelope {
         var writer = ByteWriter(reserving: overhead + bodyBytes)
         writer.u8(version)
         writer.u8(kind.rawValue)
-        writer.u8(retention.rawValue)
         writer.u64(clock.raw)
         writeBody(&writer)
         return writer.bytes
@@ -86,7 +77,7 @@ package enum EntryEnvelope {
     /// Returns only the timestamp, or nil for an entry without an envelope.
     package static func clock(of payload: [UInt8]) -> HybridTimestamp? {
         guard payload.count >= overhead, payload[0] == version else { return nil }
-        return HybridTimestamp(payload[3..<overhead].reduce(0) { $0 << 8 | UInt64($1) })
+        return HybridTimestamp(payload[2..<overhead].reduce(0) { $0 << 8 | UInt64($1) })
     }
 
     package static func decode(
@@ -99,16 +90,11 @@ package enum EntryEnvelope {
         guard version == EntryEnvelope.version else { throw .unknownVersion(UInt64(version)) }
         let rawKind = try reader.u8()
         guard let kind = RecordKind(rawValue: rawKind) else { throw .unknownKind(UInt64(rawKind)) }
-        let rawRetention = try reader.u8()
-        guard let retention = RetentionClass(rawValue: rawRetention) else {
-            throw .invalid("unknown retention class \(rawRetention)")
-        }
         let clock = HybridTimestamp(try reader.u64())
         return LogEntry(
             term: term,
             index: index,
             kind: kind,
-            retention: retention,
             clock: clock,
             body: Array(reader.rest())
         )

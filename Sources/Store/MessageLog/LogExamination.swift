@@ -189,11 +189,11 @@ extension MessageLog {
         let lower = LogKeys.record(partition, range.lowerBound)
         let upper = LogKeys.record(partition, range.upperBound.next)
         do throws(StoreError) {
-            for family in [LogFamilies.records, LogFamilies.compactable] {
-                try store.scan(from: lower, to: upper, in: family, reverse: false) { _, value in
-                    bytes += value.count
-                    return true
-                }
+            try store.scan(from: lower, to: upper, in: LogFamilies.records, reverse: false) {
+                _,
+                value in
+                bytes += value.count
+                return true
             }
         } catch {
             throw .store(error)

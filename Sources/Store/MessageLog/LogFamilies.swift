@@ -1,19 +1,17 @@
 package import KeyValue
 package import Primitives
 
-/// The column families of the `log` database. Their numbers appear in every stored batch and must
-/// never be reused.
+/// The column families of the `log` database. Their numbers appear in every stored batch, so a
+/// change requires a new version of the data directory.
 package enum LogFamilies {
-    /// Headers, chain values and permanent bodies, keyed by partition and index.
+    /// Headers, chain values and bodies, keyed by partition and index.
     package static let records = ColumnFamily(id: 1, name: "records")
-    /// Compactable bodies, under the same keys.
-    package static let compactable = ColumnFamily(id: 2, name: "passing")
     /// The hard state, base and accepted losses of each partition, and the node's clock floor.
-    package static let meta = ColumnFamily(id: 3, name: "meta")
+    package static let meta = ColumnFamily(id: 2, name: "meta")
     /// The Raft snapshots of the data partitions. See `RaftSnapshotStore`.
-    package static let snapshots = ColumnFamily(id: 4, name: "snapshots")
+    package static let snapshots = ColumnFamily(id: 3, name: "snapshots")
 
-    package static let all = [records, compactable, meta, snapshots]
+    package static let all = [records, meta, snapshots]
 }
 
 /// The keys of the `log` database (`Specs/Reference/Formats/LogRecord.md`). They are big-endian, so
@@ -52,8 +50,7 @@ enum LogKeys {
 }
 
 extension LogFamilies {
-    /// Returns the key range of a partition's entries and compactable bodies, as lower ≤ key <
-    /// upper.
+    /// Returns the key range of a partition's entries, as lower ≤ key < upper.
     package static func keys(of partition: PartitionID) -> (lower: [UInt8], upper: [UInt8]) {
         let lower = Array(LogKeys.record(partition, .zero).prefix(2))
         return (lower, KeyOrder.end(ofPrefix: lower))

@@ -129,25 +129,12 @@ extension MessageLog {
         return row
     }
 
-    /// Loads the body of a row and verifies it.
+    /// Returns the record in a row, after verifying its body.
     func complete(_ row: StoredRow) throws(LogError) -> LogRecord {
-        let body: [UInt8]
-        switch row.location {
-        case .here: body = Array(row.body)
-        case .compactable:
-            let key = LogKeys.record(partition, row.header.index)
-            let found: [UInt8]?
-            do throws(StoreError) { found = try store.get(key, in: LogFamilies.compactable) } catch
-            {
-                throw .store(error)
-            }
-            guard let found else { throw corruptionError(row.header.index, "its body is missing") }
-            body = found
-        }
-        if !row.header.matches(body[...]) {
+        if !row.header.matches(row.body) {
             throw corruptionError(row.header.index, "its body does not match its digest")
         }
-        return LogRecord(header: row.header, chain: row.chain, body: body)
+        return LogRecord(header: row.header, chain: row.chain, body: Array(row.body))
     }
 
     private func storedEntries(
@@ -160,8 +147,6 @@ extension MessageLog {
         do throws(LogError) {
             try scanRows(range) { index, value in
                 guard index == due else { return false }
-                // Compactable bodies are not in the row, so they are counted below, when they are
-                // read.
                 bytes += max(0, value.count - StoredRow.fixedCount) + LogEntry.overheadBytes
                 rows.append((index, Array(value)))
                 due = due.next
@@ -195,11 +180,7 @@ extension MessageLog {
         var bytes = 0
         var index = range.lowerBound
         while index < range.upperBound {
-            let entry: LogEntry
-            do throws(LogError) { entry = try complete(try storedRow(at: index)).entry } catch {
-                guard case .store(let cause) = error, cause.code == .corruption else { throw error }
-                throw corruptionError(index, "the storage block of its body is corrupt")
-            }
+            let entry = try complete(try storedRow(at: index)).entry
             bytes += entry.byteSize
             if bytes > maxBytes, !found.isEmpty { break }
             found.append(entry)

@@ -36,16 +36,13 @@ extension MessageLog {
             guard !copy.isBlank else {
                 throw .refused("a placeholder entry cannot repair a corrupt entry")
             }
-            let isCompactable = copy.retention == .compactable
             let (row, chain) = StoredRow.encode(
                 RecordHeader(copy, in: partition),
                 after: before.chain,
-                location: isCompactable ? .compactable : .here,
                 body: copy.body
             )
             let key = LogKeys.record(partition, copy.index)
             batch.put(key, row, in: LogFamilies.records)
-            if isCompactable { batch.put(key, copy.body, in: LogFamilies.compactable) }
             before = LogTail(index: copy.index, term: copy.term, clock: copy.clock, chain: chain)
         }
         // The chain value at the end of the log is known. Elsewhere the next entry confirms it,
@@ -216,12 +213,10 @@ extension MessageLog {
             let (row, chain) = StoredRow.encode(
                 RecordHeader(entry, in: partition),
                 after: before.chain,
-                location: .here,
                 body: entry.body
             )
             let key = LogKeys.record(partition, entry.index)
             batch.put(key, row, in: LogFamilies.records)
-            batch.delete(key, in: LogFamilies.compactable)
             before = LogTail(
                 index: entry.index,
                 term: entry.term,

@@ -162,15 +162,8 @@ package struct MessageLog: Sendable {
         precondition(entry.term >= tail.term, "terms never go back along a log")
         let header = RecordHeader(entry, in: partition)
         let key = LogKeys.record(partition, entry.index)
-        let isCompactable = entry.retention == .compactable
-        let (row, chain) = StoredRow.encode(
-            header,
-            after: tail.chain,
-            location: isCompactable ? .compactable : .here,
-            body: entry.body
-        )
+        let (row, chain) = StoredRow.encode(header, after: tail.chain, body: entry.body)
         batch.put(key, row, in: LogFamilies.records)
-        if isCompactable { batch.put(key, entry.body, in: LogFamilies.compactable) }
         tail = LogTail(index: entry.index, term: entry.term, clock: entry.clock, chain: chain)
         cache.append(entry, chain: chain)
     }
@@ -201,7 +194,6 @@ package struct MessageLog: Sendable {
         let lower = LogKeys.record(partition, first)
         let upper = LogKeys.record(partition, last.next)
         batch.deleteRange(from: lower, to: upper, in: LogFamilies.records)
-        batch.deleteRange(from: lower, to: upper, in: LogFamilies.compactable)
     }
 
     mutating func putHardState(into batch: inout WriteBatch) {

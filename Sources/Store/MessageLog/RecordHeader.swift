@@ -19,34 +19,18 @@ package enum RecordKind: UInt8, Sendable, CaseIterable {
     case lossAccepted = 17
 }
 
-/// The lifetime of an entry's body. The header is kept as long as the log.
-///
-/// - `permanent`: events, their visibility, the membership of the partition, keys and accepted
-///   losses. The body is kept until retention, redaction or erasure removes it.
-/// - `compactable`: to-device messages, receipts, one-time keys and data of which only the latest
-///   value matters (credentials, tokens, device keys, profiles, filters and account data). The body
-///   is kept until a replay without it gives the same result.
-///
-/// An entry with facts of both classes is permanent. The numbers are stored on disk and covered by
-/// the hash chain.
-package enum RetentionClass: UInt8, Sendable, CaseIterable {
-    case permanent = 0
-    case compactable = 1
-}
-
-/// The plaintext, permanent part of a log entry. It has 65 bytes, is identical on every replica and
-/// is covered by the hash chain.
+/// The plaintext part of a log entry. It has 64 bytes, is identical on every replica and is
+/// covered by the hash chain.
 ///
 /// See `Specs/Reference/Formats/LogRecord.md`.
 package struct RecordHeader: Hashable, Sendable {
-    package static let count = 65
-    static let version: UInt8 = 1
+    package static let count = 64
+    static let version: UInt8 = 2
 
     package let partition: PartitionID
     package let term: Term
     package let index: LogIndex
     package let kind: RecordKind
-    package let retention: RetentionClass
     package let clock: HybridTimestamp
     /// The length of the body in bytes.
     package let bodyCount: UInt32
@@ -59,7 +43,6 @@ package struct RecordHeader: Hashable, Sendable {
         term = entry.term
         index = entry.index
         kind = entry.kind
-        retention = entry.retention
         clock = entry.clock
         bodyCount = UInt32(entry.body.count)
         bodyDigest = Digest(of: entry.body)
@@ -71,7 +54,6 @@ package struct RecordHeader: Hashable, Sendable {
         writer.u64(term.raw)
         writer.u64(index.raw)
         writer.u8(kind.rawValue)
-        writer.u8(retention.rawValue)
         writer.u64(clock.raw)
         writer.u32(bodyCount)
         bodyDigest.withUnsafeBytes { writer.bytes.append(contentsOf: $0) }
@@ -92,11 +74,6 @@ package struct RecordHeader: Hashable, Sendable {
         let rawKind = try reader.u8()
         guard let kind = RecordKind(rawValue: rawKind) else { throw .unknownKind(UInt64(rawKind)) }
         self.kind = kind
-        let rawRetention = try reader.u8()
-        guard let retention = RetentionClass(rawValue: rawRetention) else {
-            throw .invalid("unknown retention class \(rawRetention)")
-        }
-        self.retention = retention
         clock = HybridTimestamp(try reader.u64())
         bodyCount = try reader.u32()
         bodyDigest = Digest(try reader.raw(Digest.count))

@@ -22,17 +22,12 @@ package struct RaftSnapshotLoader: Sendable {
     package mutating func rows(of chunk: [UInt8]) throws(DecodeError) -> WriteBatch {
         var batch = WriteBatch()
         batch.reserve(bytes: chunk.count + chunk.count / 4)
-        var reader = ByteReader(chunk)
-        var key = space.prefix
-        while !reader.isAtEnd {
-            let length = key.count - RowSpace.prefixBytes
-            key.removeLast(length - (try reader.count(limit: length)))
-            key.append(contentsOf: try reader.blob())
-            let value = try reader.blob()
-            if key == appliedKey {
+        var reader = ChunkReader(chunk, keyPrefix: space.prefix)
+        while let value = try reader.nextValue() {
+            if reader.key == appliedKey {
                 applied = Array(value)
             } else {
-                batch.put(key, value, in: .state)
+                batch.put(reader.key, value, in: .state)
             }
         }
         return batch

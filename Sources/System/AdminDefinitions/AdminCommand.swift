@@ -9,7 +9,9 @@ package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, Rule
         _ name: String,
         _ action: AccessAction,
         _ audit: CommandRule.Audit,
+        about subjects: [CommandRule.Subject] = [],
         audited: [String] = [],
+        approval: CommandRule.Approval = .never,
         opens: CommandRule.OpenedAccount? = nil,
         variant: CommandRule.Variant? = nil
     ) {
@@ -18,6 +20,8 @@ package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, Rule
             action: action,
             audit: audit,
             auditedArguments: audited,
+            subjects: subjects,
+            approval: approval,
             opens: opens,
             variant: variant
         )

@@ -1,4 +1,5 @@
 import AdminProtocol
+import Configuration
 import Homeserver
 
 // swift-format-ignore
@@ -13,37 +14,45 @@ package struct CommandCatalogue: Sendable {
 
     package let userList = AdminCommand<UserListRequest, UserListResponse>(
         "user.list", .readUsers, .read)
-    package let userShow = AdminCommand<NameRequest, UserResponse>("user.show", .readUsers, .read)
+    package let userShow = AdminCommand<NameRequest, UserResponse>(
+        "user.show", .readUsers, .read, about: [.user("name")])
     package let userUnlock = AdminCommand<NameRequest, UserLockResponse>(
-        "user.unlock", .supportUsers, .write)
+        "user.unlock", .supportUsers, .atomicWrite, about: [.user("name")])
     package let userResetPassword = AdminCommand<PasswordResetRequest, Approvable<AccountResponse>>(
-        "user.reset-password", .supportUsers, .write, opens: .existing)
+        "user.reset-password", .supportUsers, .atomicWrite, about: [.user("name")],
+        approval: .configured(.passwordReset), opens: .existing)
     package let userRecover = AdminCommand<NameRequest, Approvable<AccountRecoveryResponse>>(
-        "user.recover", .supportUsers, .write, opens: .existing)
+        "user.recover", .supportUsers, .atomicWrite, about: [.user("name")],
+        approval: .configured(.passwordReset), opens: .existing)
     package let userCreate = AdminCommand<UserCreateRequest, Approvable<AccountResponse>>(
-        "user.create", .manageUsers, .write, audited: ["admin"], opens: .new)
+        "user.create", .manageUsers, .atomicWrite, about: [.user("name")], audited: ["admin"],
+        approval: .configured(.roleChange, flag: "admin"), opens: .new)
     package let userInvite = AdminCommand<UserInviteRequest, Approvable<InvitationResponse>>(
-        "user.invite", .manageUsers, .write, audited: ["admin"], opens: .new)
+        "user.invite", .manageUsers, .atomicWrite, about: [.user("name")], audited: ["admin"],
+        approval: .configured(.roleChange, flag: "admin"), opens: .new)
     package let userLink = AdminCommand<UserLinkRequest, Approvable<UserLinkResponse>>(
-        "user.link", .manageUsers, .write, audited: ["provider", "subject"], opens: .existing)
+        "user.link", .manageUsers, .atomicWrite, about: [.user("name")],
+        audited: ["provider", "subject"], approval: .configured(.passwordReset), opens: .existing)
     package let userUnlink = AdminCommand<UserLinkRequest, UserLinkResponse>(
-        "user.unlink", .manageUsers, .write, audited: ["provider", "subject"])
+        "user.unlink", .manageUsers, .atomicWrite, about: [.user("name")],
+        audited: ["provider", "subject"])
     package let userLock = AdminCommand<NameRequest, UserLockResponse>(
-        "user.lock", .manageUsers, .write)
+        "user.lock", .manageUsers, .atomicWrite, about: [.user("name")])
     package let userSuspend = AdminCommand<NameRequest, UserSuspensionResponse>(
-        "user.suspend", .manageUsers, .write)
+        "user.suspend", .manageUsers, .atomicWrite, about: [.user("name")])
     package let userUnsuspend = AdminCommand<NameRequest, UserSuspensionResponse>(
-        "user.unsuspend", .manageUsers, .write)
+        "user.unsuspend", .manageUsers, .atomicWrite, about: [.user("name")])
     package let userDeactivate = AdminCommand<
         UserDeactivateRequest, Approvable<DeactivationResponse>
     >(
-        "user.deactivate", .manageUsers, .write, audited: ["erase"],
-        variant: .init(flag: "erase", action: .eraseUsers, audit: .write))
+        "user.deactivate", .manageUsers, .atomicWrite, about: [.user("name")], audited: ["erase"],
+        approval: .configured(.deactivation),
+        variant: .init(flag: "erase", action: .eraseUsers, audit: .atomicWrite))
 
     package let invitationList = AdminCommand<NoArguments, InvitationListResponse>(
         "invitation.list", .readUsers, .read)
     package let invitationRevoke = AdminCommand<NameRequest, IDResponse>(
-        "invitation.revoke", .manageUsers, .write)
+        "invitation.revoke", .manageUsers, .atomicWrite, about: [.user("name")])
 
     package let ldapCheck = AdminCommand<NoArguments, LDAPResponse>("ldap.check", .readUsers, .read)
     package let ldapConfirm = AdminCommand<NoArguments, LDAPResponse>(
@@ -52,28 +61,30 @@ package struct CommandCatalogue: Sendable {
     package let roleList = AdminCommand<NoArguments, RoleListResponse>(
         "role.list", .readAccess, .read)
     package let roleAssign = AdminCommand<RoleAssignRequest, Approvable<RoleResponse>>(
-        "role.assign", .assignRoles, .write, audited: ["role"])
+        "role.assign", .assignRoles, .atomicWrite, about: [.user("name")], audited: ["role"],
+        approval: .configured(.roleChange))
 
     package let accessExplain = AdminCommand<AccessExplainRequest, AccessExplainResponse>(
         "access.explain", .ownAccess, .unaudited)
     package let accessList = AdminCommand<NoArguments, AccessListResponse>(
         "access.list", .readAccess, .unaudited)
     package let accessChange = AdminCommand<AccessChangeRequest, AccessChangeResponse>(
-        "access.change", .manageIPRules, .write, audited: ["role", "listener", "edit", "networks"])
+        "access.change", .manageIPRules, .atomicWrite,
+        audited: ["role", "listener", "edit", "networks"])
     package let accessConfirm = AdminCommand<NoArguments, AccessConfirmResponse>(
-        "access.confirm", .manageIPRules, .write)
+        "access.confirm", .manageIPRules, .atomicWrite)
 
     package let approvalList = AdminCommand<NoArguments, ApprovalListResponse>(
         "approval.list", .readApprovals, .read)
     package let approvalShow = AdminCommand<IDRequest, ApprovalResponse>(
-        "approval.show", .readApprovals, .read)
+        "approval.show", .readApprovals, .read, about: [.argument("id")])
     package let approvalApprove = AdminCommand<ApproveRequest, ApproveResponse>(
-        "approval.approve", .decideApprovals, .write)
+        "approval.approve", .decideApprovals, .atomicWrite, about: [.argument("id")])
     package let approvalCancel = AdminCommand<IDRequest, IDResponse>(
-        "approval.cancel", .decideApprovals, .write)
+        "approval.cancel", .decideApprovals, .atomicWrite, about: [.argument("id")])
 
     package let auditList = AdminCommand<AuditListRequest, AuditListResponse>(
-        "audit.list", .readAudit, .read)
+        "audit.list", .readAudit, .read, about: [.user("user")])
     package let auditShow = AdminCommand<AuditShowRequest, AuditEntryResponse>(
         "audit.show", .readAudit, .read, audited: ["entry"])
     package let auditExport = AdminCommand<AuditPageRequest, AuditPageResponse>(
@@ -86,46 +97,49 @@ package struct CommandCatalogue: Sendable {
     package let reportList = AdminCommand<NoArguments, ReportListResponse>(
         "report.list", .moderateRooms, .read)
     package let reportClose = AdminCommand<IDRequest, IDResponse>(
-        "report.close", .moderateRooms, .write)
+        "report.close", .moderateRooms, .atomicWrite, about: [.argument("id")])
 
     package let roomShow = AdminCommand<RoomRequest, RoomDetailsResponse>(
-        "room.show", .moderateRooms, .read)
+        "room.show", .moderateRooms, .read, about: [.argument("room_id")])
 
     package let retentionStatus = AdminCommand<NoArguments, RetentionResponse>(
-        "retention.status", .readCluster, .unaudited)
+        "retention.status", .readCluster, .unaudited, about: [.fixed("retention")])
     package let retentionPreview = AdminCommand<RetentionRequest, RetentionResponse>(
-        "retention.preview", .manageRetention, .unaudited)
+        "retention.preview", .manageRetention, .unaudited, about: [.fixed("retention")])
     package let retentionSet = AdminCommand<RetentionRequest, Approvable<RetentionResponse>>(
-        "retention.set", .manageRetention, .write,
-        audited: ["default_lifetime", "room_min", "room_max", "ignore_rooms", "shorten"])
+        "retention.set", .manageRetention, .atomicWrite, about: [.fixed("retention")],
+        audited: ["default_lifetime", "room_min", "room_max", "ignore_rooms", "shorten"],
+        approval: .flag("shorten"))
     package let retentionResume = AdminCommand<NoArguments, RetentionResponse>(
-        "retention.resume", .manageRetention, .write)
+        "retention.resume", .manageRetention, .atomicWrite, about: [.fixed("retention")])
 
     package let holdList = AdminCommand<NoArguments, LegalHoldListResponse>(
         "hold.list", .readHolds, .read)
     package let holdPlace = AdminCommand<RoomRequest, LegalHoldResponse>(
-        "hold.place", .manageHolds, .write)
+        "hold.place", .manageHolds, .atomicWrite, about: [.argument("room_id")])
     package let holdLift = AdminCommand<RoomRequest, LegalHoldResponse>(
-        "hold.lift", .manageHolds, .write)
+        "hold.lift", .manageHolds, .atomicWrite, about: [.argument("room_id")])
     package let holdExport = AdminCommand<RoomRequest, Approvable<HoldExportResponse>>(
-        "hold.export", .exportHolds, .write)
+        "hold.export", .exportHolds, .write, about: [.argument("room_id")], approval: .always)
     /// It needs a ticket from `hold.export`, which is audited.
     package let holdRead = AdminCommand<HoldReadRequest, HoldReadResponse>(
-        "hold.read", .manageHolds, .unaudited)
+        "hold.read", .manageHolds, .unaudited, about: [.argument("room_id")])
 
     package let mediaList = AdminCommand<NameRequest, MediaListResponse>(
-        "media.list", .moderateRooms, .read)
+        "media.list", .moderateRooms, .read, about: [.userFiles("name")])
     package let mediaQuarantine = AdminCommand<MediaQuarantineRequest, MediaQuarantineResponse>(
-        "media.quarantine", .moderateRooms, .write, audited: ["release"])
+        "media.quarantine", .moderateRooms, .atomicWrite, about: [.argument("uri")],
+        audited: ["release"])
     package let mediaPurge = AdminCommand<MediaPurgeRequest, Approvable<MediaPurgeResponse>>(
-        "media.purge", .moderateRooms, .write)
+        "media.purge", .moderateRooms, .atomicWrite, about: [.userFiles("name"), .argument("uri")],
+        approval: .configured(.mediaPurge))
 
     package let keysStatus = AdminCommand<NoArguments, KeysStatusResponse>(
         "keys.status", .readCluster, .unaudited)
     package let keysRotate = AdminCommand<NoArguments, KeyRotationResponse>(
         "keys.rotate", .manageCluster, .write)
     package let keysShredRoom = AdminCommand<RoomRequest, Approvable<ShredRoomResponse>>(
-        "keys.shred-room", .eraseRooms, .write)
+        "keys.shred-room", .eraseRooms, .write, about: [.argument("room_id")])
 
     package let logVerify = AdminCommand<LogVerifyRequest, LogVerifyResponse>(
         "log.verify", .manageCluster, .unaudited)
@@ -142,34 +156,36 @@ package struct CommandCatalogue: Sendable {
     package let backupStatus = AdminCommand<NoArguments, BackupStatusResponse>(
         "backup.status", .readCluster, .unaudited)
     package let backupReport = AdminCommand<DrillRequest, DrillReportResponse>(
-        "backup.report", .readCluster, .unaudited)
+        "backup.report", .readCluster, .unaudited, about: [.backupTarget("target")])
     package let backupSigner = AdminCommand<NoArguments, SignerResponse>(
         "backup.signer", .readCluster, .unaudited)
     package let backupDrill = AdminCommand<DrillRequest, DrillResponse>(
-        "backup.drill", .manageCluster, .write)
+        "backup.drill", .manageCluster, .write, about: [.backupTarget("target")])
     package let backupStop = AdminCommand<BackupStopRequest, Approvable<BackupStopResponse>>(
-        "backup.stop", .stopBackups, .write)
+        "backup.stop", .stopBackups, .write, about: [.backupTarget("target")],
+        approval: .configured(.backupStop))
     package let backupPreview = AdminCommand<BackupKeepRequest, BackupKeepResponse>(
         "backup.preview", .stopBackups, .unaudited)
     package let backupKeep = AdminCommand<BackupKeepRequest, Approvable<BackupKeepResponse>>(
-        "backup.keep", .stopBackups, .write, audited: ["days", "shorten"])
+        "backup.keep", .stopBackups, .atomicWrite, about: [.fixed("backup-window")],
+        audited: ["days", "shorten"], approval: .flag("shorten"))
     package let backupStart = AdminCommand<BackupStartRequest, BackupStartResponse>(
-        "backup.start", .exportData, .write)
+        "backup.start", .exportData, .write, about: [.backupTarget("target")])
     package let backupNoteDrill = AdminCommand<DrillResultRequest, DrillResponse>(
-        "backup.note-drill", .exportData, .write)
+        "backup.note-drill", .exportData, .write, about: [.backupTarget("target")])
 
     package let messagesSample = AdminCommand<NoArguments, SampleResponse>(
         "messages.sample", .exportData, .unaudited)
 
     package let snapshotExport = AdminCommand<SnapshotRequest, SnapshotResponse>(
-        "snapshot.export", .exportData, .write, audited: ["to"])
+        "snapshot.export", .exportData, .write, about: [.argument("file")], audited: ["to"])
 
     package let clusterStatus = AdminCommand<NoArguments, ClusterStatusResponse>(
         "cluster.status", .readCluster, .unaudited)
     package let clusterShow = AdminCommand<NameRequest, NodeResponse>(
-        "cluster.show", .readCluster, .unaudited)
+        "cluster.show", .readCluster, .unaudited, about: [.node("name")])
     package let clusterCanStop = AdminCommand<CanStopRequest, CanStopResponse>(
-        "cluster.can-stop", .readCluster, .unaudited)
+        "cluster.can-stop", .readCluster, .unaudited, about: [.node("name")])
     package let clusterPlacement = AdminCommand<NoArguments, PlacementResponse>(
         "cluster.placement", .readCluster, .unaudited)
     package let clusterPlacementSet = AdminCommand<PlacementRequest, PlacementResponse>(
@@ -177,19 +193,20 @@ package struct CommandCatalogue: Sendable {
     package let clusterTokenList = AdminCommand<NoArguments, JoinTokenListResponse>(
         "cluster.token.list", .readCluster, .unaudited)
     package let clusterTokenRevoke = AdminCommand<NameRequest, NodeChangeResponse>(
-        "cluster.token.revoke", .manageCluster, .write)
+        "cluster.token.revoke", .manageCluster, .write, about: [.node("name")])
     package let clusterAddress = AdminCommand<NodeAddressRequest, NodeChangeResponse>(
         "cluster.address", .manageCluster, .repair, audited: ["addresses"])
     package let clusterDrain = AdminCommand<NameRequest, NodeChangeResponse>(
-        "cluster.drain", .manageCluster, .write)
+        "cluster.drain", .manageCluster, .write, about: [.node("name")])
     package let clusterUndrain = AdminCommand<NameRequest, NodeChangeResponse>(
-        "cluster.undrain", .manageCluster, .write)
+        "cluster.undrain", .manageCluster, .write, about: [.node("name")])
     package let clusterTransferLeadership = AdminCommand<NameRequest, NodeChangeResponse>(
-        "cluster.transfer-leadership", .manageCluster, .write)
+        "cluster.transfer-leadership", .manageCluster, .write, about: [.node("name")])
     package let clusterRemove = AdminCommand<NodeRemoveRequest, Approvable<NodeChangeResponse>>(
-        "cluster.remove", .manageCluster, .write, audited: ["force"])
+        "cluster.remove", .manageCluster, .write, about: [.node("name")], audited: ["force"],
+        approval: .configured(.nodeRemoval))
     package let clusterAdd = AdminCommand<NodeAddRequest, JoinTokenResponse>(
-        "cluster.add", .exportData, .write, audited: ["address"])
+        "cluster.add", .exportData, .write, about: [.node("name")], audited: ["address"])
     package let clusterRecover = AdminCommand<RecoverRequest, ClusterRecoverResponse>(
         "cluster.recover", .exportData, .unaudited,
         variant: .init(flag: "confirm", action: .exportData, audit: .repair))

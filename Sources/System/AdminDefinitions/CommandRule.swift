@@ -1,7 +1,8 @@
 package import AdminProtocol
+package import Configuration
 package import Homeserver
 
-/// The name, the required permission and the audit rule of an admin command.
+/// The name, the required permission, the approval rule and the audit rule of an admin command.
 package struct CommandRule: Sendable {
     /// The way in which the audit log records the use of a command.
     package enum Audit: Sendable {
@@ -11,8 +12,38 @@ package struct CommandRule: Sendable {
         case read
         /// The command is audited. Its use on the local socket also notifies the owners.
         case write
+        /// Like `write`, for a command that consists only of replicated commands. Each of them is
+        /// committed in one log entry with its audit entry, so no entry records the start.
+        case atomicWrite
         /// Like `write`, but the command works without a quorum: its audit entries wait on disk.
         case repair
+    }
+
+    /// The object that a command acts on, as audit entries and approval requests name it. Except
+    /// for `fixed`, the associated value is the name of the argument that identifies the object.
+    package enum Subject: Sendable {
+        /// An account, given as a user ID or a localpart.
+        case user(String)
+        /// All files that a user has uploaded.
+        case userFiles(String)
+        /// A node. Its name is not personal data, so the audit entry stores it as a detail.
+        case node(String)
+        /// A backup target, whose options may contain secrets.
+        case backupTarget(String)
+        /// Any other object, such as a room.
+        case argument(String)
+        /// A server-wide setting with this name.
+        case fixed(String)
+    }
+
+    /// The condition under which a remote caller needs two-person approval. The approval of
+    /// erasures follows from their permission instead.
+    enum Approval: Sendable {
+        case never, always
+        /// The Boolean argument with this name is true.
+        case flag(String)
+        /// `approvals.required_for` lists the action, and the argument `flag`, if any, is true.
+        case configured(Configuration.Approvals.Action, flag: String? = nil)
     }
 
     /// The kind of account that a command lets its caller log in to.
@@ -30,6 +61,9 @@ package struct CommandRule: Sendable {
     package internal(set) var audit: Audit
     /// The arguments that the audit entry stores as `arg_NAME`. Never list a secret.
     package let auditedArguments: [String]
+    /// The possible subjects. The first one that a request identifies applies.
+    let subjects: [Subject]
+    let approval: Approval
     package let opens: OpenedAccount?
     package let variant: Variant?
 
@@ -47,5 +81,32 @@ package struct CommandRule: Sendable {
             (rule.action, rule.audit) = (variant.action, variant.audit)
         }
         return rule
+    }
+
+    /// Returns the subject of a request and its unvalidated name, or nil if the request names none.
+    package func subject(of request: AdminRequest) -> (kind: Subject, name: String)? {
+        for kind in subjects {
+            switch kind {
+            case .fixed(let name): return (kind, name)
+            case .user(let key), .userFiles(let key), .node(let key), .backupTarget(let key),
+                .argument(let key):
+                if let name = request.arguments[key]?.string { return (kind, name) }
+            }
+        }
+        return nil
+    }
+
+    /// Returns whether a remote caller needs two-person approval for a request.
+    package func needsApproval(
+        _ request: AdminRequest,
+        under settings: Configuration.Approvals
+    ) -> Bool {
+        switch approval {
+        case .never: false
+        case .always: true
+        case .flag(let flag): request.flag(flag)
+        case .configured(let action, let flag):
+            settings.requiredFor.contains(action) && (flag.map(request.flag) ?? true)
+        }
     }
 }

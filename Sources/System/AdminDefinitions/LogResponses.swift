@@ -51,17 +51,17 @@ package struct LogInspectResponse: Codable, Sendable {
     /// The metadata of a log entry. Only an accepted loss has `lostIndexes` and `reason`.
     package struct Entry: Codable, Sendable {
         package let index, term: Int64
-        package let kind, retention: String
+        package let kind: String
         package let timestamp, bytes: Int64
         package let blank: Bool
         package let chainHash: String
         package let facts: [String]
         package var lostIndexes, reason: String?
         package init(
-            index: Int64, term: Int64, kind: String, retention: String, timestamp: Int64,
+            index: Int64, term: Int64, kind: String, timestamp: Int64,
             bytes: Int64, blank: Bool, chainHash: String, facts: [String]
         ) {
-            (self.index, self.term, self.kind, self.retention) = (index, term, kind, retention)
+            (self.index, self.term, self.kind) = (index, term, kind)
             (self.timestamp, self.bytes, self.blank) = (timestamp, bytes, blank)
             (self.chainHash, self.facts) = (chainHash, facts)
         }

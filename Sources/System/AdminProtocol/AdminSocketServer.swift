@@ -110,7 +110,7 @@ package final class AdminSocketServer: Sendable {
             return
         }
         let caller = AdminCaller.process(peer.process, of: peer.user)
-        connection.setReadTimeout(seconds: 300)
+        connection.setTimeout(seconds: 300)
         var lines = LineReader(connection)
         while let line = try? lines.next() {
             if line.isEmpty { continue }
@@ -135,9 +135,13 @@ package final class AdminSocketServer: Sendable {
         request.caller = caller
         request.outputFile = file?.descriptor
         do throws(AdminFailure) {
-            return .result(
-                try handler(request) { try? connection.send(AdminReply.progress($0).line) }
-            )
+            let result = try handler(request) { progress in
+                // The command may hold a view that keeps deleted data on disk, so it must not wait
+                // again for a client that has stopped reading.
+                let line = AdminReply.progress(progress).line
+                if (try? connection.send(line)) == nil { connection.shutdown() }
+            }
+            return .result(result)
         } catch {
             return .failure(error)
         }

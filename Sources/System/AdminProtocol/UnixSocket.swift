@@ -54,15 +54,12 @@ package final class UnixSocket: Sendable {
         return result == 0 && size == 12 ? (pid_t(bitPattern: credentials[0]), credentials[1]) : nil
     }
 
-    func setReadTimeout(seconds: Int) {
+    /// Limits the time for which a read or a write can block.
+    func setTimeout(seconds: Int) {
         var time = timeval(tv_sec: seconds, tv_usec: 0)
-        setsockopt(
-            descriptor,
-            SOL_SOCKET,
-            SO_RCVTIMEO,
-            &time,
-            socklen_t(MemoryLayout<timeval>.size)
-        )
+        for option in [SO_RCVTIMEO, SO_SNDTIMEO] {
+            setsockopt(descriptor, SOL_SOCKET, option, &time, socklen_t(MemoryLayout<timeval>.size))
+        }
     }
 
     /// Sends a line.

@@ -83,11 +83,13 @@ extension ErrorCatalogue {
             "This node is not up to date",
             """
             A snapshot must contain every acknowledged write. This node may lack recent log \
-            entries and cannot fetch them from the other nodes.
+            entries and cannot fetch them from the other nodes. `warbler rebuild` and restore \
+            drills report this code if the node is too far behind to compare a partition.
             """,
             """
             Run `warbler snapshot export FILE` on another node. To find out why this node is \
-            behind, run `warbler cluster status`.
+            behind, run `warbler cluster status`. Repeat a check when the node is running and has \
+            caught up.
             """
         ),
         Entry(

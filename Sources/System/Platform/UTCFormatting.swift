@@ -11,6 +11,11 @@ package func utc(_ time: WallTime) -> String {
         + "T\(two(parts.tm_hour)):\(two(parts.tm_min)):\(two(parts.tm_sec))Z"
 }
 
+/// Formats a time for command output, for example `2026-11-21 10:15:02 UTC`.
+package func readableUTC(_ time: WallTime) -> String {
+    String(utc(time).dropLast().map { $0 == "T" ? " " : $0 }) + " UTC"
+}
+
 /// Parses a UTC time, such as `2026-12-24T17:30:00Z`, `2026-12-24 17:30:00 UTC` or `2026-12-24 17:30`.
 ///
 /// - Returns: The time, or nil if `text` is not a valid time.

@@ -44,8 +44,7 @@ enum Report {
 
     /// Returns a time since the Unix epoch as a date, such as `2026-12-26 16:43:36 UTC`.
     static func time(milliseconds: some BinaryInteger) -> String {
-        let text = utc(WallTime(milliseconds: UInt64(clamping: milliseconds)))
-        return String(text.dropLast().map { $0 == "T" ? " " : $0 }) + " UTC"
+        readableUTC(WallTime(milliseconds: UInt64(clamping: milliseconds)))
     }
 
     private static func field(_ member: AdminValue.Member) -> String {

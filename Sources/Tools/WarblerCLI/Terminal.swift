@@ -1,3 +1,4 @@
+import ArgumentParser
 import Glibc
 import Platform
 
@@ -10,6 +11,13 @@ enum Terminal {
     static func note(_ text: String) { write(text, to: STDERR_FILENO) }
 
     static func show(_ text: String) { write(text + "\n", to: STDOUT_FILENO) }
+
+    /// Asks a question, and fails the command with the message `cancelled` unless the answer is
+    /// `yes`.
+    static func confirm(_ question: String, cancelled: String) throws {
+        note("\(question) [yes/no] ")
+        guard readLine() == "yes" else { throw Outcome.fail(cancelled, Outcome.refused) }
+    }
 
     /// Replaces this process with `qrencode`, which displays the text as a QR code.
     ///

@@ -131,7 +131,6 @@ struct AppendBenchmark {
                         insertHintPrefixBytes: 2,
                         compaction: .log
                     ),
-                    RocksFamily(LogFamilies.compactable, compression: .none, bloomBitsPerKey: 0),
                     RocksFamily(LogFamilies.meta, bloomBitsPerKey: 0),
                 ],
                 encryption: encryption

@@ -52,7 +52,6 @@ struct ClockTests {
         var world = try SchedulerFixture(voters: [1, 2, 3])
         var append = Message(.append, from: ReplicaID(2), to: ReplicaID(1), term: Term(1))
         let payload = EntryEnvelope.encode(
-            retention: .permanent,
             clock: HybridTimestamp(world.wall.adding(milliseconds: 2_000)),
             body: EntryBody.encode([])
         )
@@ -189,7 +188,6 @@ extension SchedulerFixture {
         var append = Message(.append, from: ReplicaID(2), to: ReplicaID(1), term: term)
         (append.logTerm, append.index) = (tail.term, tail.index)
         let payload = EntryEnvelope.encode(
-            retention: .permanent,
             clock: clock,
             body: EntryBody.encode([])
         )

@@ -89,6 +89,17 @@ struct HandoverTests {
         #expect(leads(1) == cluster.all.count)
     }
 
+    @Test("A read barrier on a single node records that the node is up to date")
+    func singleNodeBarrier() throws {
+        try cluster.run { _ in node(1).node.isSingleNode }
+        let arrival = node(1).node.time.monotonic()
+        let isRead = GrowingCluster.Flag()
+        node(1).node.readBarrier(cluster.all) { if $0 == nil { isRead.raise() } }
+        try cluster.run { _ in isRead.isUp }
+        let upToDateAt = node(1).node.upToDateAt
+        #expect(cluster.all.allSatisfy { upToDateAt[$0].map { $0 >= arrival } == true })
+    }
+
     @Test("A read whose request the old leader loses is repeated as soon as the leader changes")
     func repeatsReads() throws {
         try grow(to: 5)

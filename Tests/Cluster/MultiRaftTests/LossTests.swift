@@ -46,9 +46,7 @@ struct LossTests {
     ) throws {
         var batch = WriteBatch()
         for index in indexes {
-            for family in [LogFamilies.records, LogFamilies.compactable] {
-                batch.delete(key(partition, index), in: family)
-            }
+            batch.delete(key(partition, index), in: LogFamilies.records)
         }
         try memory.log.write(batch, sync: true)
     }

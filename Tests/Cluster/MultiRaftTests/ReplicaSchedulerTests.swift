@@ -269,7 +269,6 @@ struct ReplicaSchedulerTests {
             watermark: nil
         ).log
         let record = try log.record(at: log.lastIndex)
-        #expect(record.header.retention == .compactable)
         let facts = try EntryBody.decode(record.entry.body[...])
         let sets = facts.compactMap { fact -> ReceiptsSet? in
             guard case .receiptsSet(let set) = fact else { return nil }
@@ -454,7 +453,6 @@ struct ReplicaSchedulerTests {
         var append = Message(.append, from: ReplicaID(2), to: ReplicaID(1), term: Term(2))
         (append.logTerm, append.index) = (Term(1), LogIndex(1))
         let payload = EntryEnvelope.encode(
-            retention: .compactable,
             clock: ahead,
             body: EntryBody.encode([])
         )

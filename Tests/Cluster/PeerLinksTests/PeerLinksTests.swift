@@ -174,7 +174,7 @@ struct PeerLinksTests {
         }
     }
 
-    @Test("Nodes with an older or newer protocol version are refused", arguments: [UInt16(6), 8])
+    @Test("Nodes with an older or newer protocol version are refused", arguments: [UInt16(7), 9])
     func otherVersion(version: UInt16) async throws {
         let (now, later) = (try LinkedNode(1), try LinkedNode(2, version: version))
         try await LinkedNode.with([now, later]) {
@@ -189,12 +189,12 @@ struct PeerLinksTests {
         }
     }
 
-    @Test("A join request of protocol version 6 is refused")
+    @Test("A join request of protocol version 7 is refused")
     func olderJoinRequest() {
         let error = #expect(throws: LinkFailure.self) {
-            try JoinRequest(Frame(kind: .join, body: [0, 6]), by: LinkProtocol.version)
+            try JoinRequest(Frame(kind: .join, body: [0, 7]), by: LinkProtocol.version)
         }
-        #expect(error == .refused(.otherVersion(7)))
+        #expect(error == .refused(.otherVersion(8)))
     }
 
     @Test(

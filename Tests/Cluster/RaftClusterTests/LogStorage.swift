@@ -53,7 +53,6 @@ struct LogStorage: SimulatedStorage {
     static func command(_ number: UInt64, bytes: Int) -> [UInt8] {
         let alias = RoomAlias(trusted: String(repeating: "a", count: bytes))
         return EntryEnvelope.encode(
-            retention: .permanent,
             // Later commands have later timestamps, whichever replica is the leader.
             clock: HybridTimestamp(milliseconds: number),
             body: EntryBody.encode([.aliasRemoved(AliasRemoved(alias: alias))])

@@ -171,13 +171,4 @@ struct GoldenFactTests {
         #expect(hexadecimal(result.encoded) == golden)
         #expect(try CommandResult(bytes(golden)) == result)
     }
-
-    @Test("A log entry is permanent if any of its facts is permanent")
-    func retention() {
-        let permanent = Fact.aliasRemoved(AliasRemoved(alias: "#n:t"))
-        let compactable = Fact.loginTokenSpent(LoginTokenSpent(userID: "@a:t", tokenMAC: [1]))
-        #expect(EntryBody.retention(of: [compactable]) == .compactable)
-        #expect(EntryBody.retention(of: [compactable, permanent]) == .permanent)
-        #expect(EntryBody.retention(of: []) == .compactable)
-    }
 }

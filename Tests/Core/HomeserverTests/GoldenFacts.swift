@@ -101,7 +101,9 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "ee010421723a7401ac02"
         ),
         GoldenFact(
-            fact: .mediaPurgeDeferred(MediaPurgeDeferred(userID: "@a:t", mediaIDs: ["m"])),
+            fact: .mediaPurgeDeferred(
+                MediaPurgeDeferred(MediaRemoved(userID: "@a:t", mediaIDs: ["m"]))
+            ),
             hex: "ef010440613a7401016d"
         ),
         GoldenFact(

@@ -391,7 +391,9 @@ struct RandomFacts {
         case 1: return .mediaRemoved(MediaRemoved(userID: user, mediaIDs: [media]))
         case 2 where below(2) == 0:
             let ids = (0..<5).map { "m\($0)" }
-            return .mediaPurgeDeferred(MediaPurgeDeferred(userID: user, mediaIDs: ids))
+            return .mediaPurgeDeferred(
+                MediaPurgeDeferred(MediaRemoved(userID: user, mediaIDs: ids))
+            )
         case 2:
             return .mediaQuarantined(
                 MediaQuarantined(mediaID: media, isQuarantined: below(2) == 0)

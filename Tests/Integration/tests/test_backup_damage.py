@@ -217,6 +217,7 @@ def test_restore_falls_back_to_a_second_target_and_reports_missing_files(context
 def test_restore_passes_a_gap_only_on_request_and_then_ends_sessions(context):
     server = Server(context, context.node(settings=_settings()).start())
     thief = Client.login(server.node.port, server.anna.user)
+    token = thief.post(f"/_matrix/client/v3/user/{thief.user}/openid/request_token", {})["access_token"]
     early = server.send()
     moment = _next_second()
     server.send()
@@ -232,7 +233,12 @@ def test_restore_passes_a_gap_only_on_request_and_then_ends_sessions(context):
     _, done = server.attempt()
     assert done.returncode == 78 and "log entries between" in done.stderr, done
     assert all(file.name in done.stderr for file in gap) and "--accept-loss" in done.stderr, done
-    server.check_restore(early, moment=moment)
+    # A gap after the restore point loses no data, but it hides the logout.
+    node, _ = server.restored(moment=moment)
+    assert _status_of(thief.clone(node.port).sync) == 401
+    assert _status_of(lambda: Client(node.port).get(f"/_matrix/federation/v1/openid/userinfo?access_token={token}")) == 401
+    assert read_messages(Client.login(node.port, server.anna.user), server.room) == early
+    node.stop()
     node, done = server.restored(accept_loss=True)
     assert json.loads(done.stdout)["result"]["lost"], done
     for client in (thief, server.anna):

@@ -223,6 +223,9 @@ def _create_backup_of_another_server(context, key):
     with context.node("other", settings=FEW).start() as other:
         other.cli("backup", "start", str(target), "--recovery-file", str(key_file))
         _shipped(other)
+        # Only the entries after the base backup are stored in log objects.
+        Client.register(other.port, "olga").create_room()
+        _shipped(other)
     return target
 
 

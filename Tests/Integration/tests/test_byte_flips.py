@@ -31,9 +31,9 @@ FAILURES_MAX = 40
 #: Matches a catalogued error code, except the irrelevant warning about the root key's location.
 CODE = re.compile(r"\bE-(?!KEY-003)[A-Z]+-\w+")
 SETTINGS = {"partitions": {"count": 4}, "logging": {"level": "info"}}
-#: A table block has 8 KiB, and a log record has at least 98 bytes
+#: A table block has 8 KiB, and a log record has at least 96 bytes
 #: (Specs/Reference/Formats/LogRecord.md).
-RECORDS_PER_TABLE_BLOCK = 8_192 // 98 + 1
+RECORDS_PER_TABLE_BLOCK = 8_192 // 96 + 1
 CORRUPT_STATUS = 2
 
 

@@ -10,7 +10,7 @@ from harness import media
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
-from harness.raft_snapshots import data_partitions
+from harness.raft_snapshots import await_snapshots
 from harness.remote_cli import PUBLIC, RemoteUser
 
 from .test_access_table import _as_root
@@ -79,6 +79,23 @@ def test_hold_preserves_redacted_messages_and_files_until_it_is_lifted(context, 
     node.cli("hold", "place", room)
     assert _json(node, "hold", "export", room, str(tmp_path / "again"))["missing_files"] == []
     assert _exported(tmp_path / "again")[event]["content"] == {}
+
+
+@pytest.mark.timeout(120)
+def test_room_upgrade_is_audited_only_if_the_replacement_inherits_a_hold(context):
+    node = context.node(settings=SETTINGS).start()
+    anna = Client.register(node.port, "anna")
+
+    def upgrade(room):
+        return anna.post(anna.room_path(room, "upgrade"), {"new_version": "11"})["replacement_room"]
+
+    # All three rooms are in one partition, so their audit entries arrive in order.
+    held = upgrade(anna.create_room())
+    node.cli("hold", "place", held)
+    replacement = upgrade(held)
+    _wait_for_audit_entry(node, action="hold.inherit", actor=anna.user, subject=replacement)
+    entries = _json(node, "audit", "list", "--count", "500")["entries"]
+    assert [entry["action"] for entry in entries].count("hold.inherit") == 1, entries
 
 
 @pytest.mark.timeout(300)
@@ -166,8 +183,7 @@ def test_restore_keeps_holds_and_deactivations_from_an_interruption_of_the_backu
     old.cli("backup", "stop", start[2])
     old.cli("hold", "place", room)
     old.cli("user", "deactivate", "bert", "--yes")
-    end = data_partitions(old)[1]["last_index"]
-    eventually(lambda: data_partitions(old)[1]["compacted_index"] >= end, "the log is truncated", 60)
+    await_snapshots(old, 60)
     old.cli(*start)
     new = _restored(context, old, moment)
     assert [hold["room_id"] for hold in _json(new, "hold", "list")["holds"]] == [room]

@@ -41,6 +41,22 @@ def test_node_without_its_state_store_starts_from_raft_snapshots(context):
 
 
 @pytest.mark.timeout(120)
+def test_rebuild_fails_while_the_state_store_is_older_than_a_raft_snapshot(context):
+    node = context.node(settings=_settings()).start()
+    node.stop()
+    state, outdated = node.data / "state", context.scratch / "outdated"
+    shutil.copytree(state, outdated)
+    Client.register(node.start().port, "anna").create_room()
+    await_snapshots(node)
+    node.stop()
+    shutil.rmtree(state)
+    shutil.copytree(outdated, state)
+    done = node.cli("rebuild", "--config", str(node.config), check=False)
+    assert done.returncode == 1 and "Cannot check partition" in done.stderr, done
+    node.start().cli("rebuild")
+
+
+@pytest.mark.timeout(120)
 def test_replaced_account_data_leaves_the_disk(context):
     node = context.node(settings=_settings(snapshot_log_bytes=4 << 20)).start()
     anna = Client.register(node.port, "anna")
@@ -78,6 +94,24 @@ def test_truncation_waits_for_an_unreachable_backup_target(context):
     target.unlink()
     away.rename(target)
     await_snapshots(node)
+
+
+@pytest.mark.timeout(120)
+def test_scrub_resumes_at_its_position_after_a_restart(context):
+    node = context.node(settings={"partitions": {"count": 64}}).start()
+    node.stop()
+    file, position = node.data / "scrub", "40 0 0\n"
+    file.write_text(position)
+
+    def run():
+        node.start()
+        # The scrub takes one step per second, and only a stop reveals its position.
+        time.sleep(1.5)
+        node.stop()
+        return file.read_text()
+
+    later = eventually(run, "the scrub advances", 90, until=lambda text: text != position)
+    assert 40 <= int(later.split()[0]) <= 64, later
 
 
 @pytest.mark.timeout(1_200)

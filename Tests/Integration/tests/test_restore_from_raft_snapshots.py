@@ -9,10 +9,12 @@ import pytest
 
 from harness.cluster import Cluster
 from harness.matrix import Client, Refused
-from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots
+from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots, data_partitions
+from harness.remote_cli import PUBLIC, RemoteUser, ask
 
 from .test_backups import _shipped
 from .test_snapshots import _export, read_messages, restore
+from .test_token_refresh import Phone, refusal
 
 API = "/_matrix/client/v3"
 ALGORITHM = "signed_curve25519"
@@ -174,6 +176,51 @@ def test_fifty_random_moments_across_several_snapshots_restore_exactly(context):
 
 
 @pytest.mark.timeout(180)
+def test_revoked_refresh_tokens_cli_sessions_and_openid_tokens_stay_invalid_after_a_restore(context):
+    settings = _settings(truncation_wait_seconds=600) | {"server": PUBLIC}
+    node = context.node("old", settings=settings).start()
+    olga = RemoteUser(context, node, "olga").create_with_role("owner").log_in()
+    anna, ben = Client.register(node.port, "anna"), Client.register(node.port, "ben")
+    phone, tablet = Phone(anna.user, [node.port]), Phone(ben.user, [node.port])
+    refresh_tokens = [device.login(refresh_token=True)["refresh_token"] for device in (phone, tablet)]
+    openid_token = ben.post(f"{API}/user/{ben.user}/openid/request_token", {})["access_token"]
+    cli_token = olga.token
+
+    def accepted(server):
+        with Client(server.port) as client:
+            user_info = f"/_matrix/federation/v1/openid/userinfo?access_token={openid_token}"
+            found = {"OpenID": not refusal(lambda: client.get(user_info))}
+            for name, token in zip(("replaced", "logged out"), refresh_tokens):
+                found[name] = not refusal(lambda: client.post(f"{API}/refresh", {"refresh_token": token}))  # noqa: B023
+        return found | {"CLI": ask(server, cli_token, "status")[0] != 401}
+
+    assert all(accepted(node).values())
+    # The base backup contains the tokens only as rows of Raft snapshots.
+    await_snapshots(node)
+    key = context.scratch / "recovery"
+    node.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
+    _shipped(node)
+    earlier = _end_second()
+    for _ in range(2):
+        phone.use_tokens(phone.refresh())
+        phone.sync()
+    ben.post(f"{API}/logout/all", {})
+    olga.cli("logout")
+    await_snapshots(node)
+    _shipped(node)
+    node.kill()
+
+    for name, moment in (("latest", None), ("earlier", earlier)):
+        new = context.node(name, settings=settings)
+        done = restore(new, key, moment=moment)
+        assert done.returncode == 0, done.stderr
+        assert _is_logged_in(anna, new.start())
+        found = accepted(new)
+        assert not any(found.values()), (name, found)
+        new.stop()
+
+
+@pytest.mark.timeout(180)
 def test_last_node_recovers_from_its_raft_snapshots(context):
     three = Cluster(context, 3, _settings())
     survivor = three.nodes["b"]
@@ -224,6 +271,8 @@ def test_node_seeded_with_raft_snapshots_receives_only_the_missing_data(context)
     done = one.join(new, one.token("b"), "--from", str(file), "--recovery-file", str(key))
     assert done.returncode == 0 and "log entries from" in done.stderr, done.stderr
     one.nodes["b"] = new.start()
+    assert any(partition["snapshot_index"] for partition in data_partitions(new).values())
+    assert new.metric("warbler_raft_snapshots_installed_total") == 0
     _check_serves(new, anna, room, read_messages(anna, room))
     assert node.metric("warbler_peer_sent_bytes_total") < file.stat().st_size / 4
     new.kill()

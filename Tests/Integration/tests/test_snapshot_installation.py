@@ -2,6 +2,7 @@
 
 import random
 import shutil
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -12,7 +13,8 @@ from harness.eventually import eventually
 from harness.matrix import Client, Refused
 from harness.media import digest, download, upload
 from harness.network import Network
-from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots
+from harness.push_gateway import PushGateway
+from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots, data_partitions
 
 API = "/_matrix/client/v3"
 INSTALLED = "warbler_raft_snapshots_installed_total"
@@ -117,6 +119,31 @@ def test_installed_snapshot_invalidates_sessions_and_caches(context):
         eventually(lambda: lagging.metric("warbler_sync_requests_waiting"), "the sync waits")
         ben.send(other, "3", "live")
         assert other in poll.result(timeout=15)["rooms"]["join"]
+
+
+@pytest.mark.timeout(180)
+def test_leader_that_installed_a_snapshot_sends_pending_and_new_pushes(context):
+    is_up = threading.Event()
+    gateway = context.cleanup.enter_context(PushGateway(lambda _: 200 if is_up.is_set() else 503))
+    cluster = Cluster(context, 3, _settings() | {"push": {"allowed_private_networks": ["127.0.0.1"]}})
+    a, b, lagging = cluster.nodes.values()
+    lagging.stop()
+    anna, ben = (Client.register(a.port, name) for name in ("anna", "ben"))
+    room = anna.create_room(preset="public_chat")
+    ben.join(room)
+    ben.post(f"{API}/pushers/set", gateway.pusher("phone"))
+    pending = anna.send(room, "1", "pending")
+    for node in (a, b):
+        await_snapshots(node)
+    lagging.start()
+    cluster.wait_until(lambda status: status["failure_tolerance"] == 1)
+    a.cli("cluster", "transfer-leadership", "c")
+    assert all(one["leader"] for one in data_partitions(lagging).values())
+    assert lagging.metric(INSTALLED) >= 1
+    is_up.set()
+    gateway.wait_until(lambda _: pending in gateway.events())
+    new = anna.send(room, "2", "new")
+    gateway.wait_until(lambda _: new in gateway.events())
 
 
 @pytest.mark.timeout(240)

@@ -2,6 +2,7 @@ import AdminAPI
 import AdminDefinitions
 import AdminProtocol
 import AuditLog
+import Configuration
 import Homeserver
 import NodeRuntime
 import Testing
@@ -43,7 +44,17 @@ struct CommandDefinitionTests {
     @Test("A command that changes an account is audited")
     func accountChanges() {
         for rule in CommandRule.all.values where rule.action.changesAccount || rule.opens != nil {
-            #expect(rule.audit == .write, "\(rule.name)")
+            #expect(rule.audit == .write || rule.audit == .atomicWrite, "\(rule.name)")
+        }
+    }
+
+    @Test("Every command that opens an account can be made to need approval")
+    func openedAccounts() {
+        var settings = Configuration().approvals
+        settings.requiredFor = [.passwordReset, .roleChange]
+        for rule in CommandRule.all.values where rule.opens != nil {
+            let request = AdminRequest(command: rule.name, arguments: ["admin": true])
+            #expect(rule.needsApproval(request, under: settings), "\(rule.name)")
         }
     }
 

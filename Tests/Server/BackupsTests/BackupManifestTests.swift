@@ -57,10 +57,13 @@ struct BackupManifestTests {
         #expect(read == written)
     }
 
-    @Test("A manifest of another version is rejected", arguments: [0, 1, 2, 3, 4, 7, 9] as [UInt8])
+    @Test(
+        "A manifest of another version is rejected",
+        arguments: [0, 1, 2, 3, 4, 8, 10] as [UInt8]
+    )
     func otherVersion(version: UInt8) throws {
         var body = Array(try manifest().signed(by: signer).dropLast(BackupSigner.signatureCount))
-        #expect(body[9] == 8)
+        #expect(body[9] == 9)
         body[9] = version
         let bytes = try body + signer.signature(of: body)
         #expect(throws: ArchiveError.self) { try BackupManifest(bytes, signedBy: signer.publicKey) }

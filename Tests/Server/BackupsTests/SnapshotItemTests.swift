@@ -34,7 +34,6 @@ struct SnapshotItemTests {
         LogEntry(
             term: Term(2),
             index: LogIndex(index),
-            retention: .compactable,
             clock: HybridTimestamp(index),
             body: [1, 2, 3]
         )

@@ -1,5 +1,6 @@
 import Identity
 import Primitives
+import Synchronization
 import Testing
 
 /// Tests of how long a node trusts cached tokens without contact to the account's leader.
@@ -60,12 +61,34 @@ struct AccountContactTests {
         #expect(contact.isLost(lag: 11_001, now: at(69_001)))
     }
 
+    @Test("A stale replica that is behind accepts tokens only after it has caught up")
+    func behind() {
+        func isTrusted(lag: UInt64, isBehind: Bool, catchesUp: Bool) -> Bool? {
+            let validator = CachedTokenValidator(
+                TokenFreshnessLimits(),
+                lag: { _ in lag },
+                isBehind: { _ in isBehind },
+                catchUp: { _, done in done(catchesUp) },
+                now: { .zero },
+                schedule: { _, _ in {} }
+            )
+            let result = Mutex<Bool?>(nil)
+            validator.confirm(PartitionID(1)) { holds in result.withLock { $0 = holds } }
+            return result.withLock { $0 }
+        }
+        #expect(isTrusted(lag: 1_000, isBehind: true, catchesUp: false) == false)
+        #expect(isTrusted(lag: 1_000, isBehind: true, catchesUp: true) == true)
+        #expect(isTrusted(lag: 999, isBehind: true, catchesUp: false) == true)
+        #expect(isTrusted(lag: 1_000, isBehind: false, catchesUp: false) == true)
+    }
+
     @Test("A multi-region cluster accepts tokens until the replica is an hour stale")
     func multiRegion() {
         func isLost(lag: UInt64, isMultiRegion: Bool) -> Bool {
             CachedTokenValidator(
                 TokenFreshnessLimits(),
                 lag: { _ in lag },
+                isBehind: { _ in false },
                 catchUp: { _, done in done(false) },
                 now: { .zero },
                 schedule: { _, _ in {} },

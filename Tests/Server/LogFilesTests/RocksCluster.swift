@@ -293,10 +293,8 @@ final class RocksCluster {
     func content(_ number: UInt32) throws -> [[[UInt8]]] {
         let machine = machine(number)
         guard let databases = machine.databases else { throw machine.failure ?? Stuck() }
-        var found: [[[UInt8]]] = []
-        for family in [LogFamilies.records, LogFamilies.compactable] {
-            found.append(try databases.log.rows(in: family).flatMap { [$0.key, $0.value] })
-        }
+        let records = try databases.log.rows(in: LogFamilies.records)
+        var found: [[[UInt8]]] = [records.flatMap { [$0.key, $0.value] }]
         for partition in Self.all {
             let generations = try RowGenerations(of: partition, in: databases.state)
             let space = RowSpace(partition, generations.generation(of: .current) ?? .first)

@@ -18,7 +18,7 @@ struct DataDirectoryIdentityTests {
             for _ in 0..<2 { try identity.check(in: directory) { initialized.append($0) } }
             #expect(initialized == [directory])
             let text = try contents(ofFile: directory + "/identity")
-            #expect(text == "warbler 7\nserver a.example\npartitions 8\nmode encrypted\n")
+            #expect(text == "warbler 8\nserver a.example\npartitions 8\nmode encrypted\n")
             let stored = try DataDirectoryIdentity.read(in: directory)
             #expect(stored.serverName == "a.example")
             #expect(stored.partitions == 8)
@@ -59,7 +59,7 @@ struct DataDirectoryIdentityTests {
 
     @Test(
         "A directory of another format version is refused before any file is created",
-        arguments: ["warbler 6", "warbler 70"]
+        arguments: ["warbler 7", "warbler 80"]
     )
     func otherVersion(title: String) throws {
         try withTemporaryDirectory { directory in

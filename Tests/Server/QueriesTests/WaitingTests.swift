@@ -1,6 +1,8 @@
 import ChangeFeeds
 import Homeserver
+import Keyspace
 import MatrixModel
+import Primitives
 import Queries
 import Sync
 import Synchronization
@@ -61,6 +63,25 @@ struct WaitingTests {
         let responded = hasResponded.load(ordering: .relaxed)
         #expect(!responded)
         #expect(world.feed.statistics.waiters == 1)
+    }
+
+    @Test("A poll fails with status 503 when a Raft snapshot replaces its account's partition")
+    func interrupted() throws {
+        let world = SyncWorld()
+        let user = world.user(alice)
+        let since = try world.sync(user).nextBatch
+        let waiter = SyncWaiter(service: world.service, execute: { $0() }, schedule: { _, _ in {} })
+        let status = Atomic<Int>(0)
+        waiter.start(SyncRequest(requester: user, since: since, timeout: 30_000)) { result in
+            if case .failure(let error) = result {
+                status.store(Int(error.status), ordering: .relaxed)
+            }
+        }
+        waiter.interruptAll(in: .control)
+        #expect(waiter.count == 1)
+        waiter.interruptAll(in: world.map.partition(of: alice))
+        let received = status.load(ordering: .relaxed)
+        #expect(received == 503)
     }
 
     @Test("One sync per user runs at a time, and cancelled syncs do not run")

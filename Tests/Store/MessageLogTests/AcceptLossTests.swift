@@ -42,7 +42,6 @@ struct AcceptLossTests {
             #expect(notice == LossNotice(first: 5, last: 6, reason: "rot"))
             #expect(log.losses.map(\.first) == [5] && log.losses.map(\.last) == [6])
         }
-        #expect(fixture.row(5, in: LogFamilies.compactable) == nil)
         // The entries after the loss are chained to it, so a change to them is still detected.
         var row = try #require(fixture.row(7))
         row[70] ^= 1
@@ -113,7 +112,6 @@ struct AcceptLossTests {
         }
         let reopened = corrupt.reopened(watermark: corrupt.log.watermarkEntry)
         #expect(reopened.checkResult == .clean)
-        #expect(fixture.row(10, in: LogFamilies.compactable) == nil)
         #expect(try reopened.log.verify().intact == 11)
     }
 

@@ -23,18 +23,11 @@ struct AppendTests {
         }
     }
 
-    @Test(
-        "Compactable bodies are stored in their own column family, and permanent bodies in the row"
-    )
-    func families() throws {
+    @Test("A row consists of the header, the chain hash and the body")
+    func rowSize() throws {
         var fixture = LogFixture()
         try fixture.append(entries(from: 1, count: 5))
-        // The fixed part consists of the header, the chain hash and the location of the body.
-        let fixed = 65 + 32 + 1
-        #expect(fixture.row(4)?.count == fixed + 40)
-        #expect(fixture.row(5)?.count == fixed)
-        #expect(fixture.row(4, in: LogFamilies.compactable) == nil)
-        #expect(fixture.row(5, in: LogFamilies.compactable)?.count == 40)
+        #expect(fixture.row(4)?.count == 64 + 32 + 40)
     }
 
     @Test(
@@ -46,8 +39,8 @@ struct AppendTests {
         var chain = Digest.zero
         for index in 1...3 as ClosedRange<UInt64> {
             let row = try #require(fixture.row(index))
-            chain = Digest(of: chain.bytes + row[..<65])
-            #expect(Array(row[65..<97]) == chain.bytes)
+            chain = Digest(of: chain.bytes + row[..<64])
+            #expect(Array(row[64..<96]) == chain.bytes)
             #expect(try fixture.log.chain(at: LogIndex(index)) == chain)
         }
         #expect(fixture.log.tail.chain == chain)
@@ -75,7 +68,7 @@ struct AppendTests {
         try straight.append(entries(from: 1, count: 5) + entries(from: 6, count: 2, term: 2))
         #expect(fixture.log.tail == straight.log.tail)
         #expect(fixture.row(8) == nil)
-        #expect(fixture.row(10, in: LogFamilies.compactable) == nil)
+        #expect(fixture.row(10) == nil)
         #expect(fixture.log.hardState.cuts == 1)
         let reopened = fixture.reopened(watermark: fixture.log.watermarkEntry)
         #expect(reopened.checkResult == .clean)
@@ -213,10 +206,9 @@ struct AppendTests {
         #expect(fixture.row(3) == nil)
     }
 
-    @Test("An entry envelope encodes the kind, retention class, clock and body")
+    @Test("An entry envelope encodes the kind, clock and body")
     func envelope() throws {
         let payload = EntryEnvelope.encode(
-            retention: .compactable,
             clock: HybridTimestamp(77),
             body: [1, 2, 3]
         )
@@ -226,7 +218,6 @@ struct AppendTests {
                 == LogEntry(
                     term: Term(2),
                     index: 9,
-                    retention: .compactable,
                     clock: HybridTimestamp(77),
                     body: [1, 2, 3]
                 )

@@ -67,23 +67,22 @@ struct LogFixture {
         return writer.bytes
     }
 
-    func row(_ index: UInt64, in family: ColumnFamily = LogFamilies.records) -> [UInt8]? {
-        try! store.get(key(index), in: family)
+    func row(_ index: UInt64) -> [UInt8]? {
+        try! store.get(key(index), in: LogFamilies.records)
     }
 
-    func overwrite(_ index: UInt64, _ row: [UInt8]?, in family: ColumnFamily = LogFamilies.records)
-    {
+    func overwrite(_ index: UInt64, _ row: [UInt8]?) {
         var batch = WriteBatch()
         if let row {
-            batch.put(key(index), row, in: family)
+            batch.put(key(index), row, in: LogFamilies.records)
         } else {
-            batch.delete(key(index), in: family)
+            batch.delete(key(index), in: LogFamilies.records)
         }
         try! store.write(batch, sync: true)
     }
 }
 
-/// Returns `count` entries starting at index `first`. Every fifth index is compactable.
+/// Returns `count` entries starting at index `first`.
 func entries(
     from first: UInt64,
     count: Int,
@@ -95,7 +94,6 @@ func entries(
         return LogEntry(
             term: Term(term),
             index: LogIndex(index),
-            retention: index.isMultiple(of: 5) ? .compactable : .permanent,
             clock: HybridTimestamp(milliseconds: 1_000 + index),
             body: (0..<bytes).map { UInt8(truncatingIfNeeded: UInt64($0) &+ index &* 7 &+ term) }
         )

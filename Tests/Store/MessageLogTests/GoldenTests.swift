@@ -29,7 +29,6 @@ struct GoldenTests {
             LogEntry(
                 term: Term(2),
                 index: 2,
-                retention: .compactable,
                 clock: HybridTimestamp(0x10003),
                 body: Array("passing".utf8)
             ),
@@ -41,24 +40,23 @@ struct GoldenTests {
         hexadecimal(bytes ?? [])
     }
 
-    @Test("Permanent, compactable and pruned entries, version 1, match their golden bytes")
+    @Test("Records, version 2, match their golden bytes")
     func records() throws {
         let fixture = try fixture()
         #expect(
             text(fixture.row(1))
-                == "0100030000000000000002000000000000000100000000000000010002000000"
-                + "0479f076abdd19a752db7267bfff2f9022161d120dea919fdaca2ffdfc24ca8c"
-                + "96ad2e088dc9820c20201400aa0cd170589b996e8c3fd529c51ebe3735f13efd"
-                + "c3006b657074"
+                == "0200030000000000000002000000000000000100000000000001000200000004"
+                + "79f076abdd19a752db7267bfff2f9022161d120dea919fdaca2ffdfc24ca8c96"
+                + "1dea6d62f7a9d0b8b5c7a1fec28096358193ab8b6be84891cc4732763cfb9f86"
+                + "6b657074"
         )
         #expect(
             text(fixture.row(2))
-                == "0100030000000000000002000000000000000200010000000000010003000000"
-                + "0757777d28b11a44a474e1c1dbc080e10f43587ad7b4745184474cf3c75c9e47"
-                + "1f990d4b67096d555a67b65824f21938b78c27d6bddfda86bf1166f532dff38d"
-                + "5901"
+                == "0200030000000000000002000000000000000200000000000001000300000007"
+                + "57777d28b11a44a474e1c1dbc080e10f43587ad7b4745184474cf3c75c9e471f"
+                + "3b179bb766f83d326c97c86add02b9dbecb73750c18744f9aad1823b555cc6d5"
+                + "70617373696e67"
         )
-        #expect(fixture.row(2, in: LogFamilies.compactable) == Array("passing".utf8))
     }
 
     @Test("The metadata rows (hard state version 2, others version 1) match their golden bytes")
@@ -74,19 +72,18 @@ struct GoldenTests {
         )
         #expect(
             text(rows.last?.value)
-                == "01000000000000000100000000000000020000000000010002ad2e088dc9820c"
-                + "20201400aa0cd170589b996e8c3fd529c51ebe3735f13efdc339ad1101"
+                == "010000000000000001000000000000000200000000000100021dea6d62f7a9d0"
+                + "b8b5c7a1fec28096358193ab8b6be84891cc4732763cfb9f86a92b1161"
         )
     }
 
-    @Test("The envelope, loss notice and watermark, version 1, match their golden bytes")
+    @Test("The envelope (version 2), loss notice and watermark match their golden bytes")
     func values() throws {
         let envelope = EntryEnvelope.encode(
-            retention: .compactable,
             clock: HybridTimestamp(0x10003),
             body: Array("passing".utf8)
         )
-        #expect(text(envelope) == "010001000000000001000370617373696e67")
+        #expect(text(envelope) == "0200000000000001000370617373696e67")
         let notice = LossNotice(first: 5, last: 6, reason: "rot")
         #expect(text(notice.encoded) == "010000000000000005000000000000000603726f74")
         let watermark = DurabilityWatermark(
@@ -98,8 +95,8 @@ struct GoldenTests {
             text(WatermarkCodec.encode(watermark))
                 == "57424c4d41524b3100000000000000050000000000000002000000010000004a"
                 + "0003000000000000000400000000000000020000000000000009000000000000"
-                + "00000000000000000002990d4b67096d555a67b65824f21938b78c27d6bddfda"
-                + "86bf1166f532dff38d591d7f7dca"
+                + "000000000000000000023b179bb766f83d326c97c86add02b9dbecb73750c187"
+                + "44f9aad1823b555cc6d5cae42920"
         )
     }
 

@@ -32,7 +32,6 @@ private struct History {
         return LogEntry(
             term: Term(term),
             index: LogIndex(index),
-            retention: number(below: 3) == 0 ? .compactable : .permanent,
             clock: HybridTimestamp(clock),
             body: (0..<Int(number(below: 60))).map { UInt8(truncatingIfNeeded: $0) }
         )

@@ -20,8 +20,8 @@ struct LogCorruptionTests {
         return fixture
     }
 
-    @Test("Verification reports every flipped bit in the row of a permanent entry")
-    func flippedPermanent() throws {
+    @Test("Verification reports every flipped bit in the row of an entry")
+    func flippedRow() throws {
         let fixture = try fixture()
         let row = try #require(fixture.row(6))
         for bit in 0..<row.count * 8 {
@@ -35,22 +35,6 @@ struct LogCorruptionTests {
                     == .corruptEntries([6])
             )
         }
-    }
-
-    @Test("Verification reports every flipped bit in the row or body of a compactable entry")
-    func flippedCompactable() throws {
-        let fixture = try fixture()
-        for family in [LogFamilies.records, LogFamilies.compactable] {
-            let row = try #require(fixture.row(5, in: family))
-            for bit in 0..<row.count * 8 {
-                var changed = row
-                changed[bit / 8] ^= 1 << (bit % 8)
-                fixture.overwrite(5, changed, in: family)
-                #expect(try fixture.log.verify().firstCorrupt?.index == 5, "bit \(bit)")
-            }
-            fixture.overwrite(5, row, in: family)
-        }
-        #expect(try fixture.log.verify().firstCorrupt == nil)
     }
 
     @Test(
@@ -110,7 +94,7 @@ struct LogCorruptionTests {
         changed[5].body = [0]
         try other.append(changed)
         var row = try #require(other.row(6))
-        row.replaceSubrange(65..<97, with: try #require(fixture.row(6))[65..<97])
+        row.replaceSubrange(64..<96, with: try #require(fixture.row(6))[64..<96])
         fixture.overwrite(6, row)
         #expect(
             try fixture.log.verify().firstCorrupt
@@ -123,7 +107,7 @@ struct LogCorruptionTests {
         try fixture.append(entries(from: 13, count: 1))
     }
 
-    @Test("Verification reports a missing row, a misplaced row and a missing compactable body")
+    @Test("Verification reports a missing row, a misplaced row and a missing body")
     func misplaced() throws {
         let fixture = try fixture()
         let seven = try #require(fixture.row(7))
@@ -135,12 +119,10 @@ struct LogCorruptionTests {
                 == "its header does not match its position in the log"
         )
         fixture.overwrite(7, seven)
-        fixture.overwrite(10, nil, in: LogFamilies.compactable)
-        #expect(
-            try fixture.log.verify().firstCorrupt
-                == .init(index: 10, reason: "its body is missing")
-        )
-        #expect(throws: LogError.corrupt(PartitionID(3), 10, "its body is missing")) {
+        fixture.overwrite(10, Array(try #require(fixture.row(10)).prefix(96)))
+        let reason = "its body does not match its digest"
+        #expect(try fixture.log.verify().firstCorrupt == .init(index: 10, reason: reason))
+        #expect(throws: LogError.corrupt(PartitionID(3), 10, reason)) {
             try fixture.log.record(at: 10)
         }
     }
@@ -198,10 +180,7 @@ struct LogCorruptionTests {
         var fixture = try fixture()
         let good = entries(from: 1, count: 12, bytes: 10)
         for lost in [[6], [5, 6], [10, 11]] as [[UInt64]] {
-            for index in lost {
-                fixture.overwrite(index, [1, 2, 3])
-                fixture.overwrite(index, nil, in: LogFamilies.compactable)
-            }
+            for index in lost { fixture.overwrite(index, [1, 2, 3]) }
             var copies = lost.map { good[Int($0) - 1] }
             var wrong = copies
             wrong[0].body[0] ^= 1

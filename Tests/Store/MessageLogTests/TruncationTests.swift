@@ -19,10 +19,8 @@ struct TruncationTests {
         try fixture.append(entries(from: 1, count: 20))
         try fixture.writeSynced { log, batch in try log.truncatePrefix(through: 12, into: &batch) }
         #expect(fixture.log.firstIndex == 13)
-        for family in [LogFamilies.records, LogFamilies.compactable] {
-            for index in 1...12 as ClosedRange<UInt64> {
-                #expect(fixture.row(index, in: family) == nil)
-            }
+        for index in 1...12 as ClosedRange<UInt64> {
+            #expect(fixture.row(index) == nil)
         }
         #expect(throws: LogError.compacted(first: 13)) { try fixture.log.record(at: 12) }
         #expect(fixture.log.term(at: 12) == .term(Term(1)))

@@ -12,12 +12,24 @@ extension Node {
     /// to contain every write acknowledged by any node.
     ///
     /// Coalesced heartbeats update it several times per second, as does every read that contacts
-    /// the leader. It is empty on a single node.
+    /// the leader.
     package var upToDateAt: [PartitionID: MonotonicTime] { shared.upToDateAt }
 
     /// The partitions for which this node has had no contact with the leader or with a quorum for
     /// about three seconds. It is empty unless the cluster spans several regions.
     package var unreachablePartitions: Set<PartitionID> { shared.unreachablePartitions }
+
+    /// Returns whether this node knows that it does not keep up with a partition: its replica lacks
+    /// entries that the leader has reported as committed, or is out of service.
+    ///
+    /// A node that has merely lost contact with the leader is not behind, although its lag grows.
+    /// Neither is a node in a region that is cut off, because a failing link usually delays entries
+    /// before it stops heartbeats, and the region must remain usable.
+    package func isBehind(_ partition: PartitionID) -> Bool {
+        guard shared.faults[partition] == nil else { return true }
+        return shared.partitionsBehind.contains(partition)
+            && !shared.unreachablePartitions.contains(partition)
+    }
 
     /// Returns the milliseconds since the partition was last known to be up to date, or 0 on a
     /// single node.

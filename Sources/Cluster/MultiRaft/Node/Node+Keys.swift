@@ -155,14 +155,12 @@ extension Node {
         // The flush removes the write-ahead log, and the compaction removes the old table files.
         try logStore.flush(wait: true)
         let range = LogFamilies.keys(of: .keys)
-        for family in [LogFamilies.records, LogFamilies.compactable] {
-            try logStore.compactRange(
-                from: range.lower,
-                to: range.upper,
-                in: family,
-                bottommost: true
-            )
-        }
+        try logStore.compactRange(
+            from: range.lower,
+            to: range.upper,
+            in: LogFamilies.records,
+            bottommost: true
+        )
         // The range includes rows left by earlier generations.
         let rows = RowSpace.everything(of: .keys)
         try stateStore.compactRange(

@@ -152,6 +152,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
                     liveness.inbox.put(.peers(nodes))
                 }
                 if !output.applied.isEmpty { publish(output.applied) }
+                if let ids = output.partitionsBehind { shared.partitionsBehind = ids }
                 for typing in output.typing { onTyping(typing) }
                 shared.recordApplied(output.appliedEntries, bytes: output.state.byteSize)
                 if !output.responses.isEmpty {
@@ -201,10 +202,12 @@ package final class Node<Store: KeyValueStore>: Sendable {
         _ done: @escaping @Sendable (NodeError?) -> Void
     ) {
         guard !partitions.isEmpty else { return done(nil) }
-        let began = isSingleNode ? .zero : time.monotonic()
+        // A single node records this too. A request may have arrived before the node knew that it
+        // was alone, and that request repeats its barrier until it finds the record.
+        let began = time.monotonic()
         let token = shared.register(read: { [self] index in
             guard index == nil else {
-                if began > .zero { for id in partitions { shared.recordUpToDate(id, at: began) } }
+                for id in partitions { shared.recordUpToDate(id, at: began) }
                 return done(nil)
             }
             let unavailable = partitions.first { !isServed($0) }

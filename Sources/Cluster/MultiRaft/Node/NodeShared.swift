@@ -291,6 +291,7 @@ final class NodeShared: Sendable {
 
     private let freshness = Mutex<[PartitionID: MonotonicTime]>([:])
     private let unreachable = Mutex<Set<PartitionID>>([])
+    private let behind = Mutex<Set<PartitionID>>([])
     private let hasOthers = Atomic(true)
     private let otherNodes = Mutex<[NodeID]>([])
 
@@ -316,6 +317,11 @@ final class NodeShared: Sendable {
     var unreachablePartitions: Set<PartitionID> {
         get { unreachable.withLock { $0 } }
         set { unreachable.withLock { $0 = newValue } }
+    }
+
+    var partitionsBehind: Set<PartitionID> {
+        get { behind.withLock { $0 } }
+        set { behind.withLock { $0 = newValue } }
     }
 
     /// The location of each partition's rows. It is set before the first replica is opened, and

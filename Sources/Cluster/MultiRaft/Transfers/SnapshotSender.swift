@@ -11,12 +11,17 @@ struct SnapshotSender<Store: KeyValueStore> {
     private struct Served {
         let snapshot: RaftSnapshot
         let store: RaftSnapshotStore
+        let openedAt: MonotonicTime
         var lastUsed: MonotonicTime
     }
 
     /// The time after which an unused view is released, because it delays the removal of deleted
     /// data from the disk.
     private static var idleMilliseconds: UInt64 { 2_000 }
+    /// The time after which a view is released even if it is in use. A receiver whose responses are
+    /// lost repeats its requests without limit. The transfer continues from a new view, unless the
+    /// snapshot has been replaced.
+    private static var ageMillisecondsMax: UInt64 { 600_000 }
 
     private unowned let node: Node<Store>
     private var served: [Digest: Served] = [:]
@@ -36,10 +41,11 @@ struct SnapshotSender<Store: KeyValueStore> {
         node.send([(to: request.from, message: .snapshotTransfer(response))])
     }
 
-    mutating func releaseIdleViews(now: MonotonicTime) {
+    mutating func releaseViews(now: MonotonicTime) {
         guard !isIdle else { return }
         served = served.filter {
             $0.value.lastUsed.adding(milliseconds: Self.idleMilliseconds) > now
+                && $0.value.openedAt.adding(milliseconds: Self.ageMillisecondsMax) > now
         }
     }
 
@@ -68,6 +74,7 @@ struct SnapshotSender<Store: KeyValueStore> {
         let store = RaftSnapshotStore(node.logStore.view())
         guard let snapshot = try store.current(request.partition), snapshot.digest == request.digest
         else { return nil }
-        return Served(snapshot: snapshot, store: store, lastUsed: .zero)
+        let now = node.time.monotonic()
+        return Served(snapshot: snapshot, store: store, openedAt: now, lastUsed: now)
     }
 }

@@ -54,7 +54,7 @@ struct TransferLoop<Store: KeyValueStore> {
                 receiver.sendRequests()
             }
         }
-        sender.releaseIdleViews(now: began)
+        sender.releaseViews(now: began)
         try receiver.expire(now: began)
         receiver.sendRequests()
     }

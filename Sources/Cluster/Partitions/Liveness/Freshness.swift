@@ -27,6 +27,9 @@ struct Freshness: Sendable {
     /// The number of this node's last heartbeat at whose send time the replica is known to have
     /// been current.
     var heartbeat: UInt64 = 0
+    /// The leader's commit index when the replica last failed to apply a reported index before the
+    /// next report. The replica is *behind* until it has applied this index.
+    private(set) var backlogEnd = LogIndex.zero
 
     mutating func note(_ other: ReplicaHeartbeat, after lastReceived: UInt64, applied: LogIndex) {
         if let position = terms.firstIndex(where: { $0.replica == other.replica }) {
@@ -36,6 +39,7 @@ struct Freshness: Sendable {
         }
         settle(applied)
         guard other.state == .leader else { return }
+        if awaited != nil { backlogEnd = max(backlogEnd, other.commit) }
         awaited = LeaderReport(term: other.term, commit: other.commit, lastReceived: lastReceived)
         settle(applied)
     }
@@ -65,6 +69,18 @@ extension ReplicaScheduler {
             }
             if let fresh = fresh ?? nil { output.fresh.append((other.partition, fresh)) }
         }
+        findPartitionsBehind(&output)
+    }
+
+    /// Updates the set of partitions whose replica is known to lack committed entries.
+    mutating func findPartitionsBehind(_ output: inout SchedulerOutput) {
+        var behind: Set<PartitionID> = []
+        for id in partitions where with(id, { $0.applied < $0.freshness.backlogEnd }) == true {
+            behind.insert(id)
+        }
+        guard behind != peerTracker.partitionsBehind else { return }
+        peerTracker.partitionsBehind = behind
+        output.partitionsBehind = behind
     }
 }
 

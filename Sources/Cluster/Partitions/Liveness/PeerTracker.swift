@@ -46,6 +46,8 @@ struct PeerTracker: Sendable {
     var checksWithoutContact: [PartitionID: Int] = [:]
     /// The partitions from which this node is cut off. It is empty without regions.
     var unreachablePartitions: Set<PartitionID> = []
+    /// The partitions whose replica is known to lack committed entries.
+    var partitionsBehind: Set<PartitionID> = []
     /// Whether this node must not lead, because its disk is stalled or its clock is skewed.
     var isUnfit = false
     /// Whether the local clock disagrees with the majority.

@@ -62,6 +62,7 @@ extension ReplicaScheduler {
         peerTracker.nextTick = tick + settings.heartbeatTicks
         findPeers(&output)
         findUnreachablePartitions(&output)
+        findPartitionsBehind(&output)
         // The clock of a node without peers is correct by definition.
         if peerTracker.nodes.isEmpty {
             peerTracker.clocks = PeerClocks()

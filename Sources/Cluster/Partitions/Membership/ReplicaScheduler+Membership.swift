@@ -401,11 +401,7 @@ extension PartitionReplica {
     /// after its timestamp.
     private mutating func propose(_ change: ConfigurationChange, _ reading: ClockReading) {
         let stamp = clock.next(now: reading.wallTime)
-        let payload = EntryEnvelope.encode(
-            retention: .compactable,
-            clock: stamp,
-            body: EntryBody.encode([])
-        )
+        let payload = EntryEnvelope.encode(clock: stamp, body: EntryBody.encode([]))
         guard let assigned = try? raft.propose(change, behind: payload) else { return }
         locallyProposed[assigned.first] = (assigned.term, [], stamp)
     }

@@ -176,12 +176,8 @@ extension PartitionReplica {
             refuse(proposal, .rejected(.tooLarge(text)), &output)
             return
         }
-        let retention = EntryBody.retention(of: facts)
         let stamp = clock.next(now: reading.wallTime)
-        let payload = EntryEnvelope.encode(
-            retention: retention == .permanent ? .permanent : .compactable,
-            clock: stamp
-        ) { EntryBody.encode(facts, into: &$0) }
+        let payload = EntryEnvelope.encode(clock: stamp) { EntryBody.encode(facts, into: &$0) }
         guard payload.count <= PeerMessage.entryBytesMax else {
             try discardSpeculativeState()
             let text = "The request is too large: its log entry would have \(payload.count) bytes"

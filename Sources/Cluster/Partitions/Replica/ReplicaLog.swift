@@ -95,12 +95,7 @@ package struct ReplicaLog: LogReader, Sendable {
             kind: kind,
             payload: stored.isBare
                 ? stored.body
-                : EntryEnvelope.encode(
-                    kind: stored.kind,
-                    retention: stored.retention,
-                    clock: stored.clock,
-                    body: stored.body
-                )
+                : EntryEnvelope.encode(kind: stored.kind, clock: stored.clock, body: stored.body)
         )
     }
 

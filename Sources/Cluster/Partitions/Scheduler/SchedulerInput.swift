@@ -209,6 +209,9 @@ package struct SchedulerOutput: Sendable {
     package var peerNodes: [NodeID]?
     /// The partitions from which this node is cut off, or `nil` if they have not changed.
     package var unreachablePartitions: Set<PartitionID>?
+    /// The partitions whose replica is known to lack committed entries, or `nil` if they have not
+    /// changed.
+    package var partitionsBehind: Set<PartitionID>?
     /// The timestamps closed since the last iteration. The state store contains every entry that
     /// the partition will ever commit up to that time (`ClosedTimestamp`).
     package var closed: [(PartitionID, HybridTimestamp)] = []

@@ -130,7 +130,7 @@ package struct SnapshotTask: Sendable {
         try stores.log.flush(wait: true)
         try stores.state.flush(wait: true)
         for range in ranges {
-            for family in [LogFamilies.records, LogFamilies.compactable, LogFamilies.snapshots] {
+            for family in [LogFamilies.records, LogFamilies.snapshots] {
                 try stores.log.compactRange(
                     from: LogFamilies.keys(of: range.lowerBound).lower,
                     to: LogFamilies.keys(of: range.upperBound).upper,

@@ -5,7 +5,6 @@ package import Primitives
 /// key is also being destroyed.
 package struct AccountDeactivated: FactPayload {
     package static var kind: UInt8 { 32 }
-    package static var retention: Retention { .permanent }
     package var userID: UserID
     package var erased: Bool
 

@@ -5,7 +5,6 @@ package import Primitives
 package struct CredentialsChanged: FactPayload {
     package static var kind: UInt8 { 31 }
     package static var version: UInt8 { 2 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var encryptedCredentials: [UInt8]
     /// The version of the password. Rehashing the same password does not change it.

@@ -65,7 +65,6 @@ package struct LockAccount: CommandPayload {
 /// A fact that replaces the lock reasons of an account. An empty set unlocks the account.
 package struct AccountLocked: FactPayload {
     package static var kind: UInt8 { 69 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var locks: AccountLocks
 

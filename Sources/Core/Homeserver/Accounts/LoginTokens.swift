@@ -7,7 +7,6 @@ package import Projections
 package struct LoginTokenIssued: FactPayload {
     package static var kind: UInt8 { 41 }
     package static var version: UInt8 { 2 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var tokenMAC: [UInt8]
     package var expiresAt: WallTime
@@ -53,7 +52,6 @@ package struct LoginTokenIssued: FactPayload {
 /// A fact that records that a login token was used.
 package struct LoginTokenSpent: FactPayload {
     package static var kind: UInt8 { 42 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var tokenMAC: [UInt8]
 

@@ -7,7 +7,6 @@ package import Projections
 /// idempotent.
 package struct CommandCompleted: FactPayload {
     package static var kind: UInt8 { 80 }
-    package static var retention: Retention { .compactable }
     package var command: CommandID
     package var expiresAt: WallTime
     package var result: [UInt8]

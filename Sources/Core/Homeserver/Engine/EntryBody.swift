@@ -40,10 +40,4 @@ package enum EntryBody {
         else { return nil }
         return try? reader.u8()
     }
-
-    /// Returns the retention class of an entry, which is permanent if any of its facts is
-    /// permanent.
-    package static func retention(of facts: [Fact]) -> Retention {
-        facts.contains { $0.retention == .permanent } ? .permanent : .compactable
-    }
 }

@@ -3,8 +3,7 @@ package import Primitives
 /// A domain event: a change that the leader has decided, and that every replica applies identically
 /// and cannot reject.
 ///
-/// The kind numbers never change and are listed in `Specs/Reference/Formats/Facts.md`. A kind
-/// without a retention class does not compile.
+/// The kind numbers never change and are listed in `Specs/Reference/Formats/Facts.md`.
 package enum Fact: Sendable, Hashable {
     // Rooms
     case roomCreated(RoomCreated)
@@ -298,13 +297,6 @@ package enum Fact: Sendable, Hashable {
         case RecordAppended.kind: self = .recordAppended(try read(version, &reader))
         case CommandCompleted.kind: self = .commandCompleted(try read(version, &reader))
         default: throw .unknownKind(UInt64(kind))
-        }
-    }
-
-    package var retention: Retention {
-        switch self {
-        case .eventAppended: .permanent
-        default: type(of: payload).retention
         }
     }
 }

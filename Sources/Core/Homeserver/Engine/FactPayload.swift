@@ -1,18 +1,9 @@
 package import Primitives
 
-/// The retention class of a fact, which determines where the body of its log entry is stored.
-package enum Retention: UInt8, Sendable {
-    /// Events, and the facts that determine who may see them.
-    case permanent = 0
-    /// Facts of which only the latest value matters.
-    case compactable = 1
-}
-
-/// The interface of one kind of fact: its number, its encoding, its retention class and its effect
-/// on the state store. `Fact` lists all kinds.
+/// The interface of one kind of fact: its number, its encoding and its effect on the state store.
+/// `Fact` lists all kinds.
 package protocol FactPayload: Versioned {
     static var kind: UInt8 { get }
-    static var retention: Retention { get }
 
     /// The ciphertexts in the fact that `Decider.encrypt` produced. The simulator checks that no
     /// two of them use the same key and nonce.

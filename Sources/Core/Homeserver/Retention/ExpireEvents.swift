@@ -73,7 +73,6 @@ package struct ExpireEvents: CommandPayload {
 /// State events stay, because authorization and history visibility need them.
 package struct EventsExpired: FactPayload {
     package static var kind: UInt8 { 232 }
-    package static var retention: Retention { .permanent }
     package var roomID: RoomID
     /// The positions of the messages, in ascending order.
     package var positions: [StreamPosition]

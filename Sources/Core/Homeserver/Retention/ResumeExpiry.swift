@@ -22,7 +22,6 @@ package struct ResumeExpiry: CommandPayload {
 /// A fact of the control partition that pauses or resumes the expiry of messages and files.
 package struct ExpiryPauseSet: FactPayload {
     package static var kind: UInt8 { 231 }
-    package static var retention: Retention { .permanent }
     package var isPaused: Bool
 
     package init(isPaused: Bool) { self.isPaused = isPaused }

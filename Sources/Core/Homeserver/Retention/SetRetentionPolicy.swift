@@ -45,7 +45,6 @@ package struct SetRetentionPolicy: CommandPayload {
 /// A fact that records a new retention policy.
 package struct RetentionPolicySet: FactPayload {
     package static var kind: UInt8 { 230 }
-    package static var retention: Retention { .permanent }
     package var policy: RetentionPolicy
 
     package init(_ policy: RetentionPolicy) { self.policy = policy }

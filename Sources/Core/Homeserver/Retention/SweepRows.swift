@@ -49,7 +49,6 @@ package struct SweepRows: CommandPayload {
 /// A fact that deletes the listed command results and login tokens if they have expired.
 package struct RowsSwept: FactPayload {
     package static var kind: UInt8 { 233 }
-    package static var retention: Retention { .compactable }
     /// The approximate size of a command result or a login token with its key.
     private static let rowBytes = 80
 

@@ -2,7 +2,6 @@ import Accounts
 import AdminDefinitions
 import AdminProtocol
 import AuditLog
-import Configuration
 import Encryption
 import Homeserver
 import MatrixModel
@@ -17,7 +16,8 @@ struct CommandApproval: Sendable {
     let purpose: ApprovalRow.Purpose
 
     init(_ request: AdminRequest, _ rule: CommandRule, _ event: AuditEvent) {
-        subject = event.subject ?? ByteString(request.arguments["name"]?.string ?? "")
+        let named = rule.subject(of: request)
+        subject = event.subject ?? ByteString(named?.name ?? "")
         // JSON quoting keeps one argument from imitating another.
         var arguments = rule.auditedArguments.compactMap { name -> String? in
             guard let value = request.arguments[name], value != .null, value != false else {
@@ -25,14 +25,18 @@ struct CommandApproval: Sendable {
             }
             return "\(name)=\(value.json())"
         }
-        // The subject omits the options of a backup target, because they may contain secrets.
-        if let target = request.arguments["target"]?.string, ByteString(target) != subject {
-            arguments.append("target=" + hexadecimal(Cipher.sha256(Array(target.utf8))).prefix(32))
+        if let named {
+            switch named.kind {
+            // The subject omits the options of a backup target, because they may contain secrets.
+            case .backupTarget where ByteString(named.name) != subject:
+                let hash = hexadecimal(Cipher.sha256(Array(named.name.utf8)))
+                arguments.append("target=\(hash.prefix(32))")
+            case .userFiles: arguments.append("(all files)")
+            default: break
+            }
         }
-        // `media.purge` takes a user or a file, and the subject alone does not show which.
-        let scope = rule.name == "media.purge" && request.arguments["name"]?.string != nil
         purpose = .command(
-            ([rule.name] + arguments + (scope ? ["(all files)"] : [])).joined(separator: " "),
+            ([rule.name] + arguments).joined(separator: " "),
             rule.action,
             assigning: request.assignedRole
         )
@@ -41,23 +45,6 @@ struct CommandApproval: Sendable {
 
 /// The commands for two-person approval.
 extension AdminCommands {
-    /// Returns whether a command always needs an approval or `approvals.required_for` covers it.
-    func needsConfiguredApproval(_ request: AdminRequest) -> Bool {
-        if request.matches(\.holdExport) || request.flag("shorten") { return true }
-        let rule = CommandRule.all[request.command]
-        return configuration.approvals.requiredFor.contains { action in
-            switch action {
-            case .passwordReset: rule?.opens == .existing
-            case .roleChange:
-                request.matches(\.roleAssign) || rule?.opens == .new && request.flag("admin")
-            case .deactivation: request.matches(\.userDeactivate)
-            case .mediaPurge: request.matches(\.mediaPurge)
-            case .backupStop: request.matches(\.backupStop)
-            case .nodeRemoval: request.matches(\.clusterRemove)
-            }
-        }
-    }
-
     /// Uses up the caller's approval for a command, and adds the approver to the command's audit
     /// event. Returns false if the command has not been approved.
     func useApproval(

@@ -1,6 +1,7 @@
 import Accounts
 import AdminDefinitions
 import AdminProtocol
+import Configuration
 import GatewayCore
 import Homeserver
 import MatrixModel
@@ -158,7 +159,9 @@ extension AdminCommands {
             return (holder, roles.decide(principal, action, on: subject, giving: given))
         }
         var (outcome, reason) = (decision.outcome, decision.reason)
-        if outcome == .yes, needsConfiguredApproval(AdminRequest(command: name)) {
+        if outcome == .yes, let rule = CommandRule.all[name],
+            rule.needsApproval(AdminRequest(command: name), under: configuration.approvals)
+        {
             outcome = .withApproval
             reason += " The setting `approvals.required_for` requires a second administrator."
         }

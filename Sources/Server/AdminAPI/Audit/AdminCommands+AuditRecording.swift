@@ -7,28 +7,18 @@ import NodeRuntime
 import Primitives
 
 /// Records admin commands, their outcomes and refused attempts in the audit log.
-extension AuditEvent {
-    /// Whether the action consists only of commands, each of which is committed in one log entry
-    /// together with its audit entry.
-    fileprivate var isAuditedAtomically: Bool {
-        let nouns: [Substring] = [
-            "user", "invitation", "role", "approval", "access", "report", "media", "retention",
-        ]
-        return nouns.contains(noun) || ["hold.place", "hold.lift", "backup.keep"].contains(action)
-    }
-}
-
 extension AdminCommands {
     /// Runs an action with auditing. The action does not run if its audit entry cannot be written.
     ///
-    /// A read, or an action that consists of more than commands, gets one audit entry before it
-    /// starts and another with its outcome.
+    /// - Parameter isAtomic: Whether the action consists only of replicated commands, which carry
+    ///   their audit entries. Any other action gets one audit entry before it starts and another
+    ///   with its outcome.
     func audited(
         _ event: AuditEvent,
-        onlyReads: Bool,
+        isAtomic: Bool,
         _ body: () throws(AdminFailure) -> AdminValue
     ) throws(AdminFailure) -> AdminValue {
-        let recordsStart = onlyReads || !event.isAuditedAtomically
+        let recordsStart = !isAtomic
         if recordsStart { try record(event.with(.begun)) }
         let result = AuditScope.recording(event) { Result(catching: body) }
         switch result {

@@ -129,8 +129,8 @@ extension RestoreCluster {
 
     private static func announce(_ reader: BackupReader, of name: String) {
         writeError(
-            "Trying \(name) with the base backup of \(utc(reader.baseTime)). The backup ends at "
-                + "\(utc(reader.newest.latestClock))."
+            "Trying \(name) with the base backup of \(readableUTC(reader.baseTime)). The backup "
+                + "ends at \(readableUTC(reader.newest.latestClock.wallTime))."
         )
     }
 

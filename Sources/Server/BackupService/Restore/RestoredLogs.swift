@@ -35,7 +35,8 @@ struct RestoredLogs {
 
     private let manifest: SnapshotManifest
     private let store: RocksKeyValueStore
-    private let writer: BackgroundWriter
+    /// The write of the previous batch, which runs while the next batch is prepared.
+    private var writing: BackgroundResult<Void>?
     private let wrapper: WrapKey
     private var restoration: Restoration
     private var batch = WriteBatch()
@@ -91,7 +92,6 @@ struct RestoredLogs {
         self.manifest = manifest
         self.end = end
         self.store = store
-        writer = BackgroundWriter(store)
         self.wrapper = wrapper
         // This machine's clock may be behind the cluster's clock.
         let now = HybridTimestamp(WallTime.now)
@@ -358,7 +358,8 @@ struct RestoredLogs {
     }
 
     private mutating func write() throws {
-        try writer.write(batch)
+        try writing.take()?.value()
+        writing = BackgroundResult { [store, batch] in try store.write(batch, sync: false) }
         batch = WriteBatch()
         // The logs are only appended to, so they never read these entries back.
         for partition in logs.keys { logs[partition]!.markDurable(logs[partition]!.tail) }
@@ -369,11 +370,11 @@ struct RestoredLogs {
         try endLogs()
         try rewrap(keys, isLast: true)
         if let keyLog { restoration.finish(keyLog) }
-        try writer.write(batch)
-        try writer.wait()
+        try writing.take()?.value()
+        try store.write(batch, sync: false)
         return restoration.watermarks
     }
 
     /// Waits until no batch is being written, so that the store can be closed after a failure.
-    func abandon() { try? writer.wait() }
+    mutating func abandon() { try? writing.take()?.value() }
 }

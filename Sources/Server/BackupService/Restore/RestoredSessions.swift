@@ -16,6 +16,8 @@ struct RestoredSessions {
     private var accountKeys: [UserID: UInt64] = [:]
     /// The users who have had a remote CLI login.
     private var cliUsers: Set<UserID> = []
+    /// The users who have had an OpenID token.
+    private var openIDUsers: Set<UserID> = []
     /// The devices that have uploaded keys.
     private var keyOwners: [UserID: [DeviceID: OneTimeKeysVoided.Device]] = [:]
     /// The last revocation of each kind for each account, device and token.
@@ -47,6 +49,8 @@ struct RestoredSessions {
             noteKeys(of: user, id, last: try OneTimeKeyRow(Array(value)).key)
         case .cliLogins:
             if let user = key.last(as: UserID.self) { cliUsers.insert(user) }
+        case .openIDTokens:
+            if let user = key.last(as: UserID.self) { openIDUsers.insert(user) }
         default: break
         }
     }
@@ -60,6 +64,7 @@ struct RestoredSessions {
         case .deviceKeysUploaded(let one):
             noteKeys(of: one.userID, one.deviceID, last: one.oneTime.last)
         case .cliLoginsSet(let one): cliUsers.insert(one.userID)
+        case .openIDTokensSet(let one): openIDUsers.insert(one.userID)
         default: break
         }
     }
@@ -80,9 +85,7 @@ struct RestoredSessions {
         case .loginTokenSpent(let one): revocations["t\(hexadecimal(one.tokenMAC))"] = fact
         case .tokensRefreshed(let one): revocations["r\(hexadecimal(one.tokenMAC))"] = fact
         case .cliLoginsSet(let one): endCLILogins(of: one.userID)
-        case .openIDTokensSet(let one):
-            revocations["o\(one.userID)"] =
-                .openIDTokensSet(OpenIDTokensSet(userID: one.userID, tokens: []))
+        case .openIDTokensSet(let one): revokeOpenIDTokens(of: one.userID)
         case .devicesRemoved(let one):
             for device in one.deviceIDs { signOut(device, of: one.userID) }
         case .deviceAdded(var one):
@@ -126,6 +129,7 @@ struct RestoredSessions {
     mutating func endAll() {
         for (user, ids) in devices { for id in ids { signOut(id, of: user) } }
         for user in cliUsers { endCLILogins(of: user) }
+        for user in openIDUsers { revokeOpenIDTokens(of: user) }
     }
 
     private mutating func signOut(_ device: DeviceID, of user: UserID) {
@@ -136,6 +140,10 @@ struct RestoredSessions {
 
     private mutating func endCLILogins(of user: UserID) {
         revocations["m\(user)"] = .cliLoginsSet(CLILoginsSet(userID: user, logins: []))
+    }
+
+    private mutating func revokeOpenIDTokens(of user: UserID) {
+        revocations["o\(user)"] = .openIDTokensSet(OpenIDTokensSet(userID: user, tokens: []))
     }
 
     /// The facts to append to the restored log.

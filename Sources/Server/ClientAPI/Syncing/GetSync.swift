@@ -42,7 +42,6 @@ extension Call {
         let partition = session.partition
         let (user, address) = (user, self.request.remoteAddress)
         let (authenticated, template) = (authenticated, self.request.template)
-        let revocations = gateway.unreportedRevocations
         let ticket = syncs.start(request) { result in
             switch result {
             // This node may have lost contact with the cluster during a long wait.
@@ -51,14 +50,11 @@ extension Call {
             // The IP rules may also have changed.
             case .success where !gateway.admits(address, as: gateway.role(of: user), at: .client):
                 responder.respond(gateway.response(to: .addressNotAllowed))
-            // The waiter does not learn of a logout that arrived in a Raft snapshot.
-            case .success(let body) where gateway.unreportedRevocations != revocations:
+            // The waiter learns of a logout only when this node applies it.
+            case .success(let body) where gateway.tokenFreshness.mayLackRevocation(partition):
                 gateway.run(template, responder) {
-                    if let authenticated,
-                        try await gateway.current(authenticated.mac, of: authenticated.session)
-                            == nil
-                    {
-                        throw MatrixError.unknownToken()
+                    if let authenticated {
+                        _ = try await gateway.confirmedSession(authenticated.mac)
                     }
                     return HTTPResponse(json: body)
                 }

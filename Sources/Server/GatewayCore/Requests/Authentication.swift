@@ -141,9 +141,6 @@ extension Gateway {
     /// remains valid.
     package func isCached(_ mac: TokenMAC) -> Bool { sessions.session(of: mac.digest) != nil }
 
-    /// A counter that increases whenever tokens may have been revoked without a notification.
-    package var unreportedRevocations: UInt64 { sessions.clearCount }
-
     /// Returns the token's current session, or nil if the token is revoked or now belongs to
     /// another device.
     package func current(_ mac: TokenMAC, of session: Session) async throws -> Session? {

@@ -27,7 +27,8 @@ extension MatrixError {
     /// The node cannot confirm that a session is still valid. Serving the request could admit a
     /// device that was logged out on another node.
     package static let cannotVerifySession = unavailable(
-        "This server node cannot reach the rest of the cluster to verify your session. Try again later."
+        "This server node cannot verify your session, because it is still catching up or "
+            + "cannot reach the rest of the cluster. Try again later."
     )
 
     /// The node is cut off from the partition that must store a write. An earlier attempt of the

@@ -19,6 +19,7 @@ package final class CachedTokenValidator: Sendable {
 
     private let limits: TokenFreshnessLimits
     private let lag: @Sendable (PartitionID) -> UInt64
+    private let isBehind: @Sendable (PartitionID) -> Bool
     private let catchUp: @Sendable (PartitionID, _ done: @escaping @Sendable (Bool) -> Void) -> Void
     private let now: @Sendable () -> MonotonicTime
     private let schedule: Schedule
@@ -29,11 +30,14 @@ package final class CachedTokenValidator: Sendable {
     ///
     /// - Parameter lag: Returns the milliseconds since this node was last known to have all entries
     ///   of a partition.
+    /// - Parameter isBehind: Returns whether this node is known to lack committed entries of a
+    ///   partition.
     /// - Parameter catchUp: Calls back with true when this node has all entries that were committed
     ///   before the call, or with false on failure.
     package init(
         _ limits: TokenFreshnessLimits,
         lag: @escaping @Sendable (PartitionID) -> UInt64,
+        isBehind: @escaping @Sendable (PartitionID) -> Bool,
         catchUp: @escaping @Sendable (PartitionID, @escaping @Sendable (Bool) -> Void) -> Void,
         now: @escaping @Sendable () -> MonotonicTime,
         schedule: @escaping Schedule,
@@ -41,6 +45,7 @@ package final class CachedTokenValidator: Sendable {
     ) {
         self.limits = limits
         self.lag = lag
+        self.isBehind = isBehind
         self.catchUp = catchUp
         self.now = now
         self.schedule = schedule
@@ -68,6 +73,12 @@ package final class CachedTokenValidator: Sendable {
     /// Returns whether a cached session can be accepted without any further check.
     package func isFresh(_ partition: PartitionID) -> Bool {
         lag(partition) < limits.freshMilliseconds
+    }
+
+    /// Returns whether a session that was accepted earlier needs `confirm` again, because the
+    /// replica is stale and is known to lack committed entries.
+    package func mayLackRevocation(_ partition: PartitionID) -> Bool {
+        !isFresh(partition) && isBehind(partition)
     }
 
     /// Returns whether the replica is too stale to distinguish valid sessions from sessions that
@@ -98,9 +109,10 @@ package final class CachedTokenValidator: Sendable {
     }
 
     private func end(_ partition: PartitionID, _ began: MonotonicTime, isConfirmed: Bool) {
+        let isBehind = isBehind(partition)
         let lag = lag(partition)
         let (waiters, isTrusted) = update(partition) { [now = now()] in
-            $0.end(began, isConfirmed: isConfirmed, lag: lag, now: now)
+            $0.end(began, isConfirmed: isConfirmed, isBehind: isBehind, lag: lag, now: now)
         }
         for waiter in waiters { waiter(isTrusted) }
     }

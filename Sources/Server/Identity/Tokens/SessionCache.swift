@@ -74,7 +74,6 @@ package final class SessionCache: Sendable {
         var young = Generation()
         var old = Generation()
         var generation: UInt64 = 0
-        var clearCount: UInt64 = 0
     }
 
     private let state = Mutex(State())
@@ -125,14 +124,10 @@ package final class SessionCache: Sendable {
     package func removeAll(in partition: PartitionID) {
         state.withLock { state in
             state.generation += 1
-            state.clearCount += 1
             state.young.removeAll(in: partition)
             state.old.removeAll(in: partition)
         }
     }
-
-    /// The number of calls to `removeAll(in:)`.
-    package var clearCount: UInt64 { state.withLock { $0.clearCount } }
 
     private func remove(_ user: UserID, _ matches: (Session) -> Bool) {
         state.withLock { state in

@@ -16,8 +16,9 @@ package struct TokenFreshnessLimits: Sendable, Equatable {
 /// of its replica of the accounts' partition.
 ///
 /// A token that was revoked on another node stops working when this node applies the revocation, or
-/// at the latest after `lostMilliseconds` without contact. There is one instance per partition, and
-/// it has no clock, lock or I/O.
+/// at the latest after `lostMilliseconds` without contact. A replica that is known to lack
+/// committed entries gets no such period. There is one instance per partition, and it has no clock,
+/// lock or I/O.
 ///
 /// The *lag* is the number of milliseconds since the replica was last known to be up to date.
 package struct TokenFreshness<Waiter: Sendable>: Sendable {
@@ -65,16 +66,20 @@ package struct TokenFreshness<Waiter: Sendable>: Sendable {
     /// Ends the check that started at `began`, because it completed or timed out. A late
     /// confirmation still benefits later requests.
     ///
+    /// - Parameter isBehind: Whether the replica is known to lack committed entries.
     /// - Returns: The waiters of the check, and whether the cached tokens can be trusted.
     package mutating func end(
         _ began: MonotonicTime,
         isConfirmed: Bool,
+        isBehind: Bool = false,
         lag: UInt64,
         now: MonotonicTime
     ) -> (waiters: [Waiter], holds: Bool) {
         if isConfirmed { confirmedAt = max(confirmedAt ?? .zero, began) }
         guard let pendingCheck, pendingCheck.began == began else { return ([], false) }
         self.pendingCheck = nil
-        return (pendingCheck.waiters, !isLost(lag: lag, now: now))
+        let mayLackRevocation =
+            isBehind && !isConfirmed && age(lag, now) >= limits.freshMilliseconds
+        return (pendingCheck.waiters, !mayLackRevocation && !isLost(lag: lag, now: now))
     }
 }

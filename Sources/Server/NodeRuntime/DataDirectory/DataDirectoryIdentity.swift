@@ -4,7 +4,7 @@ import Configuration
 /// first start or when joining a cluster.
 package struct DataDirectoryIdentity {
     /// The format version of the data directory. Increase it when existing data becomes unreadable.
-    private static let title = "warbler 7"
+    private static let title = "warbler 8"
 
     package var serverName: String
     package var partitions: Int

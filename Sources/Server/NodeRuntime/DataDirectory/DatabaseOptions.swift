@@ -17,13 +17,6 @@ extension RocksOptions {
                     insertHintPrefixBytes: 2,
                     compaction: .log
                 ),
-                RocksFamily(
-                    LogFamilies.compactable,
-                    compression: .none,
-                    bloomBitsPerKey: 0,
-                    insertHintPrefixBytes: 2,
-                    compaction: .log
-                ),
                 RocksFamily(LogFamilies.meta, bloomBitsPerKey: 0),
                 RocksFamily(LogFamilies.snapshots, bloomBitsPerKey: 0, compaction: .log),
             ],

@@ -105,7 +105,6 @@ package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
                 index: Int64(index),
                 term: Int64(record.header.term.raw),
                 kind: "\(record.header.kind)",
-                retention: record.header.retention == .permanent ? "permanent" : "compactable",
                 timestamp: Int64(record.header.clock.milliseconds),
                 bytes: Int64(record.body.count),
                 blank: record.entry.isBlank,

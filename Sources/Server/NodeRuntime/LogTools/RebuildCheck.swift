@@ -41,7 +41,11 @@ package struct RebuildCheck {
         _ progress: (AdminValue) -> Void
     ) throws -> RebuildResponse {
         let map = PartitionMap(count: configuration.partitions.count)
-        return try exclusively { try run(map.groups, progress) }
+        do {
+            return try exclusively { try run(map.groups, progress) }
+        } catch let failure as CutFailure {
+            throw AdminFailure(code: "E-SNAPSHOT-BEHIND", message: failure.description)
+        }
     }
 
     /// Deletes the working directory.
@@ -79,6 +83,7 @@ package struct RebuildCheck {
     /// - Parameter backupEnds: The last index of each partition that `backup` applies.
     /// - Parameter backup: Loads Raft snapshots and entries from another source first. The replay
     ///   continues from there with the local log.
+    /// - Throws: `CutFailure` if a partition cannot be compared yet.
     package func run(
         _ partitions: [PartitionID],
         backupEnds: [PartitionID: LogIndex]? = nil,
@@ -105,8 +110,13 @@ package struct RebuildCheck {
                     ])
                 }
             }
-            // Rows that are older than the Raft snapshot, as after a crash, cannot be rebuilt.
-            if end < rebuilt.end(of: partition) { rebuilt.omit(partition) }
+            guard end >= rebuilt.end(of: partition) else {
+                throw CutFailure(
+                    description: "Cannot check partition \(partition): its state store on this "
+                        + "node is older than the Raft snapshot or backup, for example after a "
+                        + "crash. Repeat the check when the node is running and has caught up."
+                )
+            }
             try rebuilt.apply(partition, of: log, upTo: end) { index, last in
                 try progress([
                     "replaying": .string(partition.description),

@@ -40,9 +40,6 @@ package struct RebuiltRows {
         RowSpace(ofKey: key).map { has($0.partition) && $0 == spaces[$0.partition] } ?? false
     }
 
-    /// Excludes a partition from the comparison.
-    mutating func omit(_ partition: PartitionID) { projectors[partition] = nil }
-
     /// Begins a partition with a Raft snapshot, whose chunks must follow.
     package mutating func begin(_ snapshot: RaftSnapshot) {
         let partition = snapshot.partition

@@ -231,6 +231,15 @@ package final class SyncWaiter: Sendable {
         end(ticket.poll)?(.failure(.unknownToken()))
     }
 
+    /// Fails the polls of all accounts in a partition with status 503, because a Raft snapshot may
+    /// have revoked their tokens. The clients retry, which authenticates them again.
+    package func interruptAll(in partition: PartitionID) {
+        let all = table.withLock { $0.polls.values.flatMap { $0 } }
+        for poll in all where service.map.partition(of: poll.userID) == partition {
+            end(poll)?(.failure(.behind))
+        }
+    }
+
     /// The number of polls that are waiting or running.
     package var count: Int { table.withLock { $0.polls.values.reduce(0) { $0 + $1.count } } }
 
@@ -238,12 +247,6 @@ package final class SyncWaiter: Sendable {
     package func releaseAll() {
         let all = table.withLock { $0.polls.values.flatMap { $0 } }
         for poll in all { release(poll) }
-    }
-
-    /// Completes the polls of all accounts in a partition with their current results.
-    package func releaseAll(in partition: PartitionID) {
-        let users = table.withLock { Array($0.polls.keys) }.sorted()
-        for user in users where service.map.partition(of: user) == partition { release(user) }
     }
 
     /// Completes a user's polls with their current results.

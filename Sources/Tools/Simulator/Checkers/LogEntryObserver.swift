@@ -13,8 +13,7 @@ final class LogEntryObserver {
     struct EntryLocation {
         var partition: PartitionID
         var index: LogIndex
-        /// Nil for a body that is stored separately from its header.
-        var seal: EntryFingerprint?
+        var seal: EntryFingerprint
     }
 
     var outboxes = OutboxHistory()
@@ -33,16 +32,10 @@ final class LogEntryObserver {
             term: header.term,
             index: header.index,
             kind: header.kind,
-            retention: header.retention,
             clock: header.clock,
             body: Array(record.body)
         )
         entries[record.seal.chain] = (entry, groups)
-    }
-
-    /// Adds the body of an entry that stores it separately.
-    func keep(_ body: ArraySlice<UInt8>, of seal: EntryFingerprint) {
-        entries[seal.chain]?.entry.body = Array(body)
     }
 
     func entry(_ seal: EntryFingerprint) -> LogEntry {
@@ -69,7 +62,7 @@ final class LogEntryObserver {
         guard !body.isEmpty else { return }
         var hash = Self.hash(body)
         RowDigests.mix(UInt64(record.partition.raw) << 48 | record.index.raw, into: &hash)
-        if let seal = record.seal { RowDigests.mix(seal.term.raw, into: &hash) }
+        RowDigests.mix(record.seal.term.raw, into: &hash)
         guard seen.insert(hash).inserted else { return }
         for fact in try EntryBody.decode(body) {
             switch fact {

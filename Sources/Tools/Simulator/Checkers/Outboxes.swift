@@ -32,9 +32,8 @@ struct OutboxHistory {
     private var unchecked: [Settlement] = []
 
     mutating func note(_ received: OutboxReceived, in record: LogEntryObserver.EntryLocation) {
-        guard let seal = record.seal else { return }
         let route = Route(source: PartitionID(received.source), target: record.partition)
-        let receipt = Receipt(sequence: received.sequence, index: record.index, seal: seal)
+        let receipt = Receipt(sequence: received.sequence, index: record.index, seal: record.seal)
         receipts[route, default: []].append(receipt)
     }
 

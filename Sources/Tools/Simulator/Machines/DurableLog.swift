@@ -124,18 +124,16 @@ struct RecordRow {
     let seal: EntryFingerprint
     /// The entry's effect on the membership of the partition.
     let notice: ApplyInput.ControlChange?
-    /// The encoded facts. Empty if there are none or they are stored separately.
+    /// The encoded facts. Empty if there are none.
     var facts: ArraySlice<UInt8> { header.kind == .facts ? body : [] }
     let header: RecordHeader
-    /// Empty if the body is stored separately.
     let body: ArraySlice<UInt8>
 
     init(_ row: ArraySlice<UInt8>) throws(DecodeError) {
         var reader = ByteReader(row)
         let header = try RecordHeader(from: &reader)
         let chain = Digest(try reader.raw(Digest.count))
-        let isHere = try reader.u8() == 0
-        let body = isHere ? reader.rest() : []
+        let body = reader.rest()
         // An empty list of facts takes two bytes.
         let hasFacts = header.kind == .facts && header.bodyCount > 2
         seal = EntryFingerprint(

@@ -112,13 +112,6 @@ extension NodeDisk {
                 in: LogFamilies.meta
             )
             if let row = rows.first { try flip(row.key, LogFamilies.meta, &random) }
-        case 4:
-            let rows = try log.rows(
-                from: record(index),
-                to: KeyOrder.end(ofPrefix: prefix),
-                in: LogFamilies.compactable
-            )
-            if let row = rows.first { try flip(row.key, LogFamilies.compactable, &random) }
         default:
             for next in index...min(index + random.next() % 3, last) {
                 try flip(record(next), LogFamilies.records, &random)

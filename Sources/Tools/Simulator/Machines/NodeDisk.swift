@@ -85,16 +85,6 @@ final class NodeDisk {
                 let base = try LogTail(row: Array(value))
                 durable[slot].setBase(base, groups: try observer.groups(at: base))
             }
-        case .put(let key, let body, LogFamilies.compactable.id):
-            guard let (slot, index) = slots.record(key) else { return }
-            if let seal = durable[slot][LogIndex(index)] { observer.keep(body, of: seal) }
-            try observer.read(
-                body,
-                of: LogEntryObserver.EntryLocation(
-                    partition: slots.partitions[slot],
-                    index: LogIndex(index)
-                )
-            )
         case .deleteRange(let lower, let upper, LogFamilies.records.id):
             guard let (slot, first) = slots.record(lower), let (_, end) = slots.record(upper)
             else { return }

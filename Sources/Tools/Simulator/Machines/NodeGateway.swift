@@ -32,6 +32,7 @@ final class NodeGateway: Sendable {
         remembered = CachedTokenValidator(
             contact,
             lag: { node.lagMilliseconds($0) },
+            isBehind: { node.isBehind($0) },
             catchUp: { readService.catchUp($0, $1) },
             now: node.time.monotonic,
             schedule: schedule,

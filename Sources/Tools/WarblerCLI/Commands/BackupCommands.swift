@@ -242,10 +242,7 @@ struct BackupKeep: ParsableCommand {
                 + "more as they age:\n\(Report.text(AdminValue(encoding: deletes)))\n"
         )
         guard !yes else { return }
-        Terminal.note("Continue? [yes/no] ")
-        guard readLine() == "yes" else {
-            throw Outcome.fail("Cancelled. The backup window is unchanged.", Outcome.refused)
-        }
+        try Terminal.confirm("Continue?", cancelled: "Cancelled. The backup window is unchanged.")
     }
 }
 

@@ -233,15 +233,13 @@ struct ClusterRemove: ParsableCommand {
         if !yes {
             let found = try node.call(\.clusterShow, .init(name: name))
             func text(_ value: String?) -> String { Report.text(.string(value ?? "-")) }
-            Terminal.note(
+            try Terminal.confirm(
                 """
                 Permanently remove node \(text(found.name)) (ID \(found.id), \(text(found.state)), \
-                address \(text(found.address))) and destroy its encryption keys? [yes/no]\u{20}
-                """
+                address \(text(found.address))) and destroy its encryption keys?
+                """,
+                cancelled: "Cancelled. The node was not removed."
             )
-            guard readLine() == "yes" else {
-                throw Outcome.fail("Cancelled. The node was not removed.", Outcome.refused)
-            }
         }
         node.show(try node.call(\.clusterRemove, .init(name: name, force: force)))
     }

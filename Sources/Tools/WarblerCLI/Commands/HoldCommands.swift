@@ -66,10 +66,10 @@ struct HoldLift: ParsableCommand {
 
     func run() throws {
         if !yes {
-            Terminal.note("Lift the hold on \(room) and delete what it preserved? [yes/no] ")
-            guard readLine() == "yes" else {
-                throw Outcome.fail("Cancelled. The hold was not lifted.", Outcome.refused)
-            }
+            try Terminal.confirm(
+                "Lift the hold on \(room) and delete what it preserved?",
+                cancelled: "Cancelled. The hold was not lifted."
+            )
         }
         node.show(try node.call(\.holdLift, .init(roomID: room)))
     }

@@ -80,10 +80,10 @@ struct KeysShredRoom: ParsableCommand {
 
     func run() throws {
         if !yes {
-            Terminal.note("Permanently erase all messages in \(room)? [yes/no] ")
-            guard readLine() == "yes" else {
-                throw Outcome.fail("Cancelled. The room was not erased.", Outcome.refused)
-            }
+            try Terminal.confirm(
+                "Permanently erase all messages in \(room)?",
+                cancelled: "Cancelled. The room was not erased."
+            )
         }
         node.show(try node.call(\.keysShredRoom, .init(roomID: room)))
     }

@@ -41,10 +41,10 @@ struct LDAPConfirmCommand: ParsableCommand {
     func run() throws {
         if !yes {
             let missing = try node.call(\.ldapCheck).missing.count
-            Terminal.note("Lock \(missing) accounts that are missing from LDAP? [yes/no] ")
-            guard readLine() == "yes" else {
-                throw Outcome.fail("Cancelled. No changes were made.", Outcome.refused)
-            }
+            try Terminal.confirm(
+                "Lock \(missing) accounts that are missing from LDAP?",
+                cancelled: "Cancelled. No changes were made."
+            )
         }
         node.show(try node.call(\.ldapConfirm))
     }

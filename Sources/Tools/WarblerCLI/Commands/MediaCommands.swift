@@ -87,10 +87,10 @@ struct MediaPurge: ParsableCommand {
 
     func run() throws {
         if !yes {
-            Terminal.note("Permanently delete \(uri ?? "all files of \(user ?? "")")? [yes/no] ")
-            guard readLine() == "yes" else {
-                throw Outcome.fail("Cancelled. No file was deleted.", Outcome.refused)
-            }
+            try Terminal.confirm(
+                "Permanently delete \(uri ?? "all files of \(user ?? "")")?",
+                cancelled: "Cancelled. No file was deleted."
+            )
         }
         node.show(try node.call(\.mediaPurge, .init(name: user, uri: uri)))
     }

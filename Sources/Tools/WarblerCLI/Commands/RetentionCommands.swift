@@ -102,10 +102,10 @@ struct RetentionSet: ParsableCommand {
                 + "(\(Report.size(deletes.bytes))) in \(rooms), and more as they age.\n"
         )
         guard !yes else { return }
-        Terminal.note("Continue? [yes/no] ")
-        guard readLine() == "yes" else {
-            throw Outcome.fail("Cancelled. The retention policy is unchanged.", Outcome.refused)
-        }
+        try Terminal.confirm(
+            "Continue?",
+            cancelled: "Cancelled. The retention policy is unchanged."
+        )
     }
 }
 

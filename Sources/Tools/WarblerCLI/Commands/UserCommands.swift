@@ -161,12 +161,10 @@ struct UserDeactivate: ParsableCommand {
 
     func run() throws {
         if !yes {
-            Terminal.note(
-                "Permanently \(erase ? "deactivate and erase" : "deactivate") \(name)? [yes/no] "
+            try Terminal.confirm(
+                "Permanently \(erase ? "deactivate and erase" : "deactivate") \(name)?",
+                cancelled: "Cancelled. No changes were made."
             )
-            guard readLine() == "yes" else {
-                throw Outcome.fail("Cancelled. No changes were made.", Outcome.refused)
-            }
         }
         node.show(try node.call(\.userDeactivate, .init(name: name, erase: erase)))
     }

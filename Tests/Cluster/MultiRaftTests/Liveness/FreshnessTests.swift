@@ -4,6 +4,7 @@ import Keyspace
 import MessageLog
 import Partitions
 import Primitives
+import Raft
 import Synchronization
 import TestLiterals
 import Testing
@@ -43,10 +44,29 @@ struct FreshnessTests {
         cluster.cuts = [[2, 0], [2, 1], [0, 2], [1, 2]]
         try cluster.run(milliseconds: 8_000)
         #expect((7_500...9_000).contains(lag(cluster, 2)))
+        #expect(cluster.machines[2].node?.isBehind(PartitionID(1)) == false)
         #expect(lag(cluster, 0) < 1_000)
         #expect(lag(cluster, 1) < 1_000)
         cluster.cuts = []
         #expect(try cluster.run(atMost: 10_000) { lag(cluster, 2) < 1_000 } != nil)
+    }
+
+    @Test("A follower that receives heartbeats but no entries is behind until it has caught up")
+    func behind() throws {
+        let cluster = try settled()
+        let partition = PartitionID(1)
+        let leader = try #require(cluster.leader(of: partition))
+        let follower = cluster.machines[(leader + 1) % 3]
+        let node = try #require(follower.node)
+        let replica = ReplicaID(of: follower.id)
+        cluster.isLost = {
+            if case .raft(partition, let message) = $0 { message.to == replica } else { false }
+        }
+        cluster.record(1, in: partition)
+        try cluster.run(milliseconds: 1_000)
+        #expect(cluster.partitions.filter { node.isBehind($0) } == [partition])
+        cluster.isLost = { _ in false }
+        #expect(try cluster.run(atMost: 10_000) { !node.isBehind(partition) } != nil)
     }
 
     @Test("A leader in a minority does not keep itself or its follower fresh")
@@ -76,12 +96,10 @@ struct FreshnessTests {
         let last = try #require(cluster.status(nodeIndex, partition)?.last)
         cluster.crash(nodeIndex)
         var batch = WriteBatch()
-        for family in [LogFamilies.records, LogFamilies.compactable] {
-            var key = ByteWriter()
-            key.u16(partition.raw)
-            key.u64(last.raw)
-            batch.delete(key.bytes, in: family)
-        }
+        var key = ByteWriter()
+        key.u16(partition.raw)
+        key.u64(last.raw)
+        batch.delete(key.bytes, in: LogFamilies.records)
         try cluster.machines[nodeIndex].log.write(batch, sync: true)
         try cluster.start(nodeIndex)
         // Prevent the node from being given a new replica.

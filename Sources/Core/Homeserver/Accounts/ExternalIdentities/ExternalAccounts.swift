@@ -73,7 +73,6 @@ package struct SetExternalAccount: CommandPayload {
 /// A fact that sets or removes the local account of an external identity.
 package struct ExternalAccountSet: FactPayload {
     package static var kind: UInt8 { 74 }
-    package static var retention: Retention { .compactable }
     package var name: String
     package var userID: UserID?
     package init(_ name: String, userID: UserID?) {

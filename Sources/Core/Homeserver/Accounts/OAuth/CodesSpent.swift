@@ -5,7 +5,6 @@ package import Primitives
 /// single-use credentials (see `SpendOnce`), which prevents their reuse.
 package struct CodesSpent: FactPayload {
     package static var kind: UInt8 { 67 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     /// The codes, most recent last.
     package var codes: [ExpiringName]

@@ -129,7 +129,6 @@ extension StateReader {
 /// A fact that records that an approval request was created, approved or removed.
 package struct ApprovalSet: FactPayload {
     package static var kind: UInt8 { 141 }
-    package static var retention: Retention { .compactable }
     package var id: String
     /// The new state of the request, or nil to delete it.
     package var row: ApprovalRow?

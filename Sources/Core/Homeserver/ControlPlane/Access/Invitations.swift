@@ -55,7 +55,6 @@ extension StateReader {
 /// A fact that creates, replaces or deletes the invitation for a user name.
 package struct InvitationSet: FactPayload {
     package static var kind: UInt8 { 176 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     /// Nil deletes the invitation.
     package var row: InvitationRow?

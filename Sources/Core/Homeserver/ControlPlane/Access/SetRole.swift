@@ -80,9 +80,6 @@ package struct SetRole: CommandPayload {
 /// A fact that replaces the role row of an account.
 package struct RoleSet: FactPayload {
     package static var kind: UInt8 { 140 }
-    /// The fact is permanent, because a restore needs every role that an account has had since the
-    /// restore point.
-    package static var retention: Retention { .permanent }
     package var userID: UserID
     package var row: RoleRow
 

@@ -1,4 +1,5 @@
 package import AuditLog
+import MatrixModel
 import Primitives
 import Projections
 
@@ -60,6 +61,12 @@ extension Command.Action {
                 subject: command.userID
             )
         case .destroyKeys: return AuditEvent("keys.destroy")
+        case .upgradeRoom(let command):
+            // Only the leader knows whether the room is held. It omits the entry otherwise.
+            guard case .replace(let creation, _) = command.step else { return nil }
+            var event = AuditEvent("hold.inherit", actor: creation.creator.userID)
+            event.personal = [AuditDetail("predecessor", command.roomID.raw)]
+            return event
         default: return nil
         }
     }

@@ -9,7 +9,6 @@ package import Projections
 /// the current minute.
 package struct AuditMetadataSet: FactPayload {
     package static var kind: UInt8 { 123 }
-    package static var retention: Retention { .compactable }
     package var name: String
     /// The value. An empty value deletes the row.
     package var bytes: [UInt8]

@@ -50,7 +50,6 @@ extension StateReader {
 /// as an outbox message.
 package struct AuditEntryAdded: PartitionMessage {
     package static var kind: UInt8 { 120 }
-    package static var retention: Retention { .permanent }
     package var leaf: [UInt8]
 
     package init(leaf: [UInt8]) { self.leaf = leaf }

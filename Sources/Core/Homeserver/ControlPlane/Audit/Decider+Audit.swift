@@ -20,6 +20,13 @@ extension Decider {
         _ context: DecisionContext
     ) throws -> [Fact] {
         var draft = draft
+        if payload is UpgradeRoom {
+            // An upgrade is audited only if the replacement room inherits a legal hold.
+            for case .legalHoldSet(let inherited) in facts {
+                draft.event.subject = ByteString(inherited.roomID)
+            }
+            guard draft.event.subject != nil else { return [] }
+        }
         draft.event.details += try payload.auditDetails(in: self)
         for case .accountCreated(let new) in facts {
             if draft.event.actor == ByteString(new.userID) { draft.actorKey = new.keyID }

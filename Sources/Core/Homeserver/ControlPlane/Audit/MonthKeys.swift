@@ -111,7 +111,6 @@ package struct BeginAuditMonth: CommandPayload {
 /// A fact that records the keys of an audit month.
 package struct AuditMonthBegun: FactPayload {
     package static var kind: UInt8 { 122 }
-    package static var retention: Retention { .permanent }
     package var keys: MonthKeys
     package init(_ keys: MonthKeys) { self.keys = keys }
 

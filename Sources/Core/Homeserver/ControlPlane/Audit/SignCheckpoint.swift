@@ -35,7 +35,6 @@ package struct SignCheckpoint: CommandPayload {
 /// latest one in the state store.
 package struct CheckpointSigned: FactPayload {
     package static var kind: UInt8 { 121 }
-    package static var retention: Retention { .permanent }
     package var note: String
     package init(note: String) { self.note = note }
 

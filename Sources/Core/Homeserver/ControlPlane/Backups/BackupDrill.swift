@@ -106,7 +106,6 @@ extension StateReader {
 /// A fact that records the result of a restore drill for a backup target.
 package struct BackupDrilled: FactPayload {
     package static var kind: UInt8 { 93 }
-    package static var retention: Retention { .permanent }
     package var target: String
     package var key: DrillKind
     package var drill: BackupDrill

@@ -30,7 +30,6 @@ package struct BackupWindowRow: Row {
 /// A fact that records a change of the backup window.
 package struct BackupWindowSet: FactPayload {
     package static var kind: UInt8 { 246 }
-    package static var retention: Retention { .permanent }
     package var row: BackupWindowRow
 
     package init(_ row: BackupWindowRow) { self.row = row }

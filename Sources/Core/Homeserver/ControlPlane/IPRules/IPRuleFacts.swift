@@ -3,7 +3,6 @@ package import Primitives
 /// A fact that replaces one IP rule set and cancels any change that is pending confirmation.
 package struct IPRulesChanged: FactPayload {
     package static var kind: UInt8 { 150 }
-    package static var retention: Retention { .permanent }
     package var list: IPRuleSet
 
     package init(_ list: IPRuleSet) { self.list = list }
@@ -26,7 +25,6 @@ package struct IPRulesChanged: FactPayload {
 /// A fact that stores an IP rule change that is pending confirmation, replacing any earlier one.
 package struct PendingRuleChangeSet: FactPayload {
     package static var kind: UInt8 { 151 }
-    package static var retention: Retention { .compactable }
     package var change: PendingRuleChange
 
     package init(_ change: PendingRuleChange) { self.change = change }

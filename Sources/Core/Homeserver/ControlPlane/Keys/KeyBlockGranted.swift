@@ -4,7 +4,6 @@ package import Primitives
 /// are already durable.
 package struct KeyBlockGranted: PartitionMessage {
     package static var kind: UInt8 { 63 }
-    package static var retention: Retention { .permanent }
     package var first: UInt64
     package var count: UInt64
 

@@ -4,11 +4,10 @@ import Projections
 /// A fact that stores new keys for one partition, wrapped under a wrap epoch of the cluster's key
 /// ring.
 ///
-/// The fact is permanent because it is the only copy of the keys. It is removed only when the whole
-/// log is compacted (`KeyLogBegun`).
+/// The fact is the only copy of the keys. It is removed only when the whole log is compacted
+/// (`KeyLogBegun`).
 package struct KeysCreated: FactPayload {
     package static var kind: UInt8 { 70 }
-    package static var retention: Retention { .permanent }
     package var first: UInt64
     package var partition: UInt16
     package var wrapped: [[UInt8]]

@@ -5,7 +5,6 @@ import Projections
 /// A fact that permanently destroys keys.
 package struct KeysDestroyed: FactPayload {
     package static var kind: UInt8 { 71 }
-    package static var retention: Retention { .permanent }
     package var keyIDs: [UInt64]
 
     package init(keyIDs: [UInt64]) {

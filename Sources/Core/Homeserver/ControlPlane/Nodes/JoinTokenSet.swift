@@ -3,7 +3,6 @@ package import Primitives
 /// A fact that records that a join token was created, used or deleted.
 package struct JoinTokenSet: FactPayload {
     package static var kind: UInt8 { 91 }
-    package static var retention: Retention { .compactable }
     /// The name of the node that the token is for.
     package var name: String
     /// The token, or nil to delete it.

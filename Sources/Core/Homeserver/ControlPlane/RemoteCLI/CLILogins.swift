@@ -23,7 +23,6 @@ extension StateReader {
 /// These logins are not Matrix devices. Locking the account ends all of them.
 package struct CLILoginsSet: FactPayload {
     package static var kind: UInt8 { 153 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     /// The logins, most recent last.
     package var logins: [ExpiringName]

@@ -51,7 +51,6 @@ extension StateReader {
 /// A fact that stores the approval of a user code, or deletes it if `approval` is nil.
 package struct DeviceCodeSet: FactPayload {
     package static var kind: UInt8 { 152 }
-    package static var retention: Retention { .compactable }
     package var code: String
     package var approval: DeviceCodeApproval?
 

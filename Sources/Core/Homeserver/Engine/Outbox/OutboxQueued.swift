@@ -5,7 +5,6 @@ import Projections
 /// partition to apply.
 package struct OutboxQueued: FactPayload {
     package static var kind: UInt8 { 60 }
-    package static var retention: Retention { .permanent }
     package var target: UInt16
     package var message: [UInt8]
 

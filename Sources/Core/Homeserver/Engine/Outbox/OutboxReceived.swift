@@ -5,7 +5,6 @@ import Projections
 /// outbox of `source`.
 package struct OutboxReceived: FactPayload {
     package static var kind: UInt8 { 61 }
-    package static var retention: Retention { .permanent }
     package var source: UInt16
     package var sequence: UInt64
 

@@ -2,11 +2,9 @@ import Keyspace
 package import Primitives
 import Projections
 
-/// A fact that contains opaque benchmark bytes. Like a room message, it is permanent and is also
-/// stored as a row.
+/// A fact that contains opaque benchmark bytes. Like a room message, it is also stored as a row.
 package struct RecordAppended: FactPayload {
     package static var kind: UInt8 { 100 }
-    package static var retention: Retention { .permanent }
     package var bytes: [UInt8]
     package init(bytes: [UInt8]) { self.bytes = bytes }
 

@@ -5,7 +5,6 @@ package import Primitives
 /// places the snapshot under the hash chain of the log.
 package struct SnapshotSealed: FactPayload {
     package static var kind: UInt8 { 225 }
-    package static var retention: Retention { .compactable }
 
     /// The index of the `SnapshotDue` entry.
     package var index: LogIndex

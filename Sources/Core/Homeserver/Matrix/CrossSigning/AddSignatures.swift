@@ -88,7 +88,6 @@ package struct AddSignatures: UserCommand {
 /// A fact that records signatures that a user added to devices or master keys.
 package struct SignaturesAdded: FactPayload {
     package static var kind: UInt8 { 49 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var signatures: [KeySignature]
 

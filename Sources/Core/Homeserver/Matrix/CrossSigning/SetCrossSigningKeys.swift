@@ -76,7 +76,6 @@ package struct SetCrossSigningKeys: UserCommand {
 /// A fact that records a user's current cross-signing keys.
 package struct CrossSigningSet: FactPayload {
     package static var kind: UInt8 { 48 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var keys: CrossSigningKeys
     /// Whether the keys replace different ones, which invalidates the user's existing signatures.

@@ -113,7 +113,6 @@ package struct SetDehydratedDevice: UserCommand {
 /// A fact that records an account's new dehydrated device.
 package struct DehydratedDeviceSet: FactPayload {
     package static var kind: UInt8 { 59 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var deviceID: DeviceID
     package var createdAt: WallTime

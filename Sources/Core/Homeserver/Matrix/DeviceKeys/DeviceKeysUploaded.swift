@@ -6,7 +6,6 @@ import Projections
 /// A fact that records the new keys that a device has uploaded.
 package struct DeviceKeysUploaded: FactPayload {
     package static var kind: UInt8 { 44 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var deviceID: DeviceID
     /// The identity keys, or empty if they are unchanged.

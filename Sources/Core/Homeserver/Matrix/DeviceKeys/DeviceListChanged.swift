@@ -8,7 +8,6 @@ package import Projections
 /// members query the keys again.
 package struct DeviceListChanged: PartitionMessage {
     package static var kind: UInt8 { 66 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var roomID: RoomID
 

@@ -17,7 +17,6 @@ package struct KeysClaimed: FactPayload {
     }
 
     package static var kind: UInt8 { 45 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var claims: [Claim]
 

@@ -24,7 +24,6 @@ package struct OneTimeKeysVoided: FactPayload {
 
     package static var kind: UInt8 { 58 }
     package static var version: UInt8 { 2 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var devices: [Device]
 

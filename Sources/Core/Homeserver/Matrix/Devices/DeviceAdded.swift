@@ -5,7 +5,6 @@ package import Primitives
 package struct DeviceAdded: FactPayload {
     package static var kind: UInt8 { 33 }
     package static var version: UInt8 { 3 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var deviceID: DeviceID
     package var tokenMAC: [UInt8]

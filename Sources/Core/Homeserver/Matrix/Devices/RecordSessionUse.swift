@@ -56,7 +56,6 @@ package struct RecordSessionUse: UserCommand {
 /// A fact that records the time at which a login was last used, and its refresh history.
 package struct SessionUsed: FactPayload {
     package static var kind: UInt8 { 168 }
-    package static var retention: Retention { .compactable }
     package var tokenMAC: [UInt8]
     package var usedAt: WallTime
     package var refreshHistory: RefreshHistory

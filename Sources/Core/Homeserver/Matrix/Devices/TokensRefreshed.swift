@@ -5,7 +5,6 @@ package import Primitives
 package struct TokensRefreshed: FactPayload {
     package static var kind: UInt8 { 53 }
     package static var version: UInt8 { 2 }
-    package static var retention: Retention { .compactable }
     package var tokenMAC: [UInt8]
     package var generation: UInt64
     package var confirmedAt: WallTime

@@ -6,7 +6,6 @@ import Projections
 /// confirmed.
 package struct AliasReserved: FactPayload {
     package static var kind: UInt8 { 50 }
-    package static var retention: Retention { .permanent }
     package var alias: RoomAlias
     package var roomID: RoomID
     package var creator: UserID
@@ -50,7 +49,6 @@ package struct AliasReserved: FactPayload {
 /// A fact, also sent between partitions, that makes an alias point to a room.
 package struct AliasConfirmed: PartitionMessage {
     package static var kind: UInt8 { 51 }
-    package static var retention: Retention { .permanent }
     package var alias: RoomAlias
     package var roomID: RoomID
     package var creator: UserID
@@ -105,7 +103,6 @@ package struct AliasConfirmed: PartitionMessage {
 /// A fact that records the removal of an alias.
 package struct AliasRemoved: FactPayload {
     package static var kind: UInt8 { 52 }
-    package static var retention: Retention { .permanent }
     package var alias: RoomAlias
 
     package init(alias: RoomAlias) {

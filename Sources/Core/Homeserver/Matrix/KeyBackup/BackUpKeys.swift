@@ -138,7 +138,6 @@ package struct BackUpKeys: UserCommand {
 /// A fact that records keys added to, replaced in or removed from a key backup.
 package struct KeysBackedUp: FactPayload {
     package static var kind: UInt8 { 55 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var version: UInt64
     package var keys: [BackUpKeys.Key]

@@ -87,7 +87,6 @@ extension MatrixError {
 /// A fact that records that a key backup was created, updated or deleted.
 package struct KeyBackupSet: FactPayload {
     package static var kind: UInt8 { 54 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var version: UInt64
     package var algorithm: ByteString

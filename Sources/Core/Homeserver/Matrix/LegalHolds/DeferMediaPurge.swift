@@ -6,16 +6,16 @@ package import Projections
 /// A command that quarantines files that a legal hold preserves, and marks them for removal after
 /// the hold is lifted.
 package struct DeferMediaPurge: CommandPayload {
-    package var files: MediaPurgeDeferred
+    package var files: MediaRemoved
 
     package init(userID: UserID, mediaIDs: [String]) {
-        files = MediaPurgeDeferred(userID: userID, mediaIDs: mediaIDs)
+        files = MediaRemoved(userID: userID, mediaIDs: mediaIDs)
     }
 
     package static var kind: UInt8 { 240 }
     package func encode(into writer: inout ByteWriter) { files.encode(into: &writer) }
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        files = try MediaPurgeDeferred(from: &reader)
+        files = try MediaRemoved(from: &reader)
     }
 
     package var scopes: [ByteString] { [] }
@@ -26,34 +26,26 @@ package struct DeferMediaPurge: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        .append([.mediaPurgeDeferred(files)], .done)
+        .append([.mediaPurgeDeferred(MediaPurgeDeferred(files))], .done)
     }
 }
 
 /// A fact that quarantines files of one user and marks them for removal.
 package struct MediaPurgeDeferred: FactPayload {
     package static var kind: UInt8 { 239 }
-    package static var retention: Retention { .permanent }
-    package var userID: UserID
-    package var mediaIDs: [String]
+    /// The removal that a legal hold prevents.
+    package var purge: MediaRemoved
 
-    package init(userID: UserID, mediaIDs: [String]) {
-        self.userID = userID
-        self.mediaIDs = mediaIDs
-    }
+    package init(_ purge: MediaRemoved) { self.purge = purge }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.strings(mediaIDs)
-    }
-
+    package func encode(into writer: inout ByteWriter) { purge.encode(into: &writer) }
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        mediaIDs = try reader.strings(limit: RemoveMedia.countMax)
+        purge = try MediaRemoved(from: &reader)
     }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
-        for id in mediaIDs {
+        let userID = purge.userID
+        for id in purge.mediaIDs {
             guard var row = try rows[rows.keys.media(id)], row.userID == userID else { continue }
             row.isQuarantined = true
             rows.put(rows.keys.media(id), row)

@@ -54,7 +54,6 @@ extension Projector {
 /// redacted under the hold.
 package struct LegalHoldSet: FactPayload {
     package static var kind: UInt8 { 238 }
-    package static var retention: Retention { .permanent }
     package var roomID: RoomID
     /// The new hold, or nil to lift the hold.
     package var hold: LegalHoldRow?

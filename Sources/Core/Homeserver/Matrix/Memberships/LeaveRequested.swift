@@ -5,7 +5,6 @@ package import Primitives
 /// A message that asks a room to make a deactivated user leave.
 package struct LeaveRequested: PartitionMessage {
     package static var kind: UInt8 { 65 }
-    package static var retention: Retention { .permanent }
     package var userID: UserID
     package var roomID: RoomID
     package var userKeyID: UInt64

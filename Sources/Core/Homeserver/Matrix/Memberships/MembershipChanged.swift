@@ -5,7 +5,6 @@ import Projections
 /// A message from a room to a member's account that reports a new membership.
 package struct MembershipChanged: PartitionMessage {
     package static var kind: UInt8 { 39 }
-    package static var retention: Retention { .permanent }
     package var userID: UserID
     package var roomID: RoomID
     package var membership: String

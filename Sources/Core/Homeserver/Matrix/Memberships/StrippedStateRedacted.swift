@@ -8,7 +8,6 @@ import Projections
 /// redacts their copies of a state event.
 package struct StrippedStateRedacted: PartitionMessage {
     package static var kind: UInt8 { 234 }
-    package static var retention: Retention { .permanent }
     package var roomID: RoomID
     package var roomVersion: RoomVersion
     package var eventID: EventID

@@ -5,7 +5,6 @@ import Projections
 /// A fact that creates, updates or removes a pusher.
 package struct PusherSet: FactPayload {
     package static var kind: UInt8 { 56 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var id: PusherID
     /// Nil if the pusher is removed.
@@ -62,7 +61,6 @@ package struct PusherSet: FactPayload {
 /// partition's rooms.
 package struct EventsPushed: FactPayload {
     package static var kind: UInt8 { 57 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var id: PusherID
     package var partition: UInt16

@@ -5,7 +5,6 @@ package import Primitives
 /// reporter's key.
 package struct ContentReported: FactPayload {
     package static var kind: UInt8 { 21 }
-    package static var retention: Retention { .compactable }
     /// The ID of the reported room or user.
     package var roomID: ByteString
     /// The reported event, or nil if the report is about the whole room or user.
@@ -58,7 +57,6 @@ package struct ContentReported: FactPayload {
 /// A fact that records that a report was handled.
 package struct ReportClosed: FactPayload {
     package static var kind: UInt8 { 22 }
-    package static var retention: Retention { .compactable }
     package var roomID: ByteString
     package var eventID: EventID?
     package var userID: UserID

@@ -5,7 +5,6 @@ package import Primitives
 /// event.
 package struct RoomCreated: FactPayload {
     package static var kind: UInt8 { 1 }
-    package static var retention: Retention { .permanent }
     package var roomID: RoomID
     package var version: String
     package var keyID: UInt64

@@ -52,7 +52,6 @@ package struct AcknowledgeToDevice: UserCommand {
 /// A fact that removes to-device messages that their devices have received.
 package struct ToDeviceAcknowledged: FactPayload {
     package static var kind: UInt8 { 47 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var positions: [ToDevicePosition]
 

@@ -47,7 +47,6 @@ package struct ToDeviceSent: FactPayload {
     }
 
     package static var kind: UInt8 { 46 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var sender: UserID
     package var type: ByteString

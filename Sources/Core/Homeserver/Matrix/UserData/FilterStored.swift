@@ -4,7 +4,6 @@ package import Primitives
 /// A fact that stores an encrypted sync filter.
 package struct FilterStored: FactPayload {
     package static var kind: UInt8 { 38 }
-    package static var retention: Retention { .compactable }
     package var userID: UserID
     package var filterID: String
     package var sealed: [UInt8]
