@@ -69,6 +69,7 @@ let arguments = Target.Dependency.product(
     name: "ArgumentParser",
     package: "swift-argument-parser"
 )
+let tls = Target.Dependency.product(name: "NIOSSL", package: "swift-nio-ssl")
 let sockets: [Target.Dependency] = [
     .product(name: "NIOCore", package: "swift-nio"),
     .product(name: "NIOPosix", package: "swift-nio"),
@@ -119,6 +120,8 @@ let package = Package(
             ]
         ),
         pure("AuditLog", in: "Core", ["Primitives", "MatrixModel", "Encryption"]),
+        pure("Alerting", in: "Core", ["Primitives", "MatrixModel", "Homeserver", "Encryption"]),
+        pure("Detectors", in: "Core", ["Primitives", "MatrixModel", "Homeserver"]),
         pure("Sync", in: "Core", ["Primitives", "MatrixModel", "MatrixRules"]),
         .target(
             name: "CICU",
@@ -336,7 +339,7 @@ let package = Package(
             "NodeRuntime",
             in: "Server",
             [
-                "RaftSnapshots",
+                "RaftSnapshots", "Identity",
                 "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Backups",
                 "Blobs", "ChangeFeeds", "Configuration", "Egress", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "LogFiles",
@@ -357,26 +360,62 @@ let package = Package(
             ]
         ),
         effectful(
+            "Doctor",
+            in: "Server",
+            ["Primitives", "Platform", "Configuration", "AdminProtocol", "AdminDefinitions", tls]
+        ),
+        effectful(
+            "AlertService",
+            in: "Server",
+            [
+                "Primitives", "Accounts", "AdminDefinitions", "AdminProtocol", "Alerting",
+                "Configuration", "Egress", "GatewayCore", "Homeserver", "KeyFiles", "MatrixModel",
+                "MultiRaft", "NodeRuntime", "Observability", "Partitions", "Platform", "Queries",
+                logging,
+            ]
+        ),
+        effectful(
+            "DetectionService",
+            in: "Server",
+            [
+                "AuditLog", "Configuration", "Detectors", "GatewayCore", "HTTPService",
+                "Homeserver", "Identity", "Keyspace", "MatrixModel", "NodeRuntime", "Observability",
+                "Partitions", "Primitives", "Queries", logging,
+            ]
+        ),
+        effectful(
             "AdminAPI",
             in: "Server",
             [
+                "AlertService", "Alerting",
                 "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Blobs",
-                "BackupService", "Backups", "Configuration", "Encryption", "GatewayCore",
+                "BackupService", "Backups", "Configuration", "Doctor", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "Identity", "KeyFiles", "KeyValue", "Keyspace",
                 "LogFiles", "MatrixModel", "Media", "MessageLog", "MultiRaft", "NodeRuntime",
                 "Observability", "Partitions", "PeerLinks", "Platform", "Projections", "Providers",
                 "Queries", "RocksKeyValue", "AdminDefinitions",
             ]
         ),
+        effectful(
+            "Console",
+            in: "Server",
+            [
+                "Accounts", "AdminAPI", "AdminDefinitions", "AdminProtocol", "GatewayCore",
+                "HTTPService", "Homeserver", "Identity", "MatrixModel", "NodeRuntime", "Platform",
+                "Primitives", "WebUI",
+            ]
+        ),
         .executableTarget(
             name: "warblerd",
             dependencies: [
+                "AlertService",
+                "Console",
                 "Primitives", "MatrixModel", "Homeserver", "Keyspace", "KeyValue", "Encryption",
                 "KeyFiles", "Projections", "RocksKeyValue", "Partitions", "MultiRaft",
                 "Configuration", "AdminProtocol", "Observability", "HTTPService", "Identity",
                 "Queries", "GatewayCore", "Accounts", "ClientAPI", "WebUI", "Platform", "Blobs",
                 "Media", "Egress", "PushDelivery", "Providers", "AdminAPI", "BackupService",
-                "ChangeFeeds", "NodeRuntime", arguments, logging,
+                "ChangeFeeds", "NodeRuntime", "DetectionService", arguments, logging,
             ],
             path: "Sources/Server/WarblerServer",
             swiftSettings: settings
@@ -386,7 +425,8 @@ let package = Package(
         .executableTarget(
             name: "warbler",
             dependencies: [
-                "AuditLog", "AuditTrail", "AdminProtocol", "Backups", "Configuration", "Encryption",
+                "AuditLog", "AuditTrail", "AdminProtocol", "Backups", "Configuration", "Doctor",
+                "Encryption",
                 "KeyFiles", "Observability", "Primitives", "Platform", "Egress", "AdminDefinitions",
                 arguments,
             ],
@@ -403,9 +443,14 @@ let package = Package(
                 "Queries", "AuditLog", "ChangeFeeds",
             ]
         ),
+        pure(
+            "DetectionSimulator",
+            in: "Tools",
+            ["Primitives", "MatrixModel", "Homeserver", "Detectors"]
+        ),
         .executableTarget(
             name: "warbler-sim",
-            dependencies: ["Simulator", arguments],
+            dependencies: ["Simulator", "DetectionSimulator", arguments],
             path: "Sources/Tools/WarblerSim",
             swiftSettings: settings
         ),
@@ -568,6 +613,11 @@ let package = Package(
                 "Homeserver", "NodeRuntime",
             ]
         ),
+        tests(
+            "DoctorTests",
+            at: "Server/DoctorTests",
+            ["Doctor", "AdminDefinitions", "AdminProtocol"]
+        ),
         tests("AdminProtocolTests", at: "System/AdminProtocolTests", ["AdminProtocol"]),
         tests("ObservabilityTests", at: "System/ObservabilityTests", ["Observability", logging]),
         tests(
@@ -602,6 +652,14 @@ let package = Package(
                 "Primitives", "Raft", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace",
                 "KeyValue", "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft",
                 "RocksKeyValue", "Platform", "RaftSnapshots", "TestLiterals",
+            ]
+        ),
+        tests(
+            "DetectorsTests",
+            at: "Core/DetectorsTests",
+            [
+                "Primitives", "MatrixModel", "Homeserver", "Detectors", "DetectionSimulator",
+                "TestLiterals",
             ]
         ),
         tests(
@@ -677,6 +735,7 @@ let package = Package(
                 "Primitives", "Accounts", "AdminAPI", "GatewayCore", "GatewayTestSupport",
                 "HTTPService", "Homeserver", "Identity", "Keyspace", "MatrixModel", "MultiRaft",
                 "Platform", "Providers", "Queries", "TestLiterals", logging,
+                "AdminProtocol",
             ]
         ),
         tests(
@@ -696,12 +755,18 @@ let package = Package(
                 "Primitives", "Accounts", "AdminAPI", "GatewayCore", "GatewayTestSupport",
                 "HTTPService", "Homeserver", "Identity", "MatrixModel", "Platform", "Providers",
                 "Queries", "TestLiterals", logging,
+                "AdminProtocol",
             ]
+        ),
+        tests(
+            "AlertingTests",
+            at: "Core/AlertingTests",
+            ["Alerting", "Homeserver", "MatrixModel", "Primitives"]
         ),
         tests(
             "NodeRuntimeTests",
             at: "Server/NodeRuntimeTests",
-            ["Primitives", "NodeRuntime", "PeerLinks"]
+            ["Primitives", "NodeRuntime", "PeerLinks", "MatrixModel", "Partitions"]
         ),
         tests(
             "BackupServiceTests",

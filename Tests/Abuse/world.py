@@ -12,6 +12,7 @@ from harness.matrix import Client
 SETTINGS = {
     "limits": None,
     "rate_limits": None,
+    "detection": None,
     "passwords": None,
     "storage": {
         "cache_bytes": 8 << 20,

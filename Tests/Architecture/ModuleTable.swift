@@ -50,6 +50,8 @@ enum ModuleTable {
             ]
         ),
         Module("Core/AuditLog", .pure, ["Primitives", "MatrixModel", "Encryption"]),
+        Module("Core/Alerting", .pure, ["Primitives", "MatrixModel", "Homeserver", "Encryption"]),
+        Module("Core/Detectors", .pure, ["Primitives", "MatrixModel", "Homeserver"]),
         Module("Core/Sync", .pure, ["Primitives", "MatrixModel", "MatrixRules"]),
         Module("Core/CICU", .foreign),
         Module("Core/UnicodeText", .pure, ["CICU"]),
@@ -251,7 +253,7 @@ enum ModuleTable {
             "Server/NodeRuntime",
             .effectful,
             [
-                "RaftSnapshots",
+                "RaftSnapshots", "Identity",
                 "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Backups",
                 "Blobs", "ChangeFeeds", "Configuration", "Egress", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "LogFiles",
@@ -272,11 +274,39 @@ enum ModuleTable {
             ]
         ),
         Module(
+            "Server/Doctor",
+            .effectful,
+            [
+                "Primitives", "Platform", "Configuration", "AdminProtocol", "AdminDefinitions",
+                "NIOSSL",
+            ]
+        ),
+        Module(
+            "Server/AlertService",
+            .effectful,
+            [
+                "Primitives", "Accounts", "AdminDefinitions", "AdminProtocol", "Alerting",
+                "Configuration", "Egress", "GatewayCore", "Homeserver", "KeyFiles", "MatrixModel",
+                "MultiRaft", "NodeRuntime", "Observability", "Partitions", "Platform", "Queries",
+                "Logging",
+            ]
+        ),
+        Module(
+            "Server/DetectionService",
+            .effectful,
+            [
+                "AuditLog", "Configuration", "Detectors", "GatewayCore", "HTTPService",
+                "Homeserver", "Identity", "Keyspace", "MatrixModel", "NodeRuntime", "Observability",
+                "Partitions", "Primitives", "Queries", "Logging",
+            ]
+        ),
+        Module(
             "Server/AdminAPI",
             .effectful,
             [
+                "AlertService", "Alerting",
                 "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Blobs",
-                "BackupService", "Backups", "Configuration", "Encryption", "GatewayCore",
+                "BackupService", "Backups", "Configuration", "Doctor", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "Identity", "KeyFiles", "KeyValue", "Keyspace",
                 "LogFiles", "MatrixModel", "Media", "MessageLog", "MultiRaft", "NodeRuntime",
                 "Observability", "Partitions", "PeerLinks", "Platform", "Projections", "Providers",
@@ -284,15 +314,26 @@ enum ModuleTable {
             ]
         ),
         Module(
+            "Server/Console",
+            .effectful,
+            [
+                "Accounts", "AdminAPI", "AdminDefinitions", "AdminProtocol", "GatewayCore",
+                "HTTPService", "Homeserver", "Identity", "MatrixModel", "NodeRuntime", "Platform",
+                "Primitives", "WebUI",
+            ]
+        ),
+        Module(
             "Server/WarblerServer",
             .effectful,
             [
+                "AlertService",
                 "Primitives", "MatrixModel", "Homeserver", "Keyspace", "KeyValue", "Encryption",
                 "KeyFiles", "Projections", "RocksKeyValue", "Partitions", "MultiRaft",
                 "Configuration", "AdminProtocol", "Observability", "HTTPService", "Identity",
                 "Queries", "GatewayCore", "Accounts", "ClientAPI", "WebUI", "Platform", "Blobs",
+                "Console",
                 "Media", "Egress", "PushDelivery", "Providers", "AdminAPI", "BackupService",
-                "ChangeFeeds", "NodeRuntime", "ArgumentParser", "Logging",
+                "ChangeFeeds", "NodeRuntime", "DetectionService", "ArgumentParser", "Logging",
             ]
         ),
     ]
@@ -302,7 +343,8 @@ enum ModuleTable {
             "Tools/WarblerCLI",
             .effectful,
             [
-                "AuditLog", "AuditTrail", "AdminProtocol", "Backups", "Configuration", "Encryption",
+                "AuditLog", "AuditTrail", "AdminProtocol", "Backups", "Configuration", "Doctor",
+                "Encryption",
                 "KeyFiles", "Observability", "Primitives", "Platform", "Egress", "AdminDefinitions",
                 "ArgumentParser",
             ]
@@ -319,7 +361,16 @@ enum ModuleTable {
             ],
             system: ["Synchronization"]
         ),
-        Module("Tools/WarblerSim", .effectful, ["Simulator", "ArgumentParser"]),
+        Module(
+            "Tools/DetectionSimulator",
+            .pure,
+            ["Primitives", "MatrixModel", "Homeserver", "Detectors"]
+        ),
+        Module(
+            "Tools/WarblerSim",
+            .effectful,
+            ["Simulator", "DetectionSimulator", "ArgumentParser"]
+        ),
     ]
 }
 

@@ -6,6 +6,7 @@ enum PackageManifest {
     /// The manifest's constants for package products, with the modules that each provides.
     static let products = [
         "crypto": ["Crypto"], "logging": ["Logging"], "arguments": ["ArgumentParser"],
+        "tls": ["NIOSSL"],
         "outgoing": ["NIOCore", "NIOPosix", "NIOHTTP1", "NIOSSL"],
         "sockets": ["NIOCore", "NIOPosix", "NIOTLS", "NIOSSL"],
         "nio": ["NIOCore", "NIOPosix", "NIOTLS", "NIOSSL", "NIOHTTP2", "NIOHPACK"],

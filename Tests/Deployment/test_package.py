@@ -60,6 +60,9 @@ def test_packages_unit_and_sbom_are_valid(context):
         assert _run(root / "usr/bin" / name, "--version") == _run(binary(name), "--version")
         assert "\\-\\-config" in _run("zcat", root / f"usr/share/man/man{section}/{name}.{section}.gz")
         _run("bash", "-n", root / "usr/share/bash-completion/completions" / name)
+    for name in ("warbler-alerts.yml", "Dashboards/overview.json"):
+        shipped = root / "usr/share/warbler/monitoring" / name
+        assert shipped.read_text() == (REPOSITORY / "Deploy/Monitoring" / name).read_text()
     _check_unit(context, root)
     _check_sbom(next(output.glob("*.cdx.json")).read_text())
 

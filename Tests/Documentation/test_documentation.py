@@ -91,9 +91,9 @@ def test_configuration_examples_use_only_settings_that_exist():
 @pytest.mark.parametrize(
     "text, name",
     [
-        ("Run `warbler doctor`.", "warbler doctor"),
+        ("Run `warbler surgeon`.", "warbler surgeon"),
         ("Run `warbler cluster add|explode NAME`.", "warbler cluster explode"),
-        ("docker compose exec -T warbler warbler doctor\nhelm install warbler --wait", "warbler doctor"),
+        ("docker compose exec -T warbler warbler surgeon\nhelm install warbler --wait", "warbler surgeon"),
         ("Run `backup explode`.", "warbler backup explode"),
         ("warbler backup start /mnt \\\n  --json --quickly", "warbler backup start --quickly"),
         ("warblerd --config FILE --quickly", "warblerd --quickly"),

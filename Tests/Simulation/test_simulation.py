@@ -66,6 +66,12 @@ def test_simulated_regions_keep_all_invariants(offset, seeds):
     assert run.returncode == 0, _tail(run, 60)
 
 
+@pytest.mark.timeout(900)
+def test_anomaly_detection_meets_its_target_on_seeds_that_were_not_used_for_tuning():
+    run = _simulate("--detection", "--seed", 6, "--seeds", 5)
+    assert run.returncode == 0, _tail(run, 30)
+
+
 @pytest.mark.planted
 @pytest.mark.timeout(10 * DETECTION_SECONDS)
 @pytest.mark.parametrize(

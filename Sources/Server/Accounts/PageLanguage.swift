@@ -1,5 +1,5 @@
 package import GatewayCore
-import HTTPService
+package import HTTPService
 
 /// The languages of the login page and of server notices.
 package enum PageLanguage: String, CaseIterable, Sendable {
@@ -9,11 +9,15 @@ package enum PageLanguage: String, CaseIterable, Sendable {
 
     /// Selects the language that the client requested, or otherwise one from the browser's
     /// `Accept-Language` header.
-    package init(_ call: Call, requested: String? = nil) {
+    package init(_ request: HTTPRequest, requested: String? = nil) {
         self =
             Self.first(in: requested ?? "", separator: " ")
-            ?? Self.first(in: call.request.header("accept-language") ?? "", separator: ",")
+            ?? Self.first(in: request.header("accept-language") ?? "", separator: ",")
             ?? .english
+    }
+
+    package init(_ call: Call, requested: String? = nil) {
+        self.init(call.request, requested: requested)
     }
 
     package init(_ call: AccountCall, requested: String? = nil) {

@@ -1,6 +1,7 @@
 import Accounts
 import AdminDefinitions
 package import AdminProtocol
+package import AlertService
 package import BackupService
 package import Configuration
 import GatewayCore
@@ -14,20 +15,27 @@ package import NodeRuntime
 /// refused until the partitions are ready.
 package struct AdminDispatcher: Sendable {
     let configuration: Configuration
+    /// Reads the configuration again in the same way as at startup.
+    let reread: @Sendable () throws -> Configuration
     let health: Health
+    let alerts: AlertService
     let view: Shared<ClusterView?>
     let recovery: Shared<ClusterRecovery?>
     let commands: Shared<AdminCommands?>
 
     package init(
         configuration: Configuration,
+        reread: @escaping @Sendable () throws -> Configuration,
         health: Health,
+        alerts: AlertService,
         view: Shared<ClusterView?>,
         recovery: Shared<ClusterRecovery?>,
         commands: Shared<AdminCommands?>
     ) {
         self.configuration = configuration
+        self.reread = reread
         self.health = health
+        self.alerts = alerts
         self.view = view
         self.recovery = recovery
         self.commands = commands
@@ -48,12 +56,14 @@ package struct AdminDispatcher: Sendable {
         // run because the node has started.
         let ready = commands.withLock { $0 }
         let permit = try permit(request, rule, ready)
+        try ready?.observe(request, rule)
         func work() throws(AdminFailure) -> AdminValue {
             try withoutActuallyEscaping(progress) { progress in
                 let context = CommandContext(
                     dispatcher: self,
                     ready: ready,
                     caller: caller,
+                    role: permit.role,
                     outputFile: request.outputFile,
                     progress: progress
                 )

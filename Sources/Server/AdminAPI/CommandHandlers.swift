@@ -1,6 +1,8 @@
 import AdminDefinitions
 package import AdminProtocol
+import AlertService
 import BackupService
+import Homeserver
 import NodeRuntime
 
 /// The table that binds each command definition to its handler.
@@ -18,7 +20,14 @@ package struct CommandHandlers: Sendable {
     private init() {
         // These commands also work while the node is starting or has no quorum.
         add(\.status) { try $0.status() }
-        add(\.clusterStatus) { try $0.clusterStatus() }
+        add(\.doctor) { $0.doctor() }
+        add(\.clusterStatus) { try $0.clusterStatus($1) }
+        add(\.settingsShow) { try $0.view.settings(of: $0.dispatcher.configuration) }
+        add(\.historyShow) { try $0.view.history() }
+        add(\.alertList) {
+            let (alerts, health) = ($0.dispatcher.alerts, $0.dispatcher.health)
+            return try alerts.list($0.view, health, withDetections: $0.role.has(.readSecurity))
+        }
         add(\.clusterShow) { try $0.view.show($1) }
         add(\.clusterCanStop) { try $0.view.canStop($1) }
         add(\.clusterPlacement) { try $0.view.placement() }
@@ -37,11 +46,17 @@ package struct CommandHandlers: Sendable {
         add(\.invitationList) { try $0.server.listInvitations() }
         add(\.invitationRevoke) { try $0.server.revokeInvitation($1) }
         add(\.userList) { try $0.server.listUsers($1) }
+        add(\.userLogout) { try $0.server.logOut($1) }
         add(\.userShow) { try $0.server.showUser($1) }
         add(\.userResetPassword) { .completed(try $0.server.resetPassword($1, by: $0.caller)) }
         add(\.userDeactivate) { .completed(try $0.server.deactivate($1, $0.progress)) }
         add(\.roleAssign) { .completed(try $0.server.assignRole($1, by: $0.caller)) }
+        add(\.detectionList) { try $0.server.listDetections($1) }
+        add(\.detectionDismiss) { try $0.server.dismissDetection($1, by: $0.caller.remoteUser) }
         add(\.roleList) { try $0.server.listRoles() }
+        add(\.tokenCreate) { try $0.server.createToken($1, by: $0.caller) }
+        add(\.tokenList) { try $0.server.listTokens(by: $0.caller) }
+        add(\.tokenRevoke) { try $0.server.revokeToken($1, by: $0.caller) }
         add(\.accessExplain) { try $0.server.explainAccess($1, by: $0.caller) }
         add(\.approvalList) { try $0.server.listApprovals(by: $0.caller) }
         add(\.approvalShow) { try $0.server.showApproval($1, by: $0.caller) }
@@ -51,6 +66,7 @@ package struct CommandHandlers: Sendable {
         add(\.ldapConfirm) { try $0.server.syncLDAP(isConfirmed: true) }
         add(\.reportList) { try $0.server.listReports() }
         add(\.reportClose) { try $0.server.closeReport($1) }
+        add(\.roomList) { try $0.server.listRooms($1) }
         add(\.roomShow) { try $0.server.showRoom($1) }
         add(\.holdPlace) { try $0.server.placeHold($1) }
         add(\.holdLift) { try $0.server.liftHold($1) }
@@ -72,6 +88,9 @@ package struct CommandHandlers: Sendable {
         add(\.auditExport) { try $0.server.exportAuditEntries($1) }
         add(\.auditWitness) { try $0.server.auditEntryHashes($1) }
         add(\.auditStatus) { try $0.server.reading($0.server.audit.status) }
+        add(\.alertSilence) { try $0.server.silence($1, as: $0.role) }
+        add(\.alertUnsilence) { try $0.server.unsilence($1, as: $0.role) }
+        add(\.alertTest) { try $0.dispatcher.alerts.raiseTest($0.view, $0.dispatcher.health) }
         add(\.keysStatus) { try $0.server.keysStatus() }
         add(\.keysRotate) { try $0.server.rotate() }
         add(\.keysShredRoom) { try .completed($0.server.shredRoom($1, $0.progress)) }
@@ -85,6 +104,7 @@ package struct CommandHandlers: Sendable {
         add(\.backupStop) { .completed(try $0.server.stopBackup($1)) }
         add(\.backupPreview) { try $0.server.previewBackupWindow($1) }
         add(\.backupKeep) { .completed(try $0.server.setBackupWindow($1)) }
+        add(\.backupHistory) { try $0.server.drillHistory() }
         add(\.backupDrill) { try $0.server.drill($1, $0.progress) }
         add(\.backupNoteDrill) { try $0.server.recordDrill($1) }
         add(\.backupReport) { try $0.server.drillReport($1) }
@@ -149,6 +169,8 @@ package struct CommandContext {
     let dispatcher: AdminDispatcher
     let ready: AdminCommands?
     let caller: AdminCaller
+    /// The role with which the caller acts. It is `owner` on the local socket.
+    let role: Role
     let outputFile: Int32?
     let progress: (AdminValue) -> Void
 
@@ -169,8 +191,8 @@ package struct CommandContext {
         return status
     }
 
-    func clusterStatus() throws -> ClusterStatusResponse {
-        var status = try view.status()
+    func clusterStatus(_ request: ClusterStatusRequest) throws -> ClusterStatusResponse {
+        var status = try view.status(isQuick: request.quick == true)
         status.ldap = ready?.providerSync?.statusText
         return status
     }

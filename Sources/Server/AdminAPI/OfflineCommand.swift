@@ -34,7 +34,7 @@ package struct OfflineCommand {
                 exitStatus: 74
             )
         }
-        let logger = try NodeLog(configuration).logger
+        let logger = try NodeLog(configuration, isServing: false).logger
         let files: NodeFiles
         do {
             try NodeFiles.claim(configuration, mode)

@@ -4,11 +4,13 @@ package import AuditLog
 package import Primitives
 import Platform
 
-/// A formatter that converts audit entries to syslog messages (RFC 5424) with octet-counting
-/// framing (RFC 5425). Messages contain only printable ASCII.
+/// A formatter that converts audit entries and log lines to syslog messages (RFC 5424) with
+/// octet-counting framing (RFC 5425). Messages contain only printable ASCII.
 package struct SyslogFormat: Sendable {
     /// The "log audit" facility of RFC 5424.
     private static let facility = 13
+    /// The "system daemons" facility.
+    private static let logFacility = 3
     private let host: String
 
     package init(host: String) { self.host = host }
@@ -32,6 +34,21 @@ package struct SyslogFormat: Sendable {
         frame(["checkpoint": .string(checkpoint.note)], as: "checkpoint", at: time)
     }
 
+    /// Formats a line of the server log or of the access log.
+    ///
+    /// - Parameter kind: The `MSGID` field, which names the log.
+    package func frame(
+        logLine line: String,
+        as kind: String,
+        severity: Int,
+        process: Int32,
+        at time: WallTime
+    ) -> [UInt8] {
+        let head = "<\(Self.logFacility * 8 + severity)>1 \(utc(time)) \(headerField(host, 255))"
+        let text = line.utf8.last == 0x0A ? String(line.dropLast()) : line
+        return frame(header: "\(head) warblerd \(process) \(headerField(kind, 32)) - ", text)
+    }
+
     private func frame(
         _ value: AdminValue,
         as kind: String,
@@ -41,8 +58,12 @@ package struct SyslogFormat: Sendable {
     ) -> [UInt8] {
         let priority = Self.facility * 8 + (isWarning ? 4 : 5)
         let head = "<\(priority)>1 \(utc(time)) \(headerField(host, 255)) warbler -"
-        var message = Array("\(head) \(headerField(kind, 32)) \(data) ".utf8)
-        for unit in value.json().utf16 {
+        return frame(header: "\(head) \(headerField(kind, 32)) \(data) ", value.json())
+    }
+
+    private func frame(header: String, _ text: String) -> [UInt8] {
+        var message = Array(header.utf8)
+        for unit in text.utf16 {
             if (0x20..<0x7F).contains(unit) {
                 message.append(UInt8(unit))
             } else {

@@ -25,8 +25,11 @@ package final class Gateway: Sendable {
     package let refreshTokens: RefreshTokens
     let ipRuleCache = IPRuleCache()
     package let limiter: RateLimiter
+    package let activity = ActivityRecorder()
+    package let rejections = RejectionCounters()
     package let timers: TimerQueue
     let auditCounters = Mutex(AuditCounters())
+    let loginObservers = Mutex<[@Sendable (LoginAttempt) -> Void]>([])
     /// The keys that encrypted the most recent audit entry.
     let cachedMonthKeys = Mutex<MonthKeys?>(nil)
     let executor: RequestExecutor
@@ -238,6 +241,7 @@ package final class Gateway: Sendable {
 
     private func begin(_ endpoint: BoundEndpoint, _ call: Call, _ responder: Responder) {
         if let known = call.authenticated {
+            responder.setAccount(known.session.userID.raw)
             guard
                 admits(call.request.remoteAddress, as: role(of: known.session.userID), at: .client)
             else {
@@ -265,6 +269,11 @@ package final class Gateway: Sendable {
             guard !session.isSuspended || endpoint.descriptor.isOpenToSuspended else {
                 return responder.respond(formatError(.suspended))
             }
+            do throws(MatrixError) {
+                try observe(session, from: call.request.remoteAddress, calling: endpoint)
+            } catch {
+                return refuse(caller, error, formatError, responder)
+            }
             lastSeen.record(
                 session,
                 time: time,
@@ -287,6 +296,15 @@ package final class Gateway: Sendable {
                 let reply = try await AuditScope.withClientAddress(from: call.request.remoteAddress)
                 {
                     try await call.run(answer, for: endpoint.descriptor)
+                }
+                if endpoint.measure == .historyBytes, let session = call.authenticated?.session {
+                    let address = call.request.remoteAddress
+                    self.activity.record(
+                        session,
+                        from: address,
+                        .historyBytes,
+                        amount: reply.body.count
+                    )
                 }
                 var response = HTTPResponse(json: reply.body)
                 response.allowsCompression = !endpoint.descriptor.returnsSecret
@@ -380,7 +398,7 @@ package final class Gateway: Sendable {
         _ principal: some ByteStringRepresentable,
         cost: Double = 1
     ) throws(MatrixError) {
-        try refuse(limiter.take(kind, principal, cost: cost, now: .now))
+        try refuse(kind, limiter.take(kind, principal, cost: cost, now: .now))
     }
 
     /// Charges in-flight work to a user as one additional request, which may delay the user's next
@@ -394,12 +412,14 @@ package final class Gateway: Sendable {
         _ kind: RateKind,
         _ principal: some ByteStringRepresentable
     ) throws(MatrixError) {
-        try refuse(limiter.wait(for: kind, principal, now: .now))
+        try refuse(kind, limiter.wait(for: kind, principal, now: .now))
     }
 
     /// Throws `M_LIMIT_EXCEEDED` unless `wait`, in milliseconds, is nil.
-    private func refuse(_ wait: UInt64?) throws(MatrixError) {
-        if let wait { throw .limitExceeded(retryAfterMilliseconds: Int64(clamping: wait)) }
+    private func refuse(_ kind: RateKind, _ wait: UInt64?) throws(MatrixError) {
+        guard let wait else { return }
+        rejections.countRateLimited(kind)
+        throw .limitExceeded(retryAfterMilliseconds: Int64(clamping: wait))
     }
 
     /// One charge against the token bucket of a rate limit and principal.

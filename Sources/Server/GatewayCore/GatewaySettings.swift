@@ -12,6 +12,9 @@ package struct GatewaySettings: Sendable {
     package var serverName: String
     /// The URL that `/.well-known/matrix/client` advertises, without a trailing slash.
     package var publicBaseURL: String?
+    /// The name that web pages show instead of `serverName`.
+    package var organisationName: String?
+    package var logo = Branding.Logo.warbler
     /// Whether OAuth is advertised to clients. It also requires `publicBaseURL`.
     package var isOAuthAdvertised = true
     package var defaultRoomVersion = RoomVersion.v11

@@ -1,6 +1,7 @@
 import AdminProtocol
 import ClientAPI
 import Configuration
+import Console
 import Dispatch
 import GatewayCore
 import HTTPService
@@ -33,13 +34,15 @@ final class HTTPFrontend: Sendable {
         _ configuration: Configuration,
         _ health: Health,
         _ metrics: Metrics,
-        _ logger: Logger
+        _ log: NodeLog
     ) throws {
+        let logger = log.logger
         self.metrics = metrics
         self.logger = logger
         probes = Probes(health: health, metrics: metrics, audience: configuration.metrics.serve)
         var router = Router<HTTPRoute>()
         probes.addRoutes(to: &router)
+        ConsoleServer.addStartupPage(to: &router, health)
         let text = "The server is starting and is replaying its log"
         let (starting, quiet) = (Self.unavailable(text), HTTPResponse.retryLater(text))
         for method in HTTPMethod.allCases where method != .options {
@@ -53,7 +56,6 @@ final class HTTPFrontend: Sendable {
         let listeners = configuration.listen.map {
             HTTPListener(host: $0.address, port: $0.port, isTLS: $0.usesTLS)
         }
-        let meter = RequestMeter(metrics)
         certificateWatcher = Self.tls(configuration).map { CertificateWatcher($0, logger) }
         monitoring = try Self.makeMonitoringServer(configuration, probes, logger)
         do {
@@ -64,7 +66,7 @@ final class HTTPFrontend: Sendable {
                 router: router,
                 errorBody: { $0.matrixErrorBody },
                 usesPlainRetryResponse: { Self.renewsTokens(at: $0) },
-                accessLog: { meter.observe($0) },
+                accessLog: log.requestObserver(metrics),
                 logger: logger
             )
         } catch {
@@ -76,7 +78,9 @@ final class HTTPFrontend: Sendable {
         metrics.gauge(.httpConnections) { [server] in
             Double(server.statistics.connectionsOpen)
         }
-        metrics.gauge(.certificateExpiry) { [server] in Double(server.certificateDates?.end ?? 0) }
+        metrics.family(.certificateExpiry) { [server] in
+            server.certificateDates.map { [Metrics.Sample(Double($0.end))] } ?? []
+        }
         warnOfCertificate()
         metrics.counter(.httpRefusedConnections) { [server] in
             Double(server.statistics.connectionsRefused)

@@ -22,23 +22,6 @@ import Queries
 
 /// Creates the components of a running node, and registers their metrics.
 extension Service {
-    func register(
-        _ node: RocksNode,
-        _ files: NodeFiles,
-        _ gateway: Gateway,
-        _ client: ClientServices,
-        _ disk: DiskReserve
-    ) {
-        metrics.counter(.logSyncs) { Double(node.storageStatistics.syncs) }
-        metrics.counter(.logEntries) { Double(node.storageStatistics.entries) }
-        metrics.counter(.logAppendedBytes) { Double(node.storageStatistics.bytes) }
-        metrics.gauge(.syncWaiters) { Double(client.waitingSyncs) }
-        metrics.counter(.messagesDropped) { Double(gateway.reading.messagesDropped) }
-        metrics.gauge(.diskFreeBytes) { Double(disk.freeBytes) }
-        metrics.gauge(.diskState) { Double(disk.level.rawValue) }
-        metrics.gauge(.keyEpoch) { Double(files.nodeRing.ring.current(.data).epoch) }
-    }
-
     func makeReplicator(
         _ node: RocksNode,
         _ cluster: ClusterLinks,

@@ -1,10 +1,14 @@
 import Accounts
 import AdminAPI
 import AdminProtocol
+import AlertService
 import BackupService
 import ChangeFeeds
 import ClientAPI
 import Configuration
+import DetectionService
+import Console
+import Egress
 import Encryption
 import GatewayCore
 import Glibc
@@ -36,6 +40,7 @@ final class Service: Sendable {
     let metrics = Metrics()
     private let health = Health()
     private let notifier: ServiceNotifier
+    private let alerts: AlertService
     /// This is also set while the node waits for its peers, which is when administrators need it.
     private let clusterView = Shared<ClusterView?>(nil)
     private let commands = Shared<AdminCommands?>(nil)
@@ -65,10 +70,12 @@ final class Service: Sendable {
         notifier = ServiceNotifier(health)
         log = try NodeLog(configuration)
         logger = log.logger
+        alerts = try AlertService(configuration, EgressPolicy(configuration.outbound), logger)
     }
 
     /// Runs the node, and returns after it has been stopped.
     func run() throws {
+        defer { log.close() }
         if mode.isBench {
             logger.log(.warning, "benchmark mode; limits are disabled, do not use in production")
         }
@@ -127,7 +134,7 @@ final class Service: Sendable {
     /// Starts the HTTP server and the admin socket, and installs the SIGHUP handler.
     private func listen(_ signals: Signals) throws -> Listeners {
         let directory = configuration.data.directory
-        let frontend = try HTTPFrontend(configuration, health, metrics, logger)
+        let frontend = try HTTPFrontend(configuration, health, metrics, log)
         let reload = Reload(running: configuration, read: reread, log: log, frontend: frontend)
         signals.onHangUp {
             try? AuditSpool(in: directory).add(AuditEvent("config.reload"))
@@ -203,9 +210,9 @@ final class Service: Sendable {
             checkCertificate: { frontend.warnOfCertificate() },
             logger: logger
         )
-        register(node, files, gateway, client, disk)
+        metrics.registerStorage(node, files, disk, replicator)
+        metrics.gauge(.syncWaiters) { Double(client.waitingSyncs) }
         let pushing = startPushing(node, feed, gateway, maintenance)
-        ClusterMetrics(cluster: cluster, maintenance: maintenance).register(with: metrics)
         let source = SnapshotSource(node: node, directory: files.directory, replicator: replicator)
         let drills = BackupDrills(source, files, disk, logger)
         let directory = ProviderSync(.ldap, accounts, configuration, maintenance, logger)
@@ -257,7 +264,13 @@ final class Service: Sendable {
                 providerSync: directory
             )
         }
+        commands.withLock { $0 }?.attach(to: alerts)
         maintenance.start()
+        cluster.reports.start(cluster, gateway, maintenance, disk, frontend.server, metrics)
+        log.logFailedLogins(of: gateway)
+        ClusterMetrics(view: ClusterView(node: node, links: cluster), maintenance: maintenance)
+            .register(with: metrics)
+        metrics.registerActivity(gateway, audit)
         audit.start()
         cluster.auditMonitor.start(node, cluster, logger)
         replicator.start(gateway)
@@ -266,11 +279,14 @@ final class Service: Sendable {
         approvals.start()
         let expiry = ExpiryService(node, gateway, configuration.testing, logger)
         expiry.start()
+        let anomalies = AnomalyMonitor(gateway, cluster, maintenance, configuration, logger)
+        anomalies.start()
         directory?.start()
         revalidation?.start()
         frontend.open(gateway) { [mode] router in
             client.addRoutes(to: &router)
             WebRoutes.add(to: &router, accounts: accounts)
+            ConsoleServer(accounts, adminDispatcher, health).add(to: &router)
             adminDispatcher.remoteAPI(at: accounts).add(to: &router)
             if mode.isBench {
                 AppendRoute(node).add(to: &router)
@@ -291,6 +307,7 @@ final class Service: Sendable {
         logger.log(.info, "stopping")
         notifier.reportStopping(dataDirectory: configuration.data.directory)
         health.add(.draining)
+        alerts.stop()
         Handover(node: node, server: frontend.server, logger: logger)
             .run(withinMilliseconds: UInt64(configuration.server.shutdownGraceSeconds) * 1_000)
         frontend.drain(withinMilliseconds: configuration.server.shutdownGraceSeconds * 1_000) {
@@ -301,6 +318,7 @@ final class Service: Sendable {
         conflicts?.stop()
         approvals.stop()
         expiry.stop()
+        anomalies.stop()
         audit.stop()
         directory?.stop()
         revalidation?.stop()
@@ -330,6 +348,7 @@ final class Service: Sendable {
     ) throws -> (RocksNode, ClusterKeyRingService) {
         var settings = NodeSettings(configuration)
         cluster.fill(&settings)
+        metrics.observeLatencies(in: &settings)
         settings.isSeeded = SeededDirectory.isSeeded(files.directory)
         let node = RocksNode(
             settings: settings,
@@ -366,6 +385,7 @@ final class Service: Sendable {
         cluster.splitBrain.start(cluster, health, logger)
         let view = ClusterView(node: node, links: cluster)
         clusterView.withLock { $0 = view }
+        alerts.start(view, health)
         recovery.withLock {
             $0 = ClusterRecovery(
                 view: view,
@@ -423,7 +443,9 @@ final class Service: Sendable {
     private var adminDispatcher: AdminDispatcher {
         AdminDispatcher(
             configuration: configuration,
+            reread: reread,
             health: health,
+            alerts: alerts,
             view: clusterView,
             recovery: recovery,
             commands: commands

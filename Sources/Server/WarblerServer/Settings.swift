@@ -25,6 +25,10 @@ extension GatewaySettings {
             rates: isBench ? .unlimited : Rates(configuration)
         )
         publicBaseURL = configuration.server.publicBaseURL
+        organisationName = configuration.branding.name
+        logo =
+            configuration.branding.logo.map { .init(bytes: $0.bytes, mediaType: $0.mediaType) }
+            ?? logo
         isOAuthAdvertised = configuration.oauthDisabledReason == nil
         defaultRoomVersion =
             RoomVersion(rawValue: configuration.server.defaultRoomVersion.rawValue) ?? .v11
@@ -206,6 +210,8 @@ extension GatewaySettings.Rates {
         self.init { kind in
             switch kind {
             case .roomsPerDay: .init(perDay: configuration.limits.roomsPerUserPerDay)
+            case .throttledGuess: .init(perSecond: 1.0 / 60, burst: 1)
+            case .throttledRequest: .init(perSecond: 0.1, burst: 1)
             case .invitesPerDay: .init(perDay: configuration.limits.invitesPerUserPerDay)
             case .bytesPerDay: .init(perDay: configuration.limits.megabytesPerUserPerDay << 20)
             case .unknownNetworkLoginsPerDay:

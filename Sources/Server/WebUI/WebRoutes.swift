@@ -22,12 +22,12 @@ package enum WebRoutes {
 extension Endpoint {
     fileprivate static let oauth: [Endpoint] = [
         authMetadata, openIDConfiguration, openIDKeys, registerClient, oauthToken, revokeToken,
-        deviceAuthorization, cliLoginPage,
+        deviceAuthorization, cliLoginPage, consoleLoginPage,
     ]
 
     fileprivate static let pages: [Endpoint] = [
         loginPage, loginForm, registrationForm, singleSignOn, namedSingleSignOn, legacyLoginPage,
         confirmationPage, confirmPage, accountPage, accountForm, accountLink, accountLinkForm,
-        toProvider, fromProvider, afterProvider, providerLogout, landingPage,
+        toProvider, fromProvider, afterProvider, providerLogout, landingPage, logo,
     ]
 }

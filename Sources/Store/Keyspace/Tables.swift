@@ -66,13 +66,16 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case backupPlan = 0x52
     case backupWindow = 0xDF
     case backupDrill = 0x53
+    case earlierDrills = 0xD2
     case restoration = 0x54
     case placement = 0x55
     case retentionPolicy = 0xD3
     case expiryPause = 0xD4
+    case alertSilences = 0xBA
     case role = 0xA0
     case approval = 0xA1
     case invitation = 0xB8
+    case serviceToken = 0xB4
     case ipRuleSet = 0xA8
     case pendingRuleChange = 0xA9
     case cliLoginCode = 0xAA
@@ -104,6 +107,9 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case heldOriginal = 0xDA
     case deferredPurge = 0xDB
     // Audit partition
+    case detection = 0xC9
+    case baseline = 0xCA
+
     case auditEntry = 0x90
     case auditTree = 0x91
     case auditCheckpoint = 0x92

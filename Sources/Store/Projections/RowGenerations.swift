@@ -10,7 +10,7 @@ package struct RowLayout: Hashable, Sendable, CustomStringConvertible {
     ///
     /// Increase it when the same facts produce different rows or keys. Each node then replays its
     /// logs at the next start. `Specs/Reference/Formats/Keyspace.md` lists the versions.
-    package static let current = RowLayout(8)
+    package static let current = RowLayout(9)
     /// The pseudo-layout of a generation into which a downloaded Raft snapshot is being loaded.
     package static let incomplete = RowLayout(0)
     package var description: String { String(raw) }

@@ -120,6 +120,30 @@ package struct DrillResponse: Codable, Sendable {
     }
 }
 
+/// The result of `backup.history`: the recent restore drills of all targets, newest first.
+package struct DrillHistoryResponse: Codable, Sendable {
+    package let drills: [Drill]
+    package init(drills: [Drill]) { self.drills = drills }
+
+    /// One drill. `result` is `passed`, `partial` or `failed`.
+    package struct Drill: Codable, Sendable {
+        package let beganAt: Int64
+        package let target, result: String
+        package let withRecoveryKey: Bool
+        package let durationSeconds, messagesDecrypted: Int64
+        @Nullable package var error: String?
+        package init(
+            beganAt: Int64, target: String, result: String, withRecoveryKey: Bool,
+            durationSeconds: Int64, messagesDecrypted: Int64, error: String?
+        ) {
+            (self.beganAt, self.target, self.result) = (beganAt, target, result)
+            (self.withRecoveryKey, self.durationSeconds) = (withRecoveryKey, durationSeconds)
+            self.messagesDecrypted = messagesDecrypted
+            self.error = error
+        }
+    }
+}
+
 /// The result of `snapshot.export`.
 package struct SnapshotResponse: Codable, Sendable {
     package let file: String

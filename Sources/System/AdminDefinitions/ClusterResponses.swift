@@ -14,6 +14,20 @@ package struct ClusterStatusResponse: Codable, Sendable {
     package let configDifferences: AdminValue
     package let placement: PlacementResponse?
     package let nodes: [NodeResponse]
+    /// Whether every partition has a quorum, or nil while the node is receiving its replicas.
+    package var hasQuorum: Bool?
+    /// The round-trip time of each pair of running nodes, in both directions.
+    package var latency: [Link]?
+
+    /// The round-trip time between two nodes, as the node `from` measures it.
+    package struct Link: Codable, Sendable {
+        package let from, to: String
+        package let roundTripMs: Int64
+        package init(from: String, to: String, roundTripMs: Int64) {
+            (self.from, self.to, self.roundTripMs) = (from, to, roundTripMs)
+        }
+    }
+
     package init(
         reportedBy: String, nodesUp: String, quorum: String, failureTolerance: AdminValue,
         auditLog: String, nextStep: String, configDifferences: AdminValue,
@@ -59,6 +73,13 @@ package struct NodeResponse: Codable, Sendable {
     package let filesMissing: AdminValue?
     /// The round-trip time from the reporting node, or nil if it is unknown.
     package var roundTripMs: Int64?
+    /// Whether the reporting node is in contact with the node.
+    package var up = false
+    /// These values are from the node's latest report, and nil if it has sent none.
+    package var version: String?
+    package var diskFreeBytes, diskTotalBytes, certificateExpiresAt: Int64?
+    /// How far the node's clock is ahead of the median clock. It is nil if the node is down.
+    package var clockOffsetMs: Int64?
     package init(
         name: String, id: Int64, state: String, voterCount: Int64, leaderCount: Int64,
         lagEntries: AdminValue, disk: String, address: String?, filesMissing: AdminValue? = nil

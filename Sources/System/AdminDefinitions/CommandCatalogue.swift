@@ -11,6 +11,8 @@ package struct CommandCatalogue: Sendable {
 
     package let status = AdminCommand<NoArguments, StatusResponse>(
         "status", .readCluster, .unaudited)
+    package let doctor = AdminCommand<NoArguments, DoctorResponse>(
+        "doctor", .readCluster, .unaudited)
 
     package let userList = AdminCommand<UserListRequest, UserListResponse>(
         "user.list", .readUsers, .read)
@@ -18,6 +20,8 @@ package struct CommandCatalogue: Sendable {
         "user.show", .readUsers, .read, about: [.user("name")])
     package let userUnlock = AdminCommand<NameRequest, UserLockResponse>(
         "user.unlock", .supportUsers, .atomicWrite, about: [.user("name")])
+    package let userLogout = AdminCommand<UserLogoutRequest, UserLogoutResponse>(
+        "user.logout", .supportUsers, .atomicWrite, about: [.user("name")], audited: ["device"])
     package let userResetPassword = AdminCommand<PasswordResetRequest, Approvable<AccountResponse>>(
         "user.reset-password", .supportUsers, .atomicWrite, about: [.user("name")],
         approval: .configured(.passwordReset), opens: .existing)
@@ -64,6 +68,14 @@ package struct CommandCatalogue: Sendable {
         "role.assign", .assignRoles, .atomicWrite, about: [.user("name")], audited: ["role"],
         approval: .configured(.roleChange))
 
+    package let tokenCreate = AdminCommand<ServiceTokenRequest, ServiceTokenResponse>(
+        "token.create", .manageTokens, .atomicWrite, about: [.user("user")],
+        audited: ["name", "role", "lifetime"])
+    package let tokenList = AdminCommand<NoArguments, ServiceTokenListResponse>(
+        "token.list", .manageTokens, .read)
+    package let tokenRevoke = AdminCommand<IDRequest, IDResponse>(
+        "token.revoke", .manageTokens, .atomicWrite, about: [.argument("id")])
+
     package let accessExplain = AdminCommand<AccessExplainRequest, AccessExplainResponse>(
         "access.explain", .ownAccess, .unaudited)
     package let accessList = AdminCommand<NoArguments, AccessListResponse>(
@@ -94,12 +106,19 @@ package struct CommandCatalogue: Sendable {
     package let auditWitness = AdminCommand<AuditPageRequest, AuditPageResponse>(
         "audit.witness", .ownAccess, .unaudited)
 
+    package let detectionList = AdminCommand<DetectionListRequest, DetectionListResponse>(
+        "detection.list", .readSecurity, .read)
+    package let detectionDismiss = AdminCommand<IDRequest, IDResponse>(
+        "detection.dismiss", .manageSecurity, .atomicWrite, audited: ["id"])
+
     package let reportList = AdminCommand<NoArguments, ReportListResponse>(
         "report.list", .moderateRooms, .read)
     package let reportClose = AdminCommand<IDRequest, IDResponse>(
         "report.close", .moderateRooms, .atomicWrite, about: [.argument("id")])
 
-    package let roomShow = AdminCommand<RoomRequest, RoomDetailsResponse>(
+    package let roomList = AdminCommand<RoomListRequest, RoomListResponse>(
+        "room.list", .moderateRooms, .read)
+    package let roomShow = AdminCommand<RoomShowRequest, RoomDetailsResponse>(
         "room.show", .moderateRooms, .read, about: [.argument("room_id")])
 
     package let retentionStatus = AdminCommand<NoArguments, RetentionResponse>(
@@ -134,6 +153,15 @@ package struct CommandCatalogue: Sendable {
         "media.purge", .moderateRooms, .atomicWrite, about: [.userFiles("name"), .argument("uri")],
         approval: .configured(.mediaPurge))
 
+    package let alertList = AdminCommand<NoArguments, AlertListResponse>(
+        "alert.list", .readCluster, .unaudited)
+    package let alertSilence = AdminCommand<AlertSilenceRequest, AlertSilenceResponse>(
+        "alert.silence", .manageAlerts, .atomicWrite, audited: ["kind", "target", "duration"])
+    package let alertUnsilence = AdminCommand<AlertUnsilenceRequest, AlertSilenceResponse>(
+        "alert.unsilence", .manageAlerts, .atomicWrite, audited: ["kind", "target"])
+    package let alertTest = AdminCommand<NoArguments, AlertResponse>(
+        "alert.test", .manageAlerts, .write)
+
     package let keysStatus = AdminCommand<NoArguments, KeysStatusResponse>(
         "keys.status", .readCluster, .unaudited)
     package let keysRotate = AdminCommand<NoArguments, KeyRotationResponse>(
@@ -155,6 +183,8 @@ package struct CommandCatalogue: Sendable {
 
     package let backupStatus = AdminCommand<NoArguments, BackupStatusResponse>(
         "backup.status", .readCluster, .unaudited)
+    package let backupHistory = AdminCommand<NoArguments, DrillHistoryResponse>(
+        "backup.history", .readCluster, .unaudited)
     package let backupReport = AdminCommand<DrillRequest, DrillReportResponse>(
         "backup.report", .readCluster, .unaudited, about: [.backupTarget("target")])
     package let backupSigner = AdminCommand<NoArguments, SignerResponse>(
@@ -180,8 +210,12 @@ package struct CommandCatalogue: Sendable {
     package let snapshotExport = AdminCommand<SnapshotRequest, SnapshotResponse>(
         "snapshot.export", .exportData, .write, about: [.argument("file")], audited: ["to"])
 
-    package let clusterStatus = AdminCommand<NoArguments, ClusterStatusResponse>(
+    package let clusterStatus = AdminCommand<ClusterStatusRequest, ClusterStatusResponse>(
         "cluster.status", .readCluster, .unaudited)
+    package let settingsShow = AdminCommand<NoArguments, SettingsResponse>(
+        "settings.show", .readCluster, .unaudited)
+    package let historyShow = AdminCommand<NoArguments, HistoryResponse>(
+        "history.show", .readCluster, .unaudited)
     package let clusterShow = AdminCommand<NameRequest, NodeResponse>(
         "cluster.show", .readCluster, .unaudited, about: [.node("name")])
     package let clusterCanStop = AdminCommand<CanStopRequest, CanStopResponse>(

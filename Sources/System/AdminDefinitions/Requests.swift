@@ -19,7 +19,7 @@ package struct IDRequest: Codable, Sendable {
     package init(id: String) { self.id = id }
 }
 
-/// The arguments of `room.show` and `keys.shred-room`.
+/// The arguments of `keys.shred-room` and of the legal hold commands.
 package struct RoomRequest: Codable, Sendable {
     package let roomID: String
     package init(roomID: String) { self.roomID = roomID }
@@ -28,7 +28,27 @@ package struct RoomRequest: Codable, Sendable {
 /// The arguments of `user.list`.
 package struct UserListRequest: Codable, Sendable {
     package let withoutMFA: Bool
-    package init(withoutMFA: Bool = false) { self.withoutMFA = withoutMFA }
+    /// Text that the user ID or the display name must contain.
+    package var search: String?
+    /// The value of `next` in the previous result.
+    package var after: String?
+    /// The maximum number of accounts, from 1 to 1,000. The default is 100.
+    package var limit: Int64?
+    package init(
+        withoutMFA: Bool = false,
+        search: String? = nil,
+        after: String? = nil,
+        limit: Int64? = nil
+    ) {
+        (self.withoutMFA, self.search, self.after, self.limit) = (withoutMFA, search, after, limit)
+    }
+}
+
+/// The arguments of `user.logout`. Without `device`, the command ends all sessions.
+package struct UserLogoutRequest: Codable, Sendable {
+    package let name: String
+    package let device: String?
+    package init(name: String, device: String? = nil) { (self.name, self.device) = (name, device) }
 }
 
 /// The arguments of `user.create`. `password` is required unless `generatePassword` is true.

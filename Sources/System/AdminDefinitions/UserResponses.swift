@@ -5,6 +5,7 @@ package import AdminProtocol
 /// An account in the result of `user.list` or `user.show`.
 package struct UserSummary: Codable, Sendable {
     package let userID: String
+    @Nullable package var displayName: String?
     package let createdAt: Int64
     package let role: String
     package let deactivated: Bool
@@ -28,28 +29,61 @@ package struct UserSummary: Codable, Sendable {
     }
 }
 
-/// The result of `user.list`.
+/// The result of `user.list`. A search examines a limited number of accounts, so a page can be
+/// short or empty although `next` is present.
 package struct UserListResponse: Codable, Sendable {
     package let users: [UserSummary]
-    package init(users: [UserSummary]) { self.users = users }
+    /// The value of `after` for the next page, or nil if this page is the last.
+    package let next: String?
+    package init(users: [UserSummary], next: String? = nil) {
+        (self.users, self.next) = (users, next)
+    }
 }
 
-/// The result of `user.show`. `recoveryCodes` and `roomsJoined` are counts.
+/// A device in the result of `user.show`. The server records the use of a device only
+/// occasionally, so the last request can be later than `lastUsedAt`.
+package struct DeviceSummary: Codable, Sendable {
+    package let id: String
+    @Nullable package var name: String?
+    package let createdAt: Int64
+    package let lastUsedAt: Int64
+    package init(id: String, name: String?, createdAt: Int64, lastUsedAt: Int64) {
+        (self.id, self.createdAt, self.lastUsedAt) = (id, createdAt, lastUsedAt)
+        self.name = name
+    }
+}
+
+/// The result of `user.logout`.
+package struct UserLogoutResponse: Codable, Sendable {
+    package let userID: String
+    package let devicesRemoved: Int64
+    package init(userID: String, devicesRemoved: Int64) {
+        (self.userID, self.devicesRemoved) = (userID, devicesRemoved)
+    }
+}
+
+/// The result of `user.show`. `passkeys`, `recoveryCodes` and `roomsJoined` are counts.
 package struct UserResponse: Codable, Sendable {
     @Flattened package var summary: UserSummary
+    /// Whether the account has a TOTP authenticator app.
+    package let authenticatorApp: Bool
+    package let passkeys: Int64
     package let recoveryCodes: Int64
     package let appPasswords: [String]
     package let linkedIdentities: [String]
-    package let devices: [String]
     package let roomsJoined: Int64
+    package let devices: [DeviceSummary]
     package init(
         summary: UserSummary,
+        authenticatorApp: Bool,
+        passkeys: Int64,
         recoveryCodes: Int64,
         appPasswords: [String],
         linkedIdentities: [String],
-        devices: [String],
+        devices: [DeviceSummary],
         roomsJoined: Int64
     ) {
+        (self.authenticatorApp, self.passkeys) = (authenticatorApp, passkeys)
         (self.summary, self.recoveryCodes) = (summary, recoveryCodes)
         (self.appPasswords, self.linkedIdentities) = (appPasswords, linkedIdentities)
         (self.devices, self.roomsJoined) = (devices, roomsJoined)
@@ -159,16 +193,6 @@ package struct MediaPurgeResponse: Codable, Sendable {
     package let filesRemoved: Int64
     package init(name: String? = nil, uri: String? = nil, filesRemoved: Int64) {
         (self.name, self.uri, self.filesRemoved) = (name, uri, filesRemoved)
-    }
-}
-
-/// The result of `room.show`. `region` is nil if no placement policy applies.
-package struct RoomDetailsResponse: Codable, Sendable {
-    package let roomID, partition: String
-    @Nullable package var region: String?
-    package init(roomID: String, partition: String, region: String?) {
-        (self.roomID, self.partition) = (roomID, partition)
-        self.region = region
     }
 }
 

@@ -6,8 +6,25 @@ package enum AdminCaller: Sendable, Equatable {
     /// Root, or the user that runs the node, on the node's machine. `unixUser` is the user who
     /// switched to that account, if known.
     case local(unixUser: String)
-    /// A user who logged in with `warbler login`.
-    case remote(userID: String, address: String)
+    /// A user who logged in with `warbler login`, or a service token of that user.
+    case remote(userID: String, address: String, token: ServiceToken? = nil)
+
+    /// The service token of a remote caller. The caller has only the token's role.
+    package struct ServiceToken: Sendable, Equatable {
+        package let id, name, role: String
+        package init(id: String, name: String, role: String) {
+            (self.id, self.name, self.role) = (id, name, role)
+        }
+    }
+
+    /// The IP address of a remote caller.
+    package var address: String? {
+        if case .remote(_, let address, _) = self { address } else { nil }
+    }
+
+    package var serviceToken: ServiceToken? {
+        if case .remote(_, _, let token) = self { token } else { nil }
+    }
 
     package static var thisProcess: AdminCaller { .process(getpid(), of: geteuid()) }
 

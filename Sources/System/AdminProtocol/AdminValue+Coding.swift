@@ -35,6 +35,11 @@ extension AdminValue: Codable {
     }
 
     package init(from decoder: any Decoder) throws {
+        if let recorder = decoder as? FieldRecorder {
+            recorder.isOpaque = true
+            self = .null
+            return
+        }
         self = try (decoder as? ObjectDecoder)?.value ?? AdminValue(parsing: String(from: decoder))
     }
 
@@ -78,7 +83,7 @@ package struct FlattenedIfPresent<Value: Codable & Sendable>: Codable, Sendable,
     package func encode(to encoder: any Encoder) throws { try wrappedValue?.encode(to: encoder) }
 }
 
-private protocol FlattenedField {}
+protocol FlattenedField {}
 private protocol NullableField {}
 extension Nullable: NullableField {}
 
@@ -97,7 +102,7 @@ private func unsupported<Value>() -> Value {
 
 extension CodingKey {
     /// The key in snake case, such as `room_id` for `roomID`.
-    fileprivate var wireName: String {
+    var wireName: String {
         zip(stringValue, " " + stringValue)
             .map { ($0.isUppercase && $1.isLowercase ? "_" : "") + $0.lowercased() }.joined()
     }

@@ -20,6 +20,7 @@ extension Configuration {
             [
                 server.registrationTokenFile, calls.turnSecretFile, ldap.bindPasswordFile,
                 audit.syslogIdentityFile, cluster.joinSecretFile, outbound.proxyCredentialsFile,
+                logging.syslogIdentityFile,
             ] + listen.map(\.tlsKeyFile) + openIDProviders.map(\.clientSecretFile)
         return [data.directory, keys.path] + optional.compactMap { $0 }
     }
@@ -80,6 +81,23 @@ extension ConfigurationLoader {
                 ],
                 "without `audit.syslog_host`. Set `audit.syslog_host`"
             )
+        }
+        if settings.logging.syslogHost == nil {
+            reject(
+                [
+                    "logging.syslog_port", "logging.syslog_ca_file",
+                    "logging.syslog_client_certificate_file",
+                ],
+                "without `logging.syslog_host`. Set `logging.syslog_host`"
+            )
+        } else {
+            reject(
+                ["logging.file", "logging.access_file"],
+                "with `logging.syslog_host`. Remove `logging.syslog_host`"
+            )
+        }
+        if !settings.logging.hasAccessLog {
+            reject(["logging.access_file"], "without `logging.access_log`. Set it to true")
         }
         if ldap.addresses.isEmpty {
             // The bind password is also set if it was read from its file.

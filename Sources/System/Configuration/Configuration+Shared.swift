@@ -13,11 +13,12 @@ extension Configuration {
             "server.session_idle_timeout_seconds",
             "cluster.max_auth_staleness_seconds", "outbound.allowed_hosts",
             "ldap.base", "ldap.filter", "ldap.username_attribute", "ldap.id_attribute",
-            "ldap.roles",
+            "ldap.roles", "branding.name",
         ]
         let sections = [
-            "login.", "approvals.", "passwords.", "limits.", "rate_limits.", "calls.", "media.",
-            "push.",
+            "login.", "approvals.", "detection.", "passwords.", "limits.", "rate_limits.", "calls.",
+            "media.",
+            "push.", "alerts.",
         ]
         var shared = ConfigurationSchema.settings.filter { path, _ in
             names.contains(path) || sections.contains { path.hasPrefix($0) }

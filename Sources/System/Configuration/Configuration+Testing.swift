@@ -11,6 +11,7 @@ extension Configuration {
     package struct Testing: Sendable, Equatable {
         package var presenceIntervalMilliseconds = 5_000
         package var clockCheckSeconds = 30
+        package var alertHoldSeconds = 60
         package var backupRetrySeconds = 10
         package var snapshotLogBytes = 4 << 20
         package var snapshotIntervalSeconds = 7 * 86_400
@@ -19,6 +20,8 @@ extension Configuration {
         package var backupCheckSeconds = 86_400
         package var expiryIntervalSeconds = 60
         package var commandResultSeconds = 86_400
+        package var detectionDaySeconds = 86_400
+        package var detectionVolumePercent = 100
     }
 
     /// A warning for the operator if a test-only setting differs from its default.
@@ -46,6 +49,12 @@ extension ConfigurationSchema {
                 \.testing.clockCheckSeconds,
                 1...Configuration.Testing().clockCheckSeconds,
                 "The interval at which a node logs clock skew."
+            ),
+            .integer(
+                "testing.alert_hold_seconds",
+                \.testing.alertHoldSeconds,
+                1...Configuration.Testing().alertHoldSeconds,
+                "The time from which the delays before an alert fires or resolves are derived."
             ),
             .integer(
                 "testing.backup_retry_seconds",
@@ -88,6 +97,18 @@ extension ConfigurationSchema {
                 \.testing.expiryIntervalSeconds,
                 1...Configuration.Testing().expiryIntervalSeconds,
                 "The interval at which a leader deletes expired messages, tokens and command results."
+            ),
+            .integer(
+                "testing.detection_day_seconds",
+                \.testing.detectionDaySeconds,
+                1...Configuration.Testing().detectionDaySeconds,
+                "The length of a day for the baselines and working hours of anomaly detection."
+            ),
+            .integer(
+                "testing.detection_volume_percent",
+                \.testing.detectionVolumePercent,
+                1...Configuration.Testing().detectionVolumePercent,
+                "The scale of the smallest volumes that count as bulk reading or spam."
             ),
             .integer(
                 "testing.command_result_seconds",

@@ -8,6 +8,7 @@ package struct Configuration: Sendable, Equatable {
     package var server = Server()
     /// The client listeners. The list is never empty after `load`.
     package var listen: [Listener] = [Listener()]
+    package var branding = Branding()
     package var network = Network()
     package var outbound = Outbound()
     package var push = Push()
@@ -22,6 +23,8 @@ package struct Configuration: Sendable, Equatable {
     package var ldap = LDAP()
     package var audit = Audit()
     package var approvals = Approvals()
+    package var detection = Detection()
+    package var alerts = Alerts()
     package var limits = Limits()
     package var rateLimits = RateLimits()
     package var calls = Calls()
@@ -30,6 +33,7 @@ package struct Configuration: Sendable, Equatable {
     package var metrics = Metrics()
     package var admin = Admin()
     package var testing = Testing()
+    var origins = Origins()
 
     package init() {}
 
@@ -232,6 +236,12 @@ package struct Configuration: Sendable, Equatable {
         package var format = LogFormat.text
         package var level = LogLevel.info
         package var file: String?
+        package var hasAccessLog = false
+        package var accessFile: String?
+        package var syslogHost: String?
+        package var syslogPort = 6_514
+        package var syslogAuthorityFile: String?
+        package var syslogIdentityFile: String?
     }
 
     /// The output format of the diagnostic log.

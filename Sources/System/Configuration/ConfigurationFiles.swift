@@ -7,6 +7,14 @@ struct FileProblem: Error {
 
 /// Reads a small text file. Directories, files above 1 MiB and invalid UTF-8 are errors.
 func readText(_ path: String) -> Result<String, FileProblem> {
+    readBytes(path).flatMap { bytes in
+        String(validating: bytes, as: UTF8.self).map { .success($0) }
+            ?? .failure(FileProblem(message: "cannot read \(path): the file is not valid UTF-8"))
+    }
+}
+
+/// Reads a small file. Directories and files above 1 MiB are errors.
+func readBytes(_ path: String) -> Result<[UInt8], FileProblem> {
     let descriptor = open(path, O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else { return .failure(FileProblem(message: cannotRead(path))) }
     defer { close(descriptor) }
@@ -23,10 +31,7 @@ func readText(_ path: String) -> Result<String, FileProblem> {
             )
         }
     }
-    guard let text = String(validating: bytes, as: UTF8.self) else {
-        return .failure(FileProblem(message: "cannot read \(path): the file is not valid UTF-8"))
-    }
-    return .success(text)
+    return .success(bytes)
 }
 
 private func cannotRead(_ path: String) -> String {

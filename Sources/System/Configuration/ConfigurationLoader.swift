@@ -45,6 +45,8 @@ struct ConfigurationLoader {
     private(set) var errors: [ConfigurationError] = []
     /// The location at which each key was last set, for errors that involve several settings.
     private var locations: [String: String] = [:]
+    /// The source that is being read.
+    private var origin = Configuration.Origin.file
 
     // MARK: File
 
@@ -175,6 +177,7 @@ struct ConfigurationLoader {
     }
 
     private mutating func set(_ key: String, _ value: RawValue, at location: String) {
+        configuration.origins.byKey[key] = origin
         if let list = ConfigurationSchema.lists.first(where: { key.hasPrefix($0.name + ".") }) {
             return setEntry(of: list, key, value, at: location)
         }
@@ -255,7 +258,9 @@ struct ConfigurationLoader {
         _ overrides: [(key: String, value: String)],
         directory: String
     ) throws(ConfigurationErrors) -> Configuration {
+        origin = .environment
         apply(environment: environment)
+        origin = .flag
         apply(overrides: overrides)
         checkConsistency(directory: directory)
         if !errors.isEmpty { throw ConfigurationErrors(errors: errors) }
@@ -265,6 +270,7 @@ struct ConfigurationLoader {
     /// Resolves paths and secrets, and checks the rules that involve several settings.
     private mutating func checkConsistency(directory: String) {
         resolvePaths(directory: directory)
+        loadLogo()
         checkRegistration()
         checkCalls()
         checkOutbound()
@@ -293,8 +299,14 @@ struct ConfigurationLoader {
             path.hasPrefix("/") || directory == "." ? path : "\(directory)/\(path)"
         }
         configuration.data.directory = resolved(configuration.data.directory)
+        configuration.branding.logoFile = configuration.branding.logoFile.map(resolved)
         configuration.keys.path = resolved(configuration.keys.path)
         configuration.logging.file = configuration.logging.file.map(resolved)
+        configuration.logging.accessFile = configuration.logging.accessFile.map(resolved)
+        configuration.logging.syslogAuthorityFile =
+            configuration.logging.syslogAuthorityFile.map(resolved)
+        configuration.logging.syslogIdentityFile =
+            configuration.logging.syslogIdentityFile.map(resolved)
         configuration.admin.socketPath = configuration.admin.socketPath.map(resolved)
         configuration.server.registrationTokenFile =
             configuration.server.registrationTokenFile.map(resolved)

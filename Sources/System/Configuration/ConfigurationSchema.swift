@@ -13,8 +13,9 @@ package enum ConfigurationSchema {
     }
 
     package static let sections: [Section] = [
-        server, network, outbound, push, data, keys, partitions, cluster, storage, login, passwords,
-        ldap, audit, approvals,
+        server, branding, network, outbound, push, data, keys, partitions, cluster, storage, login,
+        passwords,
+        ldap, audit, approvals, detection, alerts,
         limits, rateLimits, calls, media, logging, metrics, admin,
     ]
 
@@ -483,7 +484,7 @@ package enum ConfigurationSchema {
                 error is redirected.
                 """
             ),
-        ]
+        ] + accessLogAndSyslog
     )
 
     private static let admin = Section(

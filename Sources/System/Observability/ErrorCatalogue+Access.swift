@@ -123,6 +123,20 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
+            "E-LOG-SYSLOG",
+            "Log messages cannot be sent to the syslog receiver",
+            """
+            The syslog receiver is unreachable, or one side rejected the TLS certificate of the \
+            other. Users are not affected. The node keeps up to 4 MiB of messages in memory and \
+            sends them when the connection works again. It discards further messages.
+            """,
+            """
+            Check the syslog receiver and the settings `logging.syslog_host`, \
+            `logging.syslog_port`, `logging.syslog_ca_file` and \
+            `logging.syslog_client_certificate_file`. See Specs/HowTo/CollectLogs.md.
+            """
+        ),
+        Entry(
             "E-AUDIT-SYSLOG",
             "Audit entries cannot be sent to the syslog receiver",
             """

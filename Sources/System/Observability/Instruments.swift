@@ -31,11 +31,12 @@ package final class Gauge: Sendable {
 
 /// A thread-safe histogram metric. Each observation holds a lock for a few nanoseconds.
 package final class Histogram: Sendable {
-    struct Snapshot: Sendable {
+    /// The observations up to one instant.
+    package struct Snapshot: Sendable {
         /// The non-cumulative count for each bound, followed by the count of values above the last
         /// bound.
-        var counts: [Int]
-        var sum: Double
+        package var counts: [Int]
+        package var sum: Double
     }
 
     let bounds: [Double]

@@ -2,9 +2,15 @@ import Glibc
 package import Logging
 import Synchronization
 
-/// The destination of log lines: standard error, or a file that is opened for appending with mode
-/// 0600. Each line is one write, so lines from different threads and processes do not interleave.
-package final class LogSink: Sendable {
+/// A destination of log lines.
+package protocol LogDestination: Sendable {
+    /// Writes one line, which ends with a line feed.
+    func write(line: String, level: Logger.Level)
+}
+
+/// A local log destination: standard error, or a file that is opened for appending with mode 0600.
+/// Each line is one write, so lines from different threads and processes do not interleave.
+package final class LogSink: LogDestination {
     /// The file that `reopen` opens. For standard error, this is the file to which it is
     /// redirected, if any.
     package let path: String?
@@ -80,7 +86,7 @@ package final class LogSink: Sendable {
     }
 
     /// Returns the syslog severity (RFC 5424, section 6.2.1).
-    private static func priority(of level: Logger.Level) -> Int {
+    package static func priority(of level: Logger.Level) -> Int {
         switch level {
         case .trace, .debug: 7
         case .info: 6

@@ -64,6 +64,11 @@ extension MetricName {
         "process_open_fds",
         "Number of open file descriptors."
     )
+    package static let openFilesMax = MetricName(
+        .gauge,
+        "process_max_fds",
+        "Maximum number of open file descriptors."
+    )
     package static let ready = MetricName(
         .gauge,
         "warbler_ready",
@@ -101,18 +106,47 @@ extension MetricName {
         .gauge,
         "warbler_certificate_expiry_timestamp_seconds",
         "Expiry time of the TLS certificate that clients receive, in seconds since the Unix "
-            + "epoch. 0 if TLS is not configured."
+            + "epoch. It is absent if TLS is not configured."
     )
     package static let syncWaiters = MetricName(
         .gauge,
         "warbler_sync_requests_waiting",
         "Number of long-polling sync requests that are waiting for new events."
     )
+    package static let droppedLogLines = MetricName(
+        .counter,
+        "warbler_dropped_log_lines_total",
+        "Number of lines of the server log and the access log that were discarded because the "
+            + "syslog receiver or the log file did not accept them fast enough."
+    )
     package static let messagesDropped = MetricName(
         .counter,
         "warbler_to_device_messages_dropped_total",
         "Number of to-device messages that were discarded because the queue of the receiving "
             + "device was full. An increase can mean that a sender is flooding a device."
+    )
+    package static let activeUsers = MetricName(
+        .gauge,
+        "warbler_active_users",
+        "Number of users who sent a request to this node in the last five minutes. A user "
+            + "can be active on several nodes."
+    )
+    package static let loginFailures = MetricName(
+        .counter,
+        "warbler_login_failures_total",
+        "Number of logins on this node that failed or were denied."
+    )
+    package static let rateLimitRejections = MetricName(
+        .counter,
+        "warbler_rate_limit_rejections_total",
+        labels: ["limit"],
+        "Number of requests that exceeded a rate limit, by the name of the limit."
+    )
+    package static let messagesSent = MetricName(
+        .counter,
+        "warbler_messages_sent_total",
+        "Number of successful requests to this node that sent a message to a room. A request "
+            + "that a client repeats is counted again."
     )
     package static let pushRequests = MetricName(
         .counter,
@@ -132,6 +166,19 @@ extension MetricName {
         "warbler_log_syncs_total",
         "Number of synchronous writes of the Raft log to disk. One write can contain many log "
             + "entries."
+    )
+    package static let logSyncDuration = MetricName(
+        .histogram,
+        "warbler_log_sync_duration_seconds",
+        buckets: secondsBuckets,
+        "Duration of the synchronous writes of the Raft log, including fsync, in seconds."
+    )
+    package static let commitDuration = MetricName(
+        .histogram,
+        "warbler_commit_duration_seconds",
+        buckets: secondsBuckets,
+        "Time from the submission of a write on this node to its successful result, in "
+            + "seconds. It includes forwarding to the leader and replication to a quorum."
     )
     package static let logEntries = MetricName(
         .counter,
@@ -163,6 +210,48 @@ extension MetricName {
         "Number of nodes whose copy of the audit log has diverged, as detected by this node. "
             + "A value above 0 indicates tampering (E-AUDIT-DIVERGED)."
     )
+    package static let auditSyslogHealthy = MetricName(
+        .gauge,
+        "warbler_audit_syslog_healthy",
+        "1 if the audit log is being forwarded to the syslog receiver, 0 if forwarding "
+            + "fails. It is absent unless audit.syslog_host is set."
+    )
+    package static let auditSyslogBacklog = MetricName(
+        .gauge,
+        "warbler_audit_syslog_backlog_entries",
+        "Number of audit entries whose delivery to the syslog receiver is not yet "
+            + "confirmed. Confirmation takes up to two minutes. It is absent unless "
+            + "audit.syslog_host is set."
+    )
+    package static let clusterNodes = MetricName(
+        .gauge,
+        "warbler_cluster_nodes",
+        "Number of nodes in the cluster, including those that are down."
+    )
+    package static let failuresTolerated = MetricName(
+        .gauge,
+        "warbler_cluster_failures_tolerated",
+        "Number of further node failures after which every partition would still have a "
+            + "quorum, as this node sees it."
+    )
+    package static let partitionsWithoutQuorum = MetricName(
+        .gauge,
+        "warbler_cluster_partitions_without_quorum",
+        "Number of partitions in which this node cannot reach a majority of the voters."
+    )
+    package static let leaderChanges = MetricName(
+        .counter,
+        "warbler_leader_changes_total",
+        "Number of times that this node saw the leadership of a partition move to another "
+            + "node."
+    )
+    package static let clockSkewSeconds = MetricName(
+        .gauge,
+        "warbler_clock_skew_seconds",
+        "Offset of this node's clock from the median of all nodes' clocks, positive if it "
+            + "is ahead. It is accurate to about 0.1 seconds, and 0 with fewer than three running "
+            + "nodes."
+    )
     package static let placementGoalMet = MetricName(
         .gauge,
         "warbler_placement_goal_met",
@@ -179,7 +268,7 @@ extension MetricName {
         .gauge,
         "warbler_peer_up",
         labels: ["peer"],
-        "1 if this node can reach the peer, otherwise 0. The peer label is the ID of the "
+        "1 if this node can reach the peer, otherwise 0. The peer label is the name of the "
             + "other node."
     )
     package static let peerRoundTripSeconds = MetricName(
@@ -188,6 +277,13 @@ extension MetricName {
         labels: ["peer"],
         "Network round-trip time to the peer: the lowest value of the last five seconds. It is "
             + "absent while the peer is unreachable."
+    )
+    package static let peerLagEntries = MetricName(
+        .gauge,
+        "warbler_peer_lag_entries",
+        labels: ["peer"],
+        "Number of committed log entries that the peer lacked according to its last "
+            + "heartbeat."
     )
     package static let peerSentBytes = MetricName(
         .counter,
@@ -289,11 +385,26 @@ extension MetricName {
         "warbler_disk_free_bytes",
         "Available space on the file system that contains the data directory, in bytes."
     )
+    package static let diskSizeBytes = MetricName(
+        .gauge,
+        "warbler_disk_size_bytes",
+        "Size of the file system that contains the data directory, in bytes."
+    )
     package static let diskState = MetricName(
         .gauge,
         "warbler_disk_state",
         "Disk space level: 0 if there is enough free space, 1 below "
             + "storage.reserve_low_bytes, 2 below storage.reserve_critical_bytes."
+    )
+    package static let mediaMissingFiles = MetricName(
+        .gauge,
+        "warbler_media_missing_files",
+        "Number of media files that this node must still copy from other nodes."
+    )
+    package static let mediaLostFiles = MetricName(
+        .gauge,
+        "warbler_media_lost_files",
+        "Number of media files of which no node has an intact copy."
     )
     package static let keyEpoch = MetricName(
         .gauge,
@@ -304,6 +415,26 @@ extension MetricName {
 
     // MARK: =
 
+    package static let backupTargets = MetricName(
+        .gauge,
+        "warbler_backup_targets",
+        "Number of configured backup targets. 0 means that the cluster has no backup."
+    )
+    package static let backupLagSeconds = MetricName(
+        .gauge,
+        "warbler_backup_lag_seconds",
+        labels: ["target"],
+        "Age of the oldest log entry that the target lacks, or 0 if the target has every "
+            + "entry. Only the node that uploads the backup exports this metric."
+    )
+    package static let backupRestorableTime = MetricName(
+        .gauge,
+        "warbler_backup_restorable_timestamp_seconds",
+        labels: ["target"],
+        "Latest time to which the target can be restored, in seconds since the Unix epoch. "
+            + "On an idle server, it advances every five minutes. Only the node that uploads the "
+            + "backup exports this metric."
+    )
     package static let backupHealthy = MetricName(
         .gauge,
         "warbler_backup_healthy",
@@ -353,18 +484,24 @@ extension MetricName {
     )
 
     package static let all: [MetricName] = [
-        buildInfo, startTime, residentBytes, cpuSeconds, openFiles, ready,
+        buildInfo, startTime, residentBytes, cpuSeconds, openFiles, openFilesMax, ready,
+        droppedLogLines,
         httpRequests, httpRequestDuration, httpConnections, httpRefusedConnections,
         certificateExpiry,
-        syncWaiters, messagesDropped, pushRequests, pushFailures,
+        activeUsers, loginFailures, rateLimitRejections,
+        messagesSent, syncWaiters, messagesDropped, pushRequests, pushFailures,
+        logSyncDuration, commitDuration,
         logSyncs, logEntries, logAppendedBytes, replayEntriesRemaining,
         partitionsUnavailable, splitBrain,
-        auditDivergentNodes, peerUp, peerRoundTripSeconds, peerSentBytes, peerSendQueueBytes,
+        clusterNodes, failuresTolerated, partitionsWithoutQuorum, leaderChanges, clockSkewSeconds,
+        auditDivergentNodes, auditSyslogHealthy, auditSyslogBacklog,
+        peerUp, peerRoundTripSeconds, peerLagEntries, peerSentBytes, peerSendQueueBytes,
         peerDroppedMessages, snapshotsInstalled, snapshotSentBytes, snapshotReceivedBytes,
         placementGoalMet, partitionIsLeader, partitionTerm, partitionCommitted, partitionApplied,
         partitionSnapshot, partitionCompacted,
         raftSnapshots, raftSnapshotBytes, raftSnapshotProblems,
-        diskFreeBytes, diskState, keyEpoch,
+        diskFreeBytes, diskSizeBytes, diskState, mediaMissingFiles, mediaLostFiles, keyEpoch,
+        backupTargets, backupLagSeconds, backupRestorableTime,
         backupHealthy, backupCheckTime, backupDamageFound, backupLostObjects,
         backupDrillTime, backupDrillSeconds, backupDrillSuccess,
     ]

@@ -95,6 +95,19 @@ package final class Metrics: Sendable {
         state.withLock { $0.instruments[Key(name: name.name, values: [])] = .family(reading) }
     }
 
+    /// Returns the sum of a histogram over all of its label sets. The counts correspond to
+    /// `name.buckets`.
+    package func total(of name: MetricName) -> Histogram.Snapshot {
+        var total = Histogram(bounds: name.buckets).snapshot
+        for case (let key, .histogram(let histogram)) in state.withLock(\.instruments)
+        where key.name == name.name {
+            let snapshot = histogram.snapshot
+            total.counts = zip(total.counts, snapshot.counts).map { $0 + $1 }
+            total.sum += snapshot.sum
+        }
+        return total
+    }
+
     private func find(
         _ name: MetricName,
         _ values: [String],

@@ -9,6 +9,7 @@ extension Metrics {
         gauge(.residentBytes) { Double(ProcessUsage.residentBytes) }
         counter(.cpuSeconds) { ProcessUsage.cpuSeconds }
         gauge(.openFiles) { Double(ProcessUsage.openFiles) }
+        gauge(.openFilesMax) { Double(sysconf(Int32(_SC_OPEN_MAX))) }
     }
 }
 

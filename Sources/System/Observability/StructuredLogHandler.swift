@@ -35,12 +35,12 @@ package struct StructuredLogHandler: LogHandler {
     package var metadataProvider: Logger.MetadataProvider?
     private let label: String
     private let format: Format
-    private let sink: LogSink
+    private let sink: any LogDestination
     private let threshold: LogThreshold
     private var ownLevel: Logger.Level?
     private let now: @Sendable () -> timespec
 
-    package init(label: String, format: Format, threshold: LogThreshold, sink: LogSink) {
+    package init(label: String, format: Format, threshold: LogThreshold, sink: any LogDestination) {
         self.init(label: label, format: format, threshold: threshold, sink: sink, now: wallClock)
     }
 
@@ -49,7 +49,7 @@ package struct StructuredLogHandler: LogHandler {
         label: String,
         format: Format,
         threshold: LogThreshold,
-        sink: LogSink,
+        sink: any LogDestination,
         now: @escaping @Sendable () -> timespec
     ) {
         self.label = label
@@ -72,12 +72,33 @@ package struct StructuredLogHandler: LogHandler {
         if let own = event.metadata { merged.merge(own) { _, new in new } }
         let fields = merged.sorted { $0.key < $1.key }
             .map { (key: $0.key, text: allowed($0.key, $0.value)) }
-        sink.write(
-            line: format == .json
-                ? jsonLine(event.level, event.message.description, fields)
-                : textLine(event.level, event.message.description, fields),
-            level: event.level
-        )
+        write(event.level, text: event.message.description, fields, at: now())
+    }
+
+    /// Writes an event that occurred at `time`, regardless of the minimum level. The fields keep
+    /// their order.
+    package func write(
+        _ level: Logger.Level,
+        _ message: StaticString,
+        _ fields: KeyValuePairs<LogKey, LogValue>,
+        at time: timespec
+    ) {
+        let fields = fields.map { key, value in
+            (key: key.rawValue, text: allowed(key.rawValue, .string(value.description)))
+        }
+        write(level, text: "\(message)", fields, at: time)
+    }
+
+    private func write(
+        _ level: Logger.Level,
+        text: String,
+        _ fields: [(key: String, text: String)],
+        at time: timespec
+    ) {
+        let line =
+            format == .json
+            ? jsonLine(level, text, fields, time) : textLine(level, text, fields, time)
+        sink.write(line: line, level: level)
     }
 
     private func allowed(_ key: String, _ value: Logger.MetadataValue) -> String {
@@ -85,22 +106,26 @@ package struct StructuredLogHandler: LogHandler {
         return key.isPersonal ? pseudonym(value.description) : truncated(value.description)
     }
 
+    /// Limits the number of Unicode scalars, because one `Character` can be of any size, and
+    /// journald splits a very long line into several.
     private func truncated(_ text: String) -> String {
-        text.count <= Self.valueCharactersMax
-            ? text : text.prefix(Self.valueCharactersMax) + "…"
+        let kept = text.unicodeScalars.prefix(Self.valueCharactersMax)
+        return kept.endIndex == text.endIndex ? text : String(Substring(kept)) + "…"
     }
 
     private func textLine(
         _ level: Logger.Level,
         _ message: String,
-        _ fields: [(key: String, text: String)]
+        _ fields: [(key: String, text: String)],
+        _ time: timespec
     ) -> String {
         let name = level.rawValue.padded(to: 8)
         var line =
-            "\(timestamp(now())) \(name) [\(label)] \(escaped(truncated(message), quotes: false))"
+            "\(timestamp(time)) \(name) [\(label)] \(escaped(truncated(message), quotes: false))"
         for field in fields {
             let plain = field.text.unicodeScalars.allSatisfy {
-                $0.value > 0x20 && $0 != "\"" && $0 != "\\" && $0.value != 0x7F
+                $0.value > 0x20 && $0 != "\"" && $0 != "\\" && !(0x7F...0x9F).contains($0.value)
+                    && !$0.properties.isWhitespace
             }
             let text =
                 plain && !field.text.isEmpty
@@ -113,10 +138,11 @@ package struct StructuredLogHandler: LogHandler {
     private func jsonLine(
         _ level: Logger.Level,
         _ message: String,
-        _ fields: [(key: String, text: String)]
+        _ fields: [(key: String, text: String)],
+        _ time: timespec
     ) -> String {
         func json(_ text: String) -> String { "\"\(escaped(text, quotes: true))\"" }
-        var line = "{\"time\":\"\(timestamp(now()))\",\"level\":\"\(level.rawValue)\""
+        var line = "{\"time\":\"\(timestamp(time))\",\"level\":\"\(level.rawValue)\""
         line += ",\"logger\":\(json(label)),\"message\":\(json(truncated(message)))"
         for field in fields { line += ",\(json(truncated(field.key))):\(json(field.text))" }
         return line + "}\n"

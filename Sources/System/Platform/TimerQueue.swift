@@ -1,4 +1,4 @@
-import Primitives
+package import Primitives
 import Synchronization
 
 /// A timer queue that runs callbacks on one thread, using a min-heap of deadlines.
@@ -26,6 +26,17 @@ package final class TimerQueue: Sendable {
         ifStopped: (@Sendable () -> Void)? = nil
     ) -> @Sendable () -> Void {
         let deadline = MonotonicTime.now.adding(milliseconds: min(afterMilliseconds, 1 << 40))
+        return schedule(at: deadline, body, ifStopped: ifStopped)
+    }
+
+    /// Calls `body` once, never before `deadline`. The other parameters and the result are the same
+    /// as for a delay.
+    @discardableResult
+    package func schedule(
+        at deadline: MonotonicTime,
+        _ body: @escaping @Sendable () -> Void,
+        ifStopped: (@Sendable () -> Void)? = nil
+    ) -> @Sendable () -> Void {
         let added = state.withLock { state -> (number: UInt64, isFirst: Bool)? in
             guard !state.isStopped else { return nil }
             let number = state.nextNumber

@@ -17,6 +17,19 @@ enum Report {
         return members.map { "\(label($0.name)) \(field($0))" }.joined(separator: ", ")
     }
 
+    /// Breaks a text at spaces into lines of at most `width` characters. A longer word is not split.
+    static func wrapped(_ text: String, width: Int) -> [String] {
+        var lines: [String] = []
+        for word in text.split(separator: " ") {
+            if let last = lines.last, last.count + word.count < width {
+                lines[lines.count - 1] += " " + word
+            } else {
+                lines.append(String(word))
+            }
+        }
+        return lines
+    }
+
     /// Returns a size in binary units, such as `512 B` or `1.5 GiB`.
     static func size(_ bytes: some BinaryInteger) -> String {
         guard bytes >= 1_024 else { return "\(bytes) B" }

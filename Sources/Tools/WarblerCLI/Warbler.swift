@@ -36,14 +36,20 @@ struct Warbler: ParsableCommand {
               69  The node is unreachable.
               76  The connection was lost. The command may or may not have taken effect.
               78  The configuration is invalid.
+
+            `warbler doctor` has its own exit statuses, for monitoring systems.
             """,
         version: BuildInfo.versionLine(of: "warbler"),
         subcommands: [
             SetupCommand.self, LoginCommand.self, LogoutCommand.self,
             UserCommands.self, RoomCommands.self, ReportCommands.self, MediaCommands.self,
             LDAPCommands.self, AuditCommands.self, StatusCommand.self, HealthCommand.self,
+            DoctorCommand.self,
             ClusterCommands.self, RetentionCommands.self, HoldCommands.self,
+            AlertCommands.self,
             InvitationCommands.self, RoleCommands.self, AccessCommands.self, ApprovalCommands.self,
+            DetectionCommands.self,
+            ServiceTokenCommands.self,
             BackupCommands.self, SnapshotCommands.self, KeysCommands.self,
             LogCommands.self, RebuildCommand.self, ExplainCommand.self, ConfigCommands.self,
         ]

@@ -1,4 +1,5 @@
 import ArgumentParser
+import DetectionSimulator
 import Glibc
 import Simulator
 
@@ -66,6 +67,20 @@ struct WarblerSim: ParsableCommand {
     @Option(help: "The planted bug to activate. Only test builds contain planted bugs.")
     var plant: String?
 
+    @Flag(
+        help: """
+            Simulate users and attacks instead of a cluster, and measure anomaly detection. The \
+            exit status is 1 if the result misses the target.
+            """
+    )
+    var detection = false
+
+    @Option(help: "With --detection, the number of users.")
+    var users = 2_000
+
+    @Option(help: "With --detection, the number of simulated days.")
+    var days = 30
+
     func validate() throws {
         if let plant, !BugInjection.bugs.contains(plant) {
             let bugs =
@@ -73,6 +88,9 @@ struct WarblerSim: ParsableCommand {
             throw ValidationError("Unknown planted bug \(plant). Available in this build: \(bugs).")
         }
         guard seeds > 0 else { throw ValidationError("--seeds must be 1 or more") }
+        guard (200...100_000).contains(users), (10...365).contains(days) else {
+            throw ValidationError("--users must be from 200 to 100000, and --days from 10 to 365")
+        }
         guard minutes >= 0.1, minutes <= 120 else {
             throw ValidationError("--minutes must be from 0.1 to 120")
         }
@@ -90,6 +108,7 @@ struct WarblerSim: ParsableCommand {
     }
 
     func run() throws {
+        if detection { return try measureDetection() }
         if let plant { BugInjection.plant(plant) }
         var total = SimulationReport()
         let began = processorTime()
@@ -138,6 +157,22 @@ struct WarblerSim: ParsableCommand {
                     + "and 5 writes to regional rooms."
             )
             throw ExitCode(2)
+        }
+    }
+
+    private func measureDetection() throws {
+        var report = DetectionReport()
+        for seed in seed..<seed + seeds {
+            printLine("seed \(seed): \(users) synthetic users, \(days) days")
+            report.simulate(seed: seed, users: users, days: days)
+        }
+        for line in report.lines { printLine(line) }
+        guard report.meetsTarget else {
+            printLine(
+                "Target missed: at least 90 % of the attacks must be detected, with at most 1 "
+                    + "false alert per 1,000 user-days."
+            )
+            throw ExitCode(1)
         }
     }
 

@@ -218,7 +218,24 @@ struct PeerMessageTests {
             "1a01000000020000000803000100000000000000020300000400000000000000020502"
                 + "000600000000000000020701\(blobHex)09"
         ),
+        (.alerts(AlertGossip([7, 8])), "1f01020708"),
+        (
+            .activity(activity),
+            "2101" + "01000000000700000000000000000000ffff0a01020301"
+                + "010440613a74014400000000000000000000ffff0a010203010203ac02"
+                + "010440613a74016300"
+        ),
         (.shippedEnds(ShippedEnds([PartitionID(3): LogIndex(300)])), "1b01010003ac02"),
+        (
+            .nodeReport(nodeReport),
+            "1d01" + "03312e32" + "01ac02" + "050607" + "fffffffffffffffe" + "010000000200000009"
+                + "0000000a0000000b" + "010000000c" + "00"
+        ),
+        (
+            .usageHistory(usageHistory),
+            "1e01" + String(repeating: "00", count: 20) + "00000001000000020000000300000004"
+                + "00050006" + String(repeating: "00", count: 20 * 286)
+        ),
         (
             .backupErrors(BackupErrors(["/b": "full", "/a": "away"])),
             "0f01" + "02" + "022f61" + "0461776179" + "022f62" + "0466756c6c"
@@ -235,6 +252,39 @@ struct PeerMessageTests {
             "1301ac02\(String(repeating: "00", count: 32))050209"
         ),
     ]
+
+    private static var nodeReport: NodeReport {
+        var report = NodeReport(
+            version: "1.2",
+            startedAt: WallTime(milliseconds: 1),
+            sentAt: WallTime(milliseconds: 300)
+        )
+        (report.diskFreeBytes, report.diskTotalBytes) = (5, 6)
+        report.certificateExpiresAt = WallTime(milliseconds: 7)
+        report.clockOffsetMilliseconds = -2
+        report.roundTripMilliseconds = [NodeID(2): 9]
+        (report.usage.bucket, report.usage.messages, report.usage.latencyCounts) = (10, 11, [12])
+        return report
+    }
+
+    private static var usageHistory: UsageHistory {
+        var (history, bucket) = (UsageHistory(), UsageHistory.Bucket(number: 1))
+        (bucket.messages, bucket.activeUsers, bucket.requests) = (2, 3, 4)
+        (bucket.latencyP50Tenths, bucket.latencyP99Tenths) = (5, 6)
+        history.merge(bucket, at: WallTime(milliseconds: UsageHistory.bucketMilliseconds))
+        return history
+    }
+
+    private static var activity: PeerActivity {
+        let network = IPAddress(ipv4: 0x0A01_0203)
+        var activity = Activity()
+        activity.logins = [.init(userID: nil, nameHash: 7, network: network, succeeded: true)]
+        activity.sessions = [
+            .init(userID: "@a:t", deviceID: "D", network: network, amounts: [1, 2, 3, 300])
+        ]
+        activity.adminActions = [.init(userID: "@a:t", command: "c", isSensitive: false)]
+        return PeerActivity(activity)
+    }
 
     private static var presence: PeerPresence {
         var message = PeerPresence(

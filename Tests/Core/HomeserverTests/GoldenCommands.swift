@@ -130,6 +130,16 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "04010421723a740224650440613a74ac02045370616d"
         ),
         GoldenCommand(
+            action: .recordDetection(RecordDetection(.golden, .golden, keyID: 7)),
+            hex: "c901\(DetectionRow.goldenHex)\(Detection.goldenHex)07"
+        ),
+        GoldenCommand(action: .dismissDetection(DismissDetection(id: "i")), hex: "ca010169"),
+        GoldenCommand(action: .expireDetections(ExpireDetections()), hex: "cb01"),
+        GoldenCommand(
+            action: .setBaseline(SetBaseline(userID: alice, content: [8])),
+            hex: "cc010440613a740108"
+        ),
+        GoldenCommand(
             action: .closeReport(
                 CloseReport(
                     roomID: ByteString(room),
@@ -342,6 +352,10 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         GoldenCommand(
             action: .setInvitation(SetInvitation(InvitationSet(userID: alice, row: nil))),
             hex: "b1010440613a7400"
+        ),
+        GoldenCommand(
+            action: .setServiceToken(SetServiceToken(ServiceTokenSet(id: "i", row: nil))),
+            hex: "b401016900"
         ),
         GoldenCommand(
             action: .lockAccount(
@@ -637,6 +651,10 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         GoldenCommand(
             action: .setBackupWindow(SetBackupWindow(days: 7, mayShorten: true)),
             hex: "f6010701"
+        ),
+        GoldenCommand(
+            action: .silenceAlert(SilenceAlert(AlertKey(.test, "a"), milliseconds: 300)),
+            hex: "ba01" + "04746573740161" + "ac02"
         ),
         GoldenCommand(
             action: .recordDrill(

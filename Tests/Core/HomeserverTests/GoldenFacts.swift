@@ -124,6 +124,14 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "15010421723a740224650440613a7480d095ffbc310108"
         ),
         GoldenFact(
+            fact: .detectionsChanged(DetectionsChanged(stored: .golden, removed: ["r"])),
+            hex: "c90101\(DetectionRow.goldenHex)010172"
+        ),
+        GoldenFact(
+            fact: .baselineSet(BaselineSet(userID: alice, ciphertext: [8])),
+            hex: "ca010440613a740108"
+        ),
+        GoldenFact(
             fact: .reportClosed(
                 ReportClosed(roomID: ByteString(room), eventID: "$e", userID: alice)
             ),
@@ -265,6 +273,10 @@ struct GoldenFact: Sendable, CustomStringConvertible {
         GoldenFact(
             fact: .invitationSet(InvitationSet(userID: alice, row: .golden)),
             hex: "b0010440613a740105010440613a74ac02"
+        ),
+        GoldenFact(
+            fact: .serviceTokenSet(ServiceTokenSet(id: "i", row: .golden)),
+            hex: "b401016901020102016e060440613a7405ac02010203"
         ),
         GoldenFact(
             fact: .accountLocked(AccountLocked(userID: alice, locks: .byLDAP)),
@@ -601,6 +613,10 @@ struct GoldenFact: Sendable, CustomStringConvertible {
         GoldenFact(
             fact: .backupWindowSet(BackupWindowSet(BackupWindowRow(days: 7, shortenedAt: 300))),
             hex: "f60107ac02"
+        ),
+        GoldenFact(
+            fact: .alertSilencesSet(AlertSilencesSet(AlertSilences([AlertKey(.test, "a"): 300]))),
+            hex: "ba01" + "01" + "04746573740161" + "ac02"
         ),
         GoldenFact(
             fact: .backupDrilled(BackupDrilled(target: "/b", key: .recovery, drill: .golden)),

@@ -25,6 +25,18 @@ extension InvitationRow {
     static let golden = InvitationRow(serial: 5, isOwner: true, creator: alice, expiresAt: 300)
 }
 
+extension ServiceTokenRow {
+    static let golden = ServiceTokenRow(
+        mac: [1, 2],
+        name: "n",
+        role: .support,
+        creator: alice,
+        createdAt: 5,
+        expiresAt: 300,
+        binding: Binding(timelineNumber: 1, roleGeneration: 2, revocationCount: 3)
+    )
+}
+
 extension ApprovalRow {
     static let golden = ApprovalRow(subject: "!r", requester: alice, requestedAt: 300)
 }
@@ -96,6 +108,7 @@ struct GoldenRowTests {
             "01000000000000000500000000000000060000000000000007"
         )
         try check(GroupRow(since: LogIndex(5), group: [1, 2]), "010000000000000005020102")
+        try check(AlertSilences([AlertKey(.test, "a"): 300]), "0101" + "04746573740161" + "ac02")
         try check(
             CommandResultRow(expiresAt: time, result: CommandResult.done.encoded),
             "0180d095ffbc310100"
@@ -220,7 +233,7 @@ struct GoldenRowTests {
         try check(row, "01ac0205060107")
     }
 
-    @Test("Role, approval and invitation rows match their golden bytes")
+    @Test("Role, approval, invitation and service token rows match their golden bytes")
     func roles() throws {
         try check(RoleRow.golden, "01020101060170ac02010440613a740304")
         try check(RoleRow(), "010000000000000000")
@@ -230,7 +243,11 @@ struct GoldenRowTests {
         command.approver = alice
         try check(command, "010221720440613a74ac0200030163046368617401010440613a74")
         try check(InvitationRow.golden, "0105010440613a74ac02")
+        try check(ServiceTokenRow.golden, "01020102016e060440613a7405ac02010203")
     }
+
+    @Test("A detection row matches its golden bytes")
+    func detection() throws { try check(DetectionRow.golden, "01" + DetectionRow.goldenHex) }
 
     @Test("Account and alias rows match their golden bytes")
     func accounts() throws {

@@ -103,6 +103,13 @@ struct RandomFacts {
                     sealedReason: sealed()
                 )
             )
+        case 4 where below(3) == 0:
+            let removed: [ByteString] = below(4) == 0 ? ["i"] : []
+            return .detectionsChanged(
+                DetectionsChanged(stored: removed.isEmpty ? .golden : nil, removed: removed)
+            )
+        case 4 where below(2) == 0:
+            return .baselineSet(BaselineSet(userID: user(), ciphertext: one(of: [[], [1], [2]])))
         case 4:
             return .reportClosed(
                 ReportClosed(
@@ -184,7 +191,7 @@ struct RandomFacts {
 
     private mutating func accountFact() -> Fact {
         let user = user()
-        switch below(14) {
+        switch below(17) {
         case 0:
             return .accountCreated(
                 AccountCreated(
@@ -270,10 +277,13 @@ struct RandomFacts {
             return .externalAccountSet(ExternalAccountSet("n\(below(9))", userID: owner))
         case 11 where below(3) == 0:
             return .roleSet(RoleSet(userID: user, row: below(2) == 0 ? RoleRow() : .golden))
-        case 11 where below(2) == 0:
+        case 14:
             return .approvalSet(ApprovalSet(id: "e\(below(3))", row: below(2) == 0 ? nil : .golden))
-        case 11 where below(2) == 0:
+        case 15:
             return .invitationSet(InvitationSet(userID: user, row: below(2) == 0 ? nil : .golden))
+        case 16:
+            let row: ServiceTokenRow? = below(2) == 0 ? nil : .golden
+            return .serviceTokenSet(ServiceTokenSet(id: "t\(below(3))", row: row))
         case 11: return .roomForgotten(RoomForgotten(userID: user, roomID: room()))
         case 12 where below(2) == 0:
             let month = MonthKeys(month: UInt64(below(3)), names: 1, details: 2)
@@ -487,6 +497,9 @@ struct RandomFacts {
     private mutating func plumbingFact() -> Fact {
         let target = UInt16(below(3))
         switch below(12) {
+        case 9 where target == 1:
+            let silences = AlertSilences([AlertKey(.nodeDown, "n\(below(3))"): now])
+            return .alertSilencesSet(AlertSilencesSet(silences))
         case 10 where target == 0:
             guard below(4) > 0 else {
                 let row = BackupWindowRow(days: UInt64(1 + below(9)), shortenedAt: now)
@@ -499,7 +512,7 @@ struct RandomFacts {
         case 10 where target == 1:
             return .backupDrilled(
                 BackupDrilled(
-                    target: "/\(below(5))",
+                    target: "/\(below(2))",
                     key: one(of: DrillKind.allCases),
                     drill: BackupDrill(beganAt: now, entries: UInt64(below(9)))
                 )

@@ -53,7 +53,9 @@ class Rsyslog:
         both = folder / "both.pem"
         both.write_text(self.certificate.chain.read_text() + self.certificate.key.read_text())
         both.chmod(0o600)
-        #: Settings for the `audit` section of a node's configuration.
+        #: The messages in rsyslog's default format.
+        self.default_file = folder / "syslog"
+        #: Settings for the `audit` or `logging` section of a node's configuration.
         self.settings = {
             "syslog_host": "localhost", "syslog_port": self.port,
             "syslog_ca_file": str(self.certificate.chain), "syslog_client_certificate_file": str(both),
@@ -67,7 +69,10 @@ class Rsyslog:
                    defaultNetstreamDriverCertFile="{chain}" defaultNetstreamDriverKeyFile="{key}")
             module(load="imtcp" streamDriver.name="ossl" streamDriver.mode="1" streamDriver.authMode="x509/certvalid")
             template(name="parts" type="string" string="%app-name%|%msgid%|%structured-data%|%msg%\\n")
-            ruleset(name="record") {{ action(type="omfile" file="{self.folder}/got-{self.starts}" template="parts") }}
+            ruleset(name="record") {{
+                action(type="omfile" file="{self.default_file}")
+                action(type="omfile" file="{self.folder}/got-{self.starts}" template="parts")
+            }}
             input(type="imtcp" address="127.0.0.1" port="{self.port}" ruleset="record")
         """)
         self.process = subprocess.Popen([*self.command, "-n", "-iNONE", "-f", config], stderr=subprocess.DEVNULL)
@@ -77,15 +82,18 @@ class Rsyslog:
         self.process.kill()
         self.process.wait()
 
+    def lines(self):
+        """Returns the program, message ID, structured data and text of each complete message, across restarts."""
+        files = sorted(self.folder.glob("got-*"))
+        return [text.split("|", 3) for file in files for text in file.read_text().split("\n")[:-1]]
+
     def messages(self):
-        """Returns all completely written messages, across restarts."""
+        """Returns the entries and checkpoints of the audit log."""
         found = []
-        for file in sorted(self.folder.glob("got-*")):
-            for text in file.read_text().split("\n")[:-1]:
-                app_name, kind, data, fields = text.split("|", 3)
-                found.append(json.loads(fields))
-                assert app_name == "warbler" and kind == found[-1].get("action", "checkpoint"), text
-                assert kind == "checkpoint" or data == f'[meta sequenceId="{found[-1]["number"]}"]', text
+        for app_name, kind, data, text in self.lines():
+            found.append(json.loads(text))
+            assert app_name == "warbler" and kind == found[-1].get("action", "checkpoint"), text
+            assert kind == "checkpoint" or data == f'[meta sequenceId="{found[-1]["number"]}"]', text
         return found
 
     def numbers(self):

@@ -19,6 +19,11 @@ SERVER_NAME = "warbler.test"
 READY_SECONDS = 60
 STOP_SECONDS = 30
 
+DETECTION_KINDS = (
+    "password_guessing", "password_spraying", "shared_session", "bulk_reading", "spam",
+    "privileged_action",
+)  # fmt: skip
+
 # Rate limits are effectively disabled. Tests of rate limits set their own values.
 _UNLIMITED = {
     f"{group}_{kind}": 1_000_000
@@ -146,6 +151,8 @@ class Node:
             "passwords": {"argon2_memory_bytes": 8 << 20, "argon2_passes": 1},
             "limits": {"rooms_per_user_per_day": 100_000, "invites_per_user_per_day": 100_000},
             "rate_limits": dict(_UNLIMITED),
+            # With the limits lifted, many tests behave like attackers.
+            "detection": dict.fromkeys(DETECTION_KINDS, "off"),
             "metrics": {"serve": "loopback"},
             "admin": {"socket_path": self.socket},
         }

@@ -26,21 +26,24 @@ ROLES = "owner administrator operator moderator auditor support".split()
 #: socket may run every command. Maintain this table by hand: it must stay independent of AccessTable.swift.
 PERMISSIONS = {
     "access.own":       ("✓ ✓ ✓ ✓ ✓ ✓", "access explain, audit witness"),
-    "cluster.read":     ("✓ ✓ ✓ - ✓ -", "status, keys status, backup status, backup report, backup signer, cluster status, "
+    "tokens.manage":    ("✓ ✓ ✓ ✓ ✓ ✓", "token create, token list, token revoke"),
+    "cluster.read":     ("✓ ✓ ✓ - ✓ -", "status, doctor, keys status, backup status, backup history, backup report, backup signer, cluster status, "
+                                        "alert list, settings show, history show, "
                                         "cluster show, cluster can-stop, cluster token list, cluster placement, retention status"),
     "cluster.manage":   ("✓ ✓ ✓ - - -", "keys rotate, log verify, log inspect, log digest, rebuild, backup drill, "
                                         "cluster drain, cluster undrain, cluster transfer-leadership, cluster remove, "
                                         "cluster address, cluster token revoke, cluster placement set"),
+    "alerts.manage":    ("✓ ✓ ✓ - - -", "alert silence, alert unsilence, alert test"),
     "backups.stop":     ("✓ - - - - -", "backup stop, backup preview, backup keep"),
     "data.export":      ("- - - - - -", "backup start, snapshot export, cluster add, cluster recover, log accept-loss, "
                                         "backup note-drill, messages sample"),
     "users.read":       ("✓ ✓ - - ✓ ✓", "user list, user show, invitation list, ldap check"),
-    "users.support":    ("✓ ✓ - - - ✓", "user unlock, user reset-password, user recover"),
+    "users.support":    ("✓ ✓ - - - ✓", "user unlock, user logout, user reset-password, user recover"),
     "users.manage":     ("✓ ✓ - - - -", "user create, user invite, user lock, user link, user unlink, user deactivate, "
                                         "user suspend, user unsuspend, invitation revoke, ldap confirm"),
     "users.erase":      ("2 2 - - - -", "user deactivate --erase"),
     "rooms.moderate":   ("✓ ✓ - ✓ - -", "report list, report close, media list, media quarantine, media purge, "
-                                        "room show"),
+                                        "room list, room show"),
     "rooms.erase":      ("2 2 - 2 - -", "keys shred-room"),
     "retention.manage": ("✓ ✓ - - - -", "retention preview, retention set, retention resume"),
     "holds.read":       ("✓ ✓ - - ✓ -", "hold list"),
@@ -51,6 +54,8 @@ PERMISSIONS = {
     "access.read":      ("✓ ✓ - - ✓ -", "role list, access list"),
     "roles.assign":     ("✓ ✓ - - - -", "role assign"),
     "ip_rules.manage":  ("✓ - - - - -", "access change, access confirm"),
+    "security.read":    ("✓ ✓ - - ✓ -", "detection list"),
+    "security.manage":  ("✓ ✓ - - - -", "detection dismiss"),
     "audit.read":       ("✓ - - - ✓ -", "audit list, audit show, audit export, audit status"),
 }  # fmt: skip
 

@@ -237,4 +237,6 @@ def test_syslog_receiver_with_an_untrusted_certificate_receives_nothing(context)
         node = context.node(settings={"audit": {**receiver.settings, "syslog_ca_file": str(other.chain)}}).start()
         error = eventually(lambda: audit(node, "status", check=False)["syslog"]["error"], "the status reports the syslog error")
         assert "CERTIFICATE_VERIFY_FAILED" in error and not receiver.messages(), error
+        assert "\nwarbler_audit_syslog_healthy 0\n" in node.metrics_text()
+        assert node.metric("warbler_audit_syslog_backlog_entries") > 0
         assert node.cli("audit", "status", check=False).returncode == 2

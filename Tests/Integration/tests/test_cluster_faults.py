@@ -250,6 +250,7 @@ def test_quorum_with_a_clock_an_hour_behind_keeps_serving(context):
     cluster = Cluster(context, 3, FEW)
     late = cluster.nodes["b"]
     clock.restart_with_skew(cluster, late, -3_600)
+    eventually(lambda: round(late.metric("warbler_clock_skew_seconds")) == -3_600, "the metric shows the skew")
     assert "too far ahead" not in late.log_text(), "the node blames its peers for its own clock skew"
     history = History()
     room, accounts, senders = start_chat(cluster, history)

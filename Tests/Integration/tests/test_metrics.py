@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from harness.eventually import eventually
-from harness.matrix import Client
+from harness.matrix import Client, Refused
 from harness.prerequisites import unpacked_command
 
 from .test_snapshots import FEW
@@ -19,10 +19,24 @@ DEFINITIONS = Path(__file__).resolve().parents[3] / "Sources/System/Observabilit
 @pytest.mark.timeout(120)
 def test_every_metric_is_exported_and_passes_promtool(context):
     promtool = unpacked_command("usr/bin/promtool", "prometheus")
-    node = context.node("one", settings=FEW).start()
+    limits = {"rate_limits": {"message_per_second": 0.01, "message_burst": 1}}
+    node = context.node("one", settings=FEW | limits).start()
     anna = Client.register(node.port, "anna")
-    anna.send(anna.create_room(name="room"), "t1", "hello")
+    room = anna.create_room(name="room")
+    anna.send(room, "t1", "hello")
+    assert anna.connection.request("PUT", anna.room_path(room, "send/m.room.message/t2"), {}).status == 429
     anna.close()
+    with pytest.raises(Refused):
+        Client.login(node.port, "anna", "a wrong password")
+    samples = set(node.metrics_text().splitlines())
+    assert not {
+        "warbler_messages_sent_total 1", "warbler_active_users 1", "warbler_login_failures_total 1",
+        'warbler_rate_limit_rejections_total{limit="message"} 1', "warbler_backup_targets 0",
+        "warbler_cluster_nodes 1", "warbler_cluster_partitions_without_quorum 0",
+    } - samples  # fmt: skip
+    assert node.metric("warbler_commit_duration_seconds_count") > 0
+    assert node.metric("warbler_log_sync_duration_seconds_count") > 0
+
     node.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(context.scratch / "recovery"))
     eventually(lambda: node.metric("warbler_backup_drill_success") == 1, "the first restore drill succeeds", 60)
 
@@ -32,8 +46,9 @@ def test_every_metric_is_exported_and_passes_promtool(context):
 
     defined = set(re.findall(r'"((?:warbler|process)_\w+)"', DEFINITIONS.read_text()))
     assert set(re.findall(r"^# TYPE (\w+)", text, re.MULTILINE)) == defined
-    # A single node has no peers, so only the peer metrics have no samples.
+    # This node has no peers, no TLS and no syslog receiver.
+    unused = ("warbler_peer_", "warbler_certificate_", "warbler_audit_syslog_")
     for name in defined:
         has_samples = re.search(rf"^{name}(_count)?[ {{]", text, re.MULTILINE)
-        assert has_samples or name.startswith("warbler_peer_"), name
+        assert bool(has_samples) != name.startswith(unused), name
     node.stop()

@@ -12,6 +12,7 @@ import pytest
 from harness.browser import Browser
 from harness.checkout import Checkout, printed_link
 from harness.node import free_port
+from harness.remote_cli import recovery_codes_on, totp_code
 
 pytestmark = [pytest.mark.ci, pytest.mark.timeout(120)]
 
@@ -41,11 +42,15 @@ def test_owner_link_is_printed_until_the_server_has_an_owner(checkout):
     browser = Browser([port])
     assert browser.open(link).status == 200, browser.page.body
     browser.fill(password="correct horse battery")
+    browser.fill(code=totp_code(recovery_codes_on(browser.page)[-1]))
+    assert browser.fill().headers["location"] == "/console"
+    browser.follow("")
+    assert b"<h1>Overview</h1>" in browser.follow("").body
     assert "@olga:localhost" in checkout.cli("role", "list")
-    assert printed_link(_succeeds(checkout.run())) == f"http://localhost:{port}"
+    assert printed_link(_succeeds(checkout.run())) == f"http://localhost:{port}/console"
     # The default public URL follows the listener.
     port = free_port()
-    assert printed_link(_succeeds(checkout.run("--listen", f"127.0.0.1:{port}"))) == f"http://localhost:{port}"
+    assert printed_link(_succeeds(checkout.run("--listen", f"127.0.0.1:{port}"))) == f"http://localhost:{port}/console"
     assert "ready" in _succeeds(checkout.run("--logs"))
 
 

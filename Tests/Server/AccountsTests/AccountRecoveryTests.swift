@@ -1,5 +1,6 @@
 import Accounts
 import AdminAPI
+import AdminProtocol
 import GatewayCore
 import GatewayTestSupport
 import HTTPService
@@ -370,7 +371,7 @@ struct AccountRecoveryTests: ProviderVisiting {
         ]
         let granted = try await server.ask("POST", pages + "token", form(fields)).expect(200)
         var router = Router<HTTPRoute>()
-        RemoteAdminAPI(server.accounts) { _, user, _, _ in user.raw }.add(to: &router)
+        RemoteAdminAPI(server.accounts) { _, _ in .result(.null) }.add(to: &router)
         let http = try HTTPServer(
             listeners: [HTTPListener(host: "127.0.0.1", port: 0)],
             router: router,

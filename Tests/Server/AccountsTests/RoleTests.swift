@@ -90,6 +90,20 @@ struct RoleTests {
         }
     }
 
+    @Test("Groups cannot raise an account above the role of a service token that recovered it")
+    func tokenProvisioner() async throws {
+        try await TestServer.run { server in
+            let olga = UserID(trusted: try await server.user("olga", as: .owner).id)
+            for (role, expected) in [(Role.owner, Role.operator), (.support, .user)] {
+                let user = UserID(trusted: try await server.user("by-\(role.name)").id)
+                try await RoleAdministration(server.accounts, by: olga, tokenRole: role)
+                    .recordProvisioner(user.raw, by: .supportUsers, isNew: false)
+                try await server.gateway.syncGroupRole("ldap", giving: "operator", to: user)
+                #expect(try await server.gateway.holder(user).role == expected)
+            }
+        }
+    }
+
     @Test("A link stops working when its creator no longer has permission to create it")
     func links() async throws {
         try await TestServer.run { server in

@@ -20,6 +20,14 @@ struct CommandDefinitionTests {
         #expect(CommandHandlers.shared.names == Set(CommandRule.all.keys))
     }
 
+    @Test("The request and the response of every command have a complete schema")
+    func schemas() {
+        #expect(Set(CommandSignature.all.keys) == Set(CommandRule.all.keys))
+        for (name, signature) in CommandSignature.all {
+            #expect(signature.request.isComplete && signature.response.isComplete, "\(name)")
+        }
+    }
+
     @Test("An undefined command is rejected")
     func unknownCommand() {
         #expect(throws: AdminFailure.unknownCommand("user.fly")) { try rule("user.fly") }

@@ -235,9 +235,10 @@ struct AuthorizationCodeTests {
             .client(name: "Pigeon", try request()),
             .legacyClient(try #require(RedirectAddress(legacyClient: "element://vector/"))),
             .account(.crossSigningReset),
+            .console,
             .confirmation(.init(userID: "@a:t", name: [1], action: "POST /a")),
         ]
-        for (purpose, user) in zip(purposes, [nil, user, nil, user]) {
+        for (purpose, user) in zip(purposes, [nil, user, nil, user, user]) {
             var login = PageLogin(in: mine, language: "zh", for: purpose)
             login.user = user
             let text = login.sealed(by: notes, now: 0, nonce: nonce)

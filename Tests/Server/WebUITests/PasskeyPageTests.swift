@@ -36,7 +36,7 @@ struct PasskeyPageTests {
             #expect(policy.contains("script-src 'sha256-") && !policy.contains("unsafe"))
             // An error that the script reveals has the same colour as an error from the server.
             #expect(browser.text.contains(#"<p role="alert" hidden>"#))
-            #expect(browser.text.contains("[role=alert]{border-color:var(--bad)}"))
+            #expect(browser.text.contains("[role=alert]{--tone:var(--bad);"))
             let options = try browser.passkeyOptions()
             try await browser.send(["answer": "allow"])
             browser.page.expect(403)

@@ -1,5 +1,6 @@
 import Accounts
 import AdminAPI
+import AdminProtocol
 import GatewayTestSupport
 import HTTPService
 import Logging
@@ -41,12 +42,14 @@ struct RemoteCommandTests {
             )
             let (began, resume) = (AsyncStream.makeStream(of: Void.self), Semaphore())
             var router = Router<HTTPRoute>()
-            RemoteAdminAPI(server.accounts) { request, user, _, progress in
-                guard request.elementsEqual("slow".utf8) else { return user.raw }
+            RemoteAdminAPI(server.accounts) { request, progress in
+                if request.command != "slow", case .remote(let user, _, _) = request.caller {
+                    return .result(.string(user))
+                }
                 progress("half")
                 began.continuation.yield()
                 resume.wait()
-                return "all"
+                return .result("all")
             }.add(to: &router)
             let http = try HTTPServer(
                 listeners: [HTTPListener(host: "127.0.0.1", port: 0)],
@@ -55,14 +58,14 @@ struct RemoteCommandTests {
             )
             let (port, clients) = (try await http.start()[0].port, WorkerPool(threads: 5))
             defer { clients.stop() }
-            @Sendable func ask(_ body: String, _ token: String) async -> String {
+            @Sendable func ask(_ command: String, _ token: String) async -> String {
                 await withCheckedContinuation { continuation in
                     clients.submit {
                         let answer = try? exchange(
                             port,
                             "POST",
                             prefix + "command",
-                            body,
+                            AdminRequest(command: command).line,
                             token: token
                         )
                         continuation.resume(
@@ -72,6 +75,7 @@ struct RemoteCommandTests {
                     }
                 }
             }
+            func line(_ result: AdminValue) -> String { AdminReply.result(result).line }
             let slow = (0..<4).map { _ in
                 Task {
                     // If the command is rejected, the test must not wait for it to start.
@@ -81,10 +85,10 @@ struct RemoteCommandTests {
             }
             for await _ in began.stream.prefix(4) {}
             #expect(await ask("quick", olga).hasPrefix("429"))
-            #expect(await ask("quick", otto) == "200 @otto:test.example")
+            #expect(await ask("quick", otto) == "200 " + line("@otto:test.example"))
             for _ in slow { resume.signal() }
-            for one in slow { #expect(await one.value == "all") }
-            #expect(await ask("quick", olga) == "200 @olga:test.example")
+            for one in slow { #expect(await one.value == line("all")) }
+            #expect(await ask("quick", olga) == "200 " + line("@olga:test.example"))
             await http.stop(withinMilliseconds: 500)
         }
     }

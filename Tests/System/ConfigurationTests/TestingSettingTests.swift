@@ -18,7 +18,7 @@ struct TestingSettingTests {
         "An interval can only be shortened from its production default, and the change is visible",
         arguments: [
             ("presence_interval_milliseconds", 5_000), ("clock_check_seconds", 30),
-            ("backup_retry_seconds", 10),
+            ("backup_retry_seconds", 10), ("alert_hold_seconds", 60),
         ]
     )
     func interval(key: String, production: Int) throws {

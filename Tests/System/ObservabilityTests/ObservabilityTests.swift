@@ -143,6 +143,18 @@ struct MetricsTests {
         expect("count", "route=\"/a\"", "4")
     }
 
+    @Test("The total of a histogram adds up its label sets and ignores other histograms")
+    func histogramTotal() {
+        let metrics = Metrics()
+        metrics.histogram(.httpRequestDuration, "/a").observe(1)
+        metrics.histogram(.httpRequestDuration, "/b").observe(100)
+        metrics.histogram(.commitDuration).observe(2)
+        let total = metrics.total(of: .httpRequestDuration)
+        #expect(total.sum == 101)
+        #expect(total.counts.reduce(0, +) == 2)
+        #expect(total.counts.last == 1)
+    }
+
     @Test("The same name and labels give the same instrument")
     func identity() {
         let metrics = Metrics()

@@ -1,4 +1,5 @@
 import Glibc
+import Primitives
 import Synchronization
 import Testing
 import Platform
@@ -66,6 +67,21 @@ struct ThreadTests {
         cancel()
         done.wait()
         #expect(order.withLock { $0 } == [1, 2, 3])
+        timers.stop()
+    }
+
+    @Test("A timer does not fire before a deadline that lies between two milliseconds")
+    func exactDeadline() {
+        let timers = TimerQueue()
+        let done = Semaphore()
+        for _ in 0..<20 {
+            let deadline = MonotonicTime.now.adding(nanoseconds: 1_950_000)
+            timers.schedule(at: deadline) {
+                #expect(MonotonicTime.now >= deadline)
+                done.signal()
+            }
+            done.wait()
+        }
         timers.stop()
     }
 

@@ -52,9 +52,22 @@ extension Node {
         _ done: @escaping @Sendable (CommandOutcome) -> Void,
         _ enqueue: (_ after: HybridTimestamp, _ token: UInt64) -> Bool
     ) {
-        let token = shared.register(command: done)
+        let token = shared.register(command: timed(done))
         if !enqueue(shared.clock, token) {
             shared.complete([.command(token: token, .unavailable("the node is stopping"))])
+        }
+    }
+
+    /// Returns a callback that also reports the latency of a successful command.
+    private func timed(
+        _ done: @escaping @Sendable (CommandOutcome) -> Void
+    ) -> @Sendable (CommandOutcome) -> Void {
+        guard let observe = settings.observeCommit else { return done }
+        let now = time.monotonic
+        let began = now()
+        return { outcome in
+            if case .completed = outcome { observe(now().nanoseconds(since: began)) }
+            done(outcome)
         }
     }
 }

@@ -113,7 +113,12 @@ package final class Node<Store: KeyValueStore>: Sendable {
         let liveness = LivenessThread(failed: failed)
         self.liveness = liveness
         storage = StorageThread(
-            write: { rows, sync in try log.write(rows, sync: sync) },
+            write: { [observe = settings.observeLogSync] rows, sync in
+                guard sync, let observe else { return try log.write(rows, sync: sync) }
+                let began = time.monotonic()
+                try log.write(rows, sync: true)
+                observe(time.monotonic().nanoseconds(since: began))
+            },
             writeWatermark: writeWatermark,
             synced: { batch in
                 liveness.diskSynced()

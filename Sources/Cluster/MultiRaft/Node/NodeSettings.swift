@@ -21,6 +21,11 @@ package struct NodeSettings: Sendable {
     package var isSeeded = false
     /// The maximum size of the entries in one append message, in bytes.
     package var appendBytes = NodeBounds.appendBytes
+    /// Receives the duration of each synchronous log write, on the storage thread.
+    package var observeLogSync: (@Sendable (_ nanoseconds: UInt64) -> Void)?
+    /// Receives the time from the submission of each successful command to its result, in a
+    /// scheduler iteration.
+    package var observeCommit: (@Sendable (_ nanoseconds: UInt64) -> Void)?
     package init(serverName: String, partitions: Int) {
         self.serverName = serverName
         self.partitions = partitions

@@ -52,6 +52,8 @@ struct PeerTracker: Sendable {
     var isUnfit = false
     /// Whether the local clock disagrees with the majority.
     var isClockSkewed = false
+    /// How far the local clock was ahead of the median of all clocks at the last heartbeat.
+    var clockSkewMilliseconds: Int64 = 0
     /// Whether this node is handing over its leaderships because it is about to stop.
     var isStopping = false
     /// The peers that have announced that they are about to stop.

@@ -73,6 +73,8 @@ extension ReplicaScheduler {
         let off = peerTracker.clocks.updateOffset(now: reading.machineTime, tick: tick)
         if off != 0 || peerTracker.isClockSkewed { output.aheadMilliseconds = off }
         peerTracker.isClockSkewed = off != 0
+        peerTracker.clockSkewMilliseconds =
+            -peerTracker.clocks.aheadMilliseconds(now: reading.machineTime, tick: tick)
         guard !peerTracker.nodes.isEmpty, peerTracker.support != nil else { return }
         if peerTracker.isStopping { handOver() }
         checkFitness(reading)

@@ -69,6 +69,9 @@ package struct ClusterStatus: Hashable, Sendable {
     /// The number of partitions that this node has yet to receive from peers, and whose voters it
     /// therefore does not know.
     package var awaited = 0
+    /// How far this node's clock is ahead of the median of all clocks, negative if it is behind.
+    /// The accuracy is about one tick. It is 0 with fewer than three running nodes.
+    package var clockSkewMilliseconds: Int64 = 0
     /// A node that is silent for this long is considered down. Nodes send five heartbeats a second.
     static var silentTicksMax: UInt64 { 20 }
 
@@ -183,6 +186,7 @@ extension ReplicaScheduler {
             groups: groups
         )
         status.awaited = membership.awaited.count
+        status.clockSkewMilliseconds = peerTracker.clockSkewMilliseconds
         return status
     }
 }

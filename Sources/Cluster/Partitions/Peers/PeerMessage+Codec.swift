@@ -1,4 +1,5 @@
 import Encryption
+import Homeserver
 package import Primitives
 import Raft
 
@@ -34,6 +35,8 @@ extension PeerMessage {
         case .presence(let payload):
             return Self.bytes(payload, reserving: 32 + 64 * payload.users.count)
         case .spent(let spent): return Self.bytes(spent, reserving: 128)
+        case .activity(let payload):
+            return Self.bytes(payload, reserving: 256 + 80 * payload.activity.sessions.count)
         case .settings(let settings): return Self.bytes(settings, reserving: 4_096)
         case .keyRingSync(let payload): return Self.bytes(payload, reserving: payload.bytesMax)
         case .keyDestruction(let destruction): return Self.bytes(destruction, reserving: 64)
@@ -45,7 +48,10 @@ extension PeerMessage {
         case .filesHeld(let files): return Self.bytes(files, reserving: 32)
         case .auditDigest(let report): return Self.bytes(report, reserving: 56)
         case .snapshotReport(let report): return Self.bytes(report, reserving: 128)
+        case .nodeReport(let report): return Self.bytes(report, reserving: 768)
+        case .usageHistory(let history): return Self.bytes(history, reserving: 6_000)
         case .shippedEnds(let ends): return Self.bytes(ends, reserving: 512)
+        case .alerts(let gossip): return Self.bytes(gossip, reserving: 8 + gossip.report.count)
         case .backupErrors(let report): return Self.bytes(report, reserving: 32)
         }
     }
@@ -73,6 +79,7 @@ extension PeerMessage {
         case PeerTyping.kind: self = .typing(try .read(version, from: &reader))
         case PeerPresence.kind: self = .presence(try .read(version, from: &reader))
         case SpentLimit.kind: self = .spent(try .read(version, from: &reader))
+        case PeerActivity.kind: self = .activity(try .read(version, from: &reader))
         case SharedSettings.kind: self = .settings(try .read(version, from: &reader))
         case KeyRingSyncMessage.kind: self = .keyRingSync(try .read(version, from: &reader))
         case KeyDestructionRequest.kind: self = .keyDestruction(try .read(version, from: &reader))
@@ -85,7 +92,10 @@ extension PeerMessage {
         case FilesHeld.kind: self = .filesHeld(try .read(version, from: &reader))
         case AuditDigestReport.kind: self = .auditDigest(try .read(version, from: &reader))
         case SnapshotReport.kind: self = .snapshotReport(try .read(version, from: &reader))
+        case NodeReport.kind: self = .nodeReport(try .read(version, from: &reader))
+        case UsageHistory.kind: self = .usageHistory(try .read(version, from: &reader))
         case ShippedEnds.kind: self = .shippedEnds(try .read(version, from: &reader))
+        case AlertGossip.kind: self = .alerts(try .read(version, from: &reader))
         case BackupErrors.kind: self = .backupErrors(try .read(version, from: &reader))
         default: throw .unknownKind(UInt64(kind))
         }

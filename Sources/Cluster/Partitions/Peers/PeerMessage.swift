@@ -21,7 +21,13 @@ package enum PeerMessage: Hashable, Sendable {
     indirect case presence(PeerPresence)
     /// Usage of a cluster-wide rate limit.
     case spent(SpentLimit)
-    /// The sender's settings, for `warbler cluster status`.
+    /// The activity of the sender's clients, for anomaly detection.
+    indirect case activity(PeerActivity)
+    /// The sender's version, disk space and usage, handled by the server.
+    indirect case nodeReport(NodeReport)
+    /// The usage of the cluster as the sender has recorded it, handled by the server.
+    case usageHistory(UsageHistory)
+    /// The sender's settings, for `warbler cluster status` and `warbler cluster settings`.
     case settings(SharedSettings)
     /// Key ring synchronisation between two members of the key partition. It may contain keys
     /// (`KeyRingSyncMessage`).
@@ -46,6 +52,8 @@ package enum PeerMessage: Hashable, Sendable {
     case shippedEnds(ShippedEnds)
     /// Backup errors, for `warbler backup status`.
     case backupErrors(BackupErrors)
+    /// The sender's state of the built-in alerts, handled by the server.
+    case alerts(AlertGossip)
     /// A digest that the server compares with its own audit log.
     indirect case auditDigest(AuditDigestReport)
 }
@@ -80,7 +88,9 @@ extension SchedulerInput {
             nil
         case .snapshotReport(let report): .snapshotReport(report)
         case .shippedEnds(let ends): .shipped(ends, isLocal: false)
-        case .snapshotTransfer: nil
+        case .alerts: nil
+        case .snapshotTransfer, .activity: nil
+        case .nodeReport, .usageHistory: nil
         case .addReplicas(let addReplicas): .addReplicas(addReplicas)
         case .repairRequest(let wanted): .repairRequest(wanted)
         case .repairResponse(let copies): .repairResponse(copies)

@@ -1,7 +1,7 @@
 package import Primitives
 
-/// A node's values for the settings that should be identical on all nodes, so that administrators
-/// can find differences. Secrets are masked beforehand.
+/// A node's settings, so that administrators can find differences between nodes. Secrets are masked
+/// beforehand.
 package struct SharedSettings: PeerPayload {
     package static var kind: UInt8 { 6 }
     /// A decoding limit that exceeds the number of settings.

@@ -30,10 +30,12 @@ extension PeerMessage {
             }
         case .support, .heartbeat: .liveness
         case .snapshotReport, .shippedEnds: .requests
-        case .request, .outcome, .typing, .presence, .spent, .settings, .keyRingSync,
+        case .request, .outcome, .typing, .presence, .spent, .activity, .settings, .keyRingSync,
             .keyDestruction,
             .addReplicas, .repairRequest, .repairResponse, .filesHeld, .backupErrors, .auditDigest:
             .requests
+        case .alerts: .requests
+        case .nodeReport, .usageHistory: .requests
         case .blob, .snapshotTransfer: .blobs
         }
     }
@@ -54,13 +56,17 @@ extension PeerMessage {
         case .repairRequest(let wanted): wanted.from == node
         case .snapshotTransfer(let message): message.from == node
         case .snapshotReport(let report): report.from == node
+        // A report is stored under the ID of the node that sent it.
+        case .nodeReport, .usageHistory: true
         // Any node may ship the backups.
         case .shippedEnds: true
+        // Any node may raise an alert.
+        case .alerts: true
         // These messages need no sender check. A command result carries an ID that only its
         // recipient knew. Repair data and blobs are verified against their hashes. Typing is
         // best-effort. Any node may report rate limit usage and its own files. Backup errors are
         // displayed with their sender.
-        case .outcome, .typing, .spent, .settings, .repairResponse, .blob, .filesHeld,
+        case .outcome, .typing, .spent, .activity, .settings, .repairResponse, .blob, .filesHeld,
             .backupErrors, .auditDigest:
             true
         }

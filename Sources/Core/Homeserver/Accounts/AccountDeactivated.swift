@@ -35,6 +35,7 @@ package struct AccountDeactivated: FactPayload {
         rows.delete(rows.keys.spentCodes(userID))
         rows.delete(rows.keys.cliLogins(userID))
         rows.delete(rows.keys.factors(userID))
+        rows.delete(rows.keys.baseline(userID))
         rows.notify(.deactivated(userID: userID))
     }
 }

@@ -9,7 +9,7 @@ package import Primitives
 ///
 /// - devices with their access tokens, refresh tokens and pushers, including the dehydrated device;
 /// - app passwords and OpenID tokens;
-/// - invitation and recovery links that the account created as an administrator;
+/// - service tokens, and invitation and recovery links, that the account created;
 /// - everything that is bound to the account's `passwordVersion`: browser sessions, CLI logins,
 ///   login tokens, authorization codes, pending confirmations and recovery links.
 ///

@@ -33,6 +33,11 @@ package struct Command: Hashable, Sendable {
         case publishRoom(PublishRoom)
         case reportContent(ReportContent)
         case closeReport(CloseReport)
+        // Anomaly detection
+        case recordDetection(RecordDetection)
+        case dismissDetection(DismissDetection)
+        case expireDetections(ExpireDetections)
+        case setBaseline(SetBaseline)
         // Accounts
         case createAccount(CreateAccount)
         case changePassword(ChangePassword)
@@ -57,6 +62,7 @@ package struct Command: Hashable, Sendable {
         case setRole(SetRole)
         case advanceApproval(AdvanceApproval)
         case setInvitation(SetInvitation)
+        case setServiceToken(SetServiceToken)
         case closeRoom(CloseRoom)
         case setExternalAccount(SetExternalAccount)
         case createExternalAccount(CreateExternalAccount)
@@ -111,6 +117,7 @@ package struct Command: Hashable, Sendable {
         case setJoinToken(SetJoinToken)
         case setBackupPlan(SetBackupPlan)
         case setBackupWindow(SetBackupWindow)
+        case silenceAlert(SilenceAlert)
         case recordDrill(RecordDrill)
         case admitNode(AdmitNode)
         case setPlacementPolicy(SetPlacementPolicy)
@@ -134,6 +141,10 @@ extension Command.Action {
         case .publishRoom(let command): command
         case .reportContent(let command): command
         case .closeReport(let command): command
+        case .recordDetection(let command): command
+        case .dismissDetection(let command): command
+        case .expireDetections(let command): command
+        case .setBaseline(let command): command
         case .createAccount(let command): command
         case .changePassword(let command): command
         case .revokeCredentials(let command): command
@@ -157,6 +168,7 @@ extension Command.Action {
         case .setRole(let command): command
         case .advanceApproval(let command): command
         case .setInvitation(let command): command
+        case .setServiceToken(let command): command
         case .closeRoom(let command): command
         case .setExternalAccount(let command): command
         case .createExternalAccount(let command): command
@@ -204,6 +216,7 @@ extension Command.Action {
         case .setJoinToken(let command): command
         case .setBackupPlan(let command): command
         case .setBackupWindow(let command): command
+        case .silenceAlert(let command): command
         case .recordDrill(let command): command
         case .admitNode(let command): command
         case .setPlacementPolicy(let command): command
@@ -226,6 +239,10 @@ extension Command.Action {
         case PublishRoom.kind: self = .publishRoom(try .read(version, from: &reader))
         case ReportContent.kind: self = .reportContent(try .read(version, from: &reader))
         case CloseReport.kind: self = .closeReport(try .read(version, from: &reader))
+        case RecordDetection.kind: self = .recordDetection(try .read(version, from: &reader))
+        case DismissDetection.kind: self = .dismissDetection(try .read(version, from: &reader))
+        case ExpireDetections.kind: self = .expireDetections(try .read(version, from: &reader))
+        case SetBaseline.kind: self = .setBaseline(try .read(version, from: &reader))
         case CreateAccount.kind: self = .createAccount(try .read(version, from: &reader))
         case ChangePassword.kind: self = .changePassword(try .read(version, from: &reader))
         case RevokeCredentials.kind:
@@ -249,6 +266,7 @@ extension Command.Action {
         case ChangeFactors.kind: self = .changeFactors(try .read(version, from: &reader))
         case LockAccount.kind: self = .lockAccount(try .read(version, from: &reader))
         case SetRole.kind: self = .setRole(try .read(version, from: &reader))
+        case SetServiceToken.kind: self = .setServiceToken(try .read(version, from: &reader))
         case SetInvitation.kind: self = .setInvitation(try .read(version, from: &reader))
         case CloseRoom.kind: self = .closeRoom(try .read(version, from: &reader))
         case AdvanceApproval.kind: self = .advanceApproval(try .read(version, from: &reader))
@@ -303,6 +321,7 @@ extension Command.Action {
         case CloseCLILogin.kind: self = .closeCLILogin(try .read(version, from: &reader))
         case SetJoinToken.kind: self = .setJoinToken(try .read(version, from: &reader))
         case SetBackupPlan.kind: self = .setBackupPlan(try .read(version, from: &reader))
+        case SilenceAlert.kind: self = .silenceAlert(try .read(version, from: &reader))
         case SetBackupWindow.kind: self = .setBackupWindow(try .read(version, from: &reader))
         case RecordDrill.kind: self = .recordDrill(try .read(version, from: &reader))
         case AdmitNode.kind: self = .admitNode(try .read(version, from: &reader))

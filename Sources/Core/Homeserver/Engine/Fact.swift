@@ -12,6 +12,8 @@ package enum Fact: Sendable, Hashable {
     case receiptsSet(ReceiptsSet)
     case contentReported(ContentReported)
     case reportClosed(ReportClosed)
+    case detectionsChanged(DetectionsChanged)
+    case baselineSet(BaselineSet)
     case legalHoldSet(LegalHoldSet)
     // Accounts
     case accountCreated(AccountCreated)
@@ -36,6 +38,7 @@ package enum Fact: Sendable, Hashable {
     case roleSet(RoleSet)
     case approvalSet(ApprovalSet)
     case invitationSet(InvitationSet)
+    case serviceTokenSet(ServiceTokenSet)
     case externalAccountSet(ExternalAccountSet)
     case deviceKeysUploaded(DeviceKeysUploaded)
     case keysClaimed(KeysClaimed)
@@ -87,6 +90,7 @@ package enum Fact: Sendable, Hashable {
     case joinTokenSet(JoinTokenSet)
     case backupPlanSet(BackupPlanSet)
     case backupWindowSet(BackupWindowSet)
+    case alertSilencesSet(AlertSilencesSet)
     case backupDrilled(BackupDrilled)
     case clusterRestored(ClusterRestored)
     case placementSet(PlacementSet)
@@ -112,6 +116,8 @@ package enum Fact: Sendable, Hashable {
         case .receiptsSet(let fact): fact
         case .contentReported(let fact): fact
         case .reportClosed(let fact): fact
+        case .detectionsChanged(let fact): fact
+        case .baselineSet(let fact): fact
         case .legalHoldSet(let fact): fact
         case .mediaPurgeDeferred(let fact): fact
         case .accountCreated(let fact): fact
@@ -136,6 +142,7 @@ package enum Fact: Sendable, Hashable {
         case .roleSet(let fact): fact
         case .approvalSet(let fact): fact
         case .invitationSet(let fact): fact
+        case .serviceTokenSet(let fact): fact
         case .externalAccountSet(let fact): fact
         case .deviceKeysUploaded(let fact): fact
         case .keysClaimed(let fact): fact
@@ -180,6 +187,7 @@ package enum Fact: Sendable, Hashable {
         case .joinTokenSet(let fact): fact
         case .backupPlanSet(let fact): fact
         case .backupWindowSet(let fact): fact
+        case .alertSilencesSet(let fact): fact
         case .backupDrilled(let fact): fact
         case .clusterRestored(let fact): fact
         case .placementSet(let fact): fact
@@ -214,6 +222,8 @@ package enum Fact: Sendable, Hashable {
         case ReceiptsSet.kind: self = .receiptsSet(try read(version, &reader))
         case ContentReported.kind: self = .contentReported(try read(version, &reader))
         case ReportClosed.kind: self = .reportClosed(try read(version, &reader))
+        case DetectionsChanged.kind: self = .detectionsChanged(try read(version, &reader))
+        case BaselineSet.kind: self = .baselineSet(try read(version, &reader))
         case LegalHoldSet.kind: self = .legalHoldSet(try read(version, &reader))
         case MediaPurgeDeferred.kind: self = .mediaPurgeDeferred(try read(version, &reader))
         case AccountCreated.kind: self = .accountCreated(try read(version, &reader))
@@ -236,6 +246,7 @@ package enum Fact: Sendable, Hashable {
         case FactorsSet.kind: self = .factorsSet(try read(version, &reader))
         case AccountLocked.kind: self = .accountLocked(try read(version, &reader))
         case RoleSet.kind: self = .roleSet(try read(version, &reader))
+        case ServiceTokenSet.kind: self = .serviceTokenSet(try read(version, &reader))
         case InvitationSet.kind: self = .invitationSet(try read(version, &reader))
         case ApprovalSet.kind: self = .approvalSet(try read(version, &reader))
         case ExternalAccountSet.kind: self = .externalAccountSet(try read(version, &reader))
@@ -283,6 +294,7 @@ package enum Fact: Sendable, Hashable {
         case CLILoginsSet.kind: self = .cliLoginsSet(try read(version, &reader))
         case JoinTokenSet.kind: self = .joinTokenSet(try read(version, &reader))
         case BackupPlanSet.kind: self = .backupPlanSet(try read(version, &reader))
+        case AlertSilencesSet.kind: self = .alertSilencesSet(try read(version, &reader))
         case BackupWindowSet.kind: self = .backupWindowSet(try read(version, &reader))
         case BackupDrilled.kind: self = .backupDrilled(try read(version, &reader))
         case ClusterRestored.kind: self = .clusterRestored(try read(version, &reader))

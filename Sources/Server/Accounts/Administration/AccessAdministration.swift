@@ -18,7 +18,8 @@ extension AccountAdministration {
     package func invite(
         _ name: String,
         isAdministrator: Bool,
-        by creator: UserID? = nil
+        by creator: UserID? = nil,
+        serviceToken: String? = nil
     ) async throws -> String {
         let user = try userID(name)
         guard try await gateway.account(user) == nil else {
@@ -37,7 +38,8 @@ extension AccountAdministration {
                 userID: user,
                 isAdministrator: isAdministrator,
                 passwordVersion: row.serial,
-                creator: creator
+                creator: creator,
+                serviceToken: serviceToken
             ),
             for: lifetime
         )
@@ -74,7 +76,11 @@ extension AccountAdministration {
     ///
     /// - Returns: A single-use link, valid for one hour, at which the user sets a new password. Returns
     ///   nil if the server has no login page; the caller must then set a password.
-    package func recover(_ name: String, by creator: UserID? = nil) async throws -> String? {
+    package func recover(
+        _ name: String,
+        by creator: UserID? = nil,
+        serviceToken: String? = nil
+    ) async throws -> String? {
         let account = try await find(name)
         guard !account.isDeactivated else {
             throw MatrixError.notFound("This account is deactivated and cannot be recovered.")
@@ -91,10 +97,31 @@ extension AccountAdministration {
                 userID: recovered.userID,
                 isAdministrator: false,
                 passwordVersion: recovered.passwordVersion,
-                creator: creator
+                creator: creator,
+                serviceToken: serviceToken
             ),
             for: Self.hour
         )
+    }
+
+    /// Logs out one device or, like "Sign out everywhere", revokes all sessions, app passwords and
+    /// service tokens of an account.
+    ///
+    /// - Returns: The user ID and the number of devices that were removed.
+    package func logOut(_ name: String, device: DeviceID?) async throws -> (UserID, Int) {
+        let account = try await find(name)
+        let (user, devices) = (account.userID, try account.deviceIDs())
+        var action = Command.Action.revokeCredentials(RevokeCredentials(userID: user))
+        if let device {
+            guard devices.contains(device) else {
+                throw MatrixError.notFound(
+                    "\(user) has no such device. Run `warbler user show` to list the devices."
+                )
+            }
+            action = .removeDevices(RemoveDevices(userID: user, deviceIDs: [device]))
+        }
+        _ = try await gateway.perform(action, in: gateway.node.map.partition(of: user))
+        return (user, device == nil ? devices.count : 1)
     }
 
     /// Locks or unlocks an account. A locked user stays logged in but cannot do anything.

@@ -1,5 +1,5 @@
 package import GatewayCore
-import Homeserver
+package import Homeserver
 import Identity
 import Keyspace
 package import MatrixModel
@@ -89,10 +89,17 @@ package struct AccountAdministration: Sendable {
     /// that the user linked, and `caller` may not unlink identities.
     ///
     /// - Parameter caller: The remote administrator, or nil for a local command.
-    package func checkReset(of name: String, by caller: UserID?) async throws {
-        guard let caller, case .roles(let permitted) = AccessAction.manageUsers.grant,
-            !permitted.contains(try await gateway.holder(caller).role)
-        else { return }
+    /// - Parameter tokenRole: The role of the caller's service token, if the caller uses one.
+    package func checkReset(
+        of name: String,
+        by caller: UserID?,
+        tokenRole: Role? = nil
+    ) async throws {
+        guard let caller, case .roles(let permitted) = AccessAction.manageUsers.grant else {
+            return
+        }
+        let role = try await gateway.holder(caller).role
+        guard !permitted.contains(tokenRole ?? role) else { return }
         let account = try await find(name)
         guard gateway.enforcesSSO(for: try account.factors().identities),
             try gateway.mayResetPassword(of: account)

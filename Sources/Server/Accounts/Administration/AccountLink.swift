@@ -25,6 +25,9 @@ package struct AccountLink: Sendable, Hashable {
     package let creator: UserID?
     /// The creator's `Factors.revocationCount`. Recovering the creator's account revokes the link.
     package var creatorRevocations: UInt64 = 0
+    /// The ID of the service token that created the link. The link works only while that token is
+    /// valid and its role permits the link.
+    package var serviceToken: String?
 
     package func sealed(
         by codec: EncryptedTokenCodec,
@@ -39,6 +42,7 @@ package struct AccountLink: Sendable, Hashable {
         if let creator {
             writer.string(creator)
             writer.varint(creatorRevocations)
+            if let serviceToken { writer.string(serviceToken) }
         }
         return codec.seal(writer.bytes, until: end, nonce: nonce)
     }
@@ -58,7 +62,8 @@ package struct AccountLink: Sendable, Hashable {
             isAdministrator: isAdministrator,
             passwordVersion: version,
             creator: try? reader.string(),
-            creatorRevocations: (try? reader.varint()) ?? 0
+            creatorRevocations: (try? reader.varint()) ?? 0,
+            serviceToken: try? reader.string()
         )
     }
 }

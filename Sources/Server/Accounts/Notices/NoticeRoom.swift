@@ -33,18 +33,24 @@ extension Gateway {
         )
         .body(of: pending, count: count)
         let noticesUser = try await noticesUser(named: strings.senderName)
+        try await inNoticeRoom(of: pending.userID) { roomID in
+            try await ensureJoined(roomID, for: recipient, by: noticesUser, strings)
+            try await sendMessage(
+                text,
+                as: pending.id,
+                in: roomID,
+                by: noticesUser,
+                mentioning: [recipient.userID]
+            )
+        }
+    }
+
+    /// Runs `body` with the first of a user's server notice rooms that accepts events.
+    func inNoticeRoom(of userID: UserID, _ body: (RoomID) async throws -> Void) async throws {
         for number in 0..<noticeRoomsMax {
-            let roomID = noticeRoomID(of: pending.userID, number)
-            do throws(MatrixError) {
-                try await ensureJoined(roomID, for: recipient, by: noticesUser, strings)
-                return try await sendMessage(
-                    text,
-                    as: pending.id,
-                    in: roomID,
-                    by: noticesUser,
-                    to: recipient
-                )
-            } catch {
+            do {
+                return try await body(noticeRoomID(of: userID, number))
+            } catch let error as MatrixError {
                 // An administrator erased this room, so it accepts no more events. Try the next
                 // room.
                 guard error.code == .forbidden, number + 1 < noticeRoomsMax else { throw error }
@@ -60,7 +66,7 @@ extension Gateway {
     }
 
     /// Returns the server notices user, and creates its account on first use.
-    private func noticesUser(named name: String) async throws -> Member {
+    func noticesUser(named name: String) async throws -> Member {
         let server = ServerName(trusted: settings.serverName)
         let userID = UserID.serverNoticesUser(of: server)
         var account = try await account(userID)
@@ -106,7 +112,7 @@ extension Gateway {
     }
 
     /// Creates the room if it does not exist, and joins the user if necessary.
-    private func ensureJoined(
+    func ensureJoined(
         _ roomID: RoomID,
         for recipient: AccountView,
         by noticesUser: Member,
@@ -149,7 +155,7 @@ extension Gateway {
         _ = try await perform(.sendEvent(join), in: node.map.partition(of: roomID))
     }
 
-    private func noticeRoom(_ roomID: RoomID) async throws(MatrixError) -> RoomView? {
+    func noticeRoom(_ roomID: RoomID) async throws(MatrixError) -> RoomView? {
         do {
             return try await reading.latest([roomID]).room(roomID)
         } catch {
@@ -213,18 +219,18 @@ extension Gateway {
         _ = try await perform(.setAccountData(data), in: node.map.partition(of: recipient.userID))
     }
 
-    private func sendMessage(
+    func sendMessage(
         _ text: String,
         as id: CommandID,
         in roomID: RoomID,
         by noticesUser: Member,
-        to recipient: AccountView
+        mentioning recipients: [UserID]
     ) async throws(MatrixError) {
         // The message is `m.text`, because `m.notice` triggers no notification and few clients
         // support `m.server_notice`. The mention notifies users who have muted most other messages.
         let content: JSONValue = [
             "body": .string(text),
-            "m.mentions": ["user_ids": [.string(recipient.userID.raw)]],
+            "m.mentions": ["user_ids": .array(recipients.map { .string($0.raw) })],
             "msgtype": "m.text",
         ]
         let message = SendEvent(

@@ -2,8 +2,8 @@
 struct NoticeStrings: Sendable {
     /// The display name of the server notices user.
     let senderName: String
-    let roomName: String
-    let topic: String
+    var roomName: String
+    var topic: String
     /// The text that follows the description of the event, before the full stop.
     let nameSuffix: String
     let fullStop: String

@@ -7,6 +7,7 @@ import Platform
 package import Primitives
 package import Providers
 package import Queries
+import Synchronization
 
 /// Login through an LDAP directory, with its identities, its errors and the delay that hides the
 /// reason for a rejection.
@@ -91,7 +92,10 @@ extension AccountCall {
         _ password: String,
         where suffices: (AccountView) throws -> Bool
     ) async throws -> AccountView? {
-        guard let externalUser = try await ldapUser(named: name, password) else { return nil }
+        // The check of the local password has already charged the throttle for such a name.
+        let isCharged = localUser(name) != nil
+        guard let externalUser = try await ldapUser(named: name, password, isCharged: isCharged)
+        else { return nil }
         let identity = ExternalIdentity(externalUser)
         do {
             let account = try await accounts.account(of: identity, creatingFor: externalUser)
@@ -114,9 +118,12 @@ extension AccountCall {
     }
 
     /// Returns the LDAP user with this name and password, or nil if there is none.
+    ///
+    /// - Parameter isCharged: Whether the attempt has already been charged to a detection's throttle.
     package func ldapUser(
         named name: String,
-        _ password: String
+        _ password: String,
+        isCharged: Bool = false
     ) async throws -> ExternalUser? {
         try await queryLDAP { directory in
             guard !password.isEmpty, let found = try await candidate(name, in: directory) else {
@@ -124,10 +131,15 @@ extension AccountCall {
             }
             let subject = found.user.subject
             let account = try await accounts.account(of: ExternalIdentity(found.user))
+            GuessTarget.current.get()?.user.withLock {
+                $0 = account?.userID ?? found.user.name.flatMap(localUser)
+            }
             // Guesses are counted by subject, because an LDAP name has several spellings. Each
             // guess counts twice, because LDAP servers lock users out after a few wrong passwords.
             let once = try guess(at: "directory \(subject)", account)
-            let guess = once + once
+            // A throttle allows one guess at a time, so a second charge would refuse every login.
+            let ordinary = once.filter { $0.kind != .throttledGuess }
+            let guess = (isCharged ? ordinary : once) + ordinary
             guard (try? gateway.take(guess)) != nil else { return nil }
             guard try await directory.verifyPassword(password, of: found) else { return nil }
             gateway.refund(guess)
@@ -201,10 +213,8 @@ extension AccountCall {
 
 extension Gateway {
     fileprivate func pause(until end: MonotonicTime) async {
-        let now = MonotonicTime.now
-        guard now < end else { return }
         await withCheckedContinuation { continuation in
-            timers.schedule(afterMilliseconds: end.milliseconds(since: now)) {
+            timers.schedule(at: end) {
                 continuation.resume()
             } ifStopped: {
                 continuation.resume()

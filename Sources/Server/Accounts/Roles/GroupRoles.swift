@@ -48,7 +48,9 @@ extension Gateway {
             // A provisioner who set the account's password or linked it would otherwise gain the
             // higher role too.
             if !holder.role.includes(role),
-                !row.provisioners.allSatisfy({ self.role(of: $0).includes(role) })
+                !row.provisioners.allSatisfy({
+                    ($0.serviceTokenRole ?? self.role(of: $0)).includes(role)
+                })
             {
                 role = .user
             }

@@ -153,7 +153,8 @@ extension RoleAdministration {
     }
 
     package func cancel(_ pending: PendingApproval) async throws {
-        if actor != pending.row.requester {
+        // The role of a token may be lower than the role with which its creator made the request.
+        if actor != pending.row.requester || tokenRole != nil {
             try await require(pending.row.action, on: subject(of: pending.row))
         }
         try await advance(.cancel, pending.id, pending.row.subject)

@@ -16,10 +16,13 @@ package struct RoleAdministration: Sendable {
     package var gateway: Gateway { accounts.gateway }
     /// The administrator, or nil for a command on the local socket.
     let actor: UserID?
+    /// The role of the actor's service token, or nil if the actor uses no token.
+    let tokenRole: Role?
 
-    package init(_ accounts: AccountService, by actor: UserID?) {
+    package init(_ accounts: AccountService, by actor: UserID?, tokenRole: Role? = nil) {
         self.accounts = accounts
         self.actor = actor
+        self.tokenRole = tokenRole
     }
 
     /// Returns a user's role and account status.
@@ -42,13 +45,25 @@ package struct RoleAdministration: Sendable {
     ) async throws -> (holder: RoleHolder?, waits: Bool) {
         var actorHolder: RoleHolder?
         if let actor { actorHolder = try await gateway.holder(actor) }
+        if let tokenRole {
+            actorHolder = actorHolder?.limited(to: tokenRole)
+            // The token could otherwise take over its creator's account, or erase it alone.
+            guard !action.changesAccount || subject?.userID != actor else {
+                throw PermissionDenied(
+                    reason: "A service token cannot change the account of its creator."
+                )
+            }
+        }
         let decision = decide(
             actorHolder.map { .remoteCLI($0) } ?? .localSocket,
             action,
             on: subject,
             giving: role
         )
-        guard decision.outcome != .no else { throw PermissionDenied(reason: decision.reason) }
+        guard decision.outcome != .no else {
+            let note = tokenRole == nil ? "" : "The role of the service token applies. "
+            throw PermissionDenied(reason: note + decision.reason)
+        }
         return (actorHolder, decision.outcome == .withApproval)
     }
 
@@ -126,6 +141,10 @@ package struct RoleAdministration: Sendable {
             try await require(action, on: subject)
             var row = subject.row
             row.add(provisioner: actor, at: gateway.time)
+            if let tokenRole, tokenRole != gateway.role(of: actor) {
+                let token = UserID.serviceToken(of: tokenRole, createdBy: actor)
+                row.add(provisioner: token, at: gateway.time)
+            }
             try await gateway.updateRoleMetadata(SetRole(subject, to: row))
         }
     }

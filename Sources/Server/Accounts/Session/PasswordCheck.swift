@@ -6,6 +6,7 @@ import Identity
 package import MatrixModel
 package import Primitives
 package import Queries
+import Synchronization
 import UnicodeText
 
 extension MatrixError {
@@ -126,7 +127,7 @@ extension AccountCall {
         return [
             own, Gateway.Cost(.unknownNetworkLogin, user),
             Gateway.Cost(.unknownNetworkLoginsPerDay, user),
-        ]
+        ] + gateway.throttleCosts(ofGuessFrom: request.remoteAddress)
     }
 
     /// Returns the rate limit costs of one guess at a second factor.
@@ -155,24 +156,38 @@ extension AccountCall {
     }
 }
 
+/// The user whose LDAP password the current task checks. An LDAP server accepts many spellings of a
+/// name, and the failures for all of them must count against one account.
+final class GuessTarget: Sendable {
+    static let current = TaskLocal<GuessTarget?>(wrappedValue: nil)
+    let user = Mutex<UserID?>(nil)
+}
+
 extension AccountCall {
     /// Runs `proof` and counts a failed login for the audit log if it is rejected.
     ///
     /// - Parameter name: The user name as it was typed. It is omitted from the audit log if no such
     ///   account exists, because it may be a password.
+    /// - Parameter failure: The outcome that is reported if the credentials are wrong.
     package func countingFailure<Value>(
         of name: String,
+        as failure: LoginAttempt.Outcome = .wrongPassword,
         _ proof: () async throws -> Value
     ) async throws -> Value {
+        let target = GuessTarget()
         do {
-            return try await proof()
+            return try await GuessTarget.current.withValue(target) { try await proof() }
         } catch let refusal as MatrixError where [401, 403, 429].contains(refusal.status) {
-            var user = localUser(name)
-            if let typed = user, (try? gateway.reading.keyID(of: typed)) == nil { user = nil }
+            let named = [target.user.withLock { $0 }, localUser(name)].compactMap { $0 }
+            let user = named.first { (try? gateway.reading.keyID(of: $0)) != nil }
             if refusal == .locked {
                 countDeniedLogin(of: user, reason: "account locked")
             } else {
                 gateway.count(AuditEvent("login", .failed), of: user, from: request.remoteAddress)
+                let outcome: LoginAttempt.Outcome =
+                    refusal.status == 429
+                    ? .rateLimited : refusal == .addressNotAllowed ? .denied : failure
+                reportLogin(outcome, of: user, claiming: user ?? named.first)
             }
             throw refusal
         } catch let refusal as LDAPLoginError where refusal.reason != .unavailable {
@@ -181,11 +196,31 @@ extension AccountCall {
         }
     }
 
+    /// Passes a completed or failed login to the observers of `Gateway.onLogin`.
+    ///
+    /// - Parameter claimedUser: The user that the client named, if it differs from `user`.
+    package func reportLogin(
+        _ outcome: LoginAttempt.Outcome,
+        of user: UserID?,
+        claiming claimedUser: UserID? = nil
+    ) {
+        gateway.reportLogin(
+            LoginAttempt(
+                outcome,
+                user: user,
+                claimedUser: claimedUser ?? user,
+                address: request.remoteAddress,
+                route: request.template
+            )
+        )
+    }
+
     /// Counts a login that was denied for a reason other than wrong credentials.
     ///
     /// - Parameter reason: A fixed text that contains no client input.
     package func countDeniedLogin(of user: UserID?, reason: String) {
         gateway.countDenial("login", reason: reason, of: user, from: request.remoteAddress)
+        reportLogin(.denied, of: user)
     }
 
     /// Counts a login through an identity provider that the provider or this server denied.
@@ -197,6 +232,7 @@ extension AccountCall {
         let details = [AuditDetail("provider", provider), AuditDetail("reason", problem.rawValue)]
         let event = AuditEvent("login", .refused, details: details)
         gateway.count(event, of: user, from: request.remoteAddress)
+        reportLogin(.denied, of: user)
     }
 }
 

@@ -52,7 +52,7 @@ extension AdminCommands {
         of request: AdminRequest,
         in event: inout AuditEvent
     ) throws(AdminFailure) -> Bool {
-        let roles = roles(request.remoteUser)
+        let roles = roles(request.caller)
         let used = try waiting { try await roles.useApproval(command.purpose, of: command.subject) }
         guard let used else { return false }
         event.approver = used.row.approver.map { ByteString($0) }
@@ -68,7 +68,7 @@ extension AdminCommands {
         _ rule: CommandRule,
         _ command: CommandApproval?
     ) throws(AdminFailure) -> ApprovalResponse {
-        let roles = roles(request.remoteUser)
+        let roles = roles(request.caller)
         if let command {
             guard !command.subject.raw.isEmpty else {
                 throw .badArgument("The command does not name its target.")
@@ -87,7 +87,7 @@ extension AdminCommands {
     }
 
     func listApprovals(by caller: AdminCaller) throws(AdminFailure) -> ApprovalListResponse {
-        let roles = roles(caller.remoteUser)
+        let roles = roles(caller)
         let all = try waiting { try await roles.approvals() }
         return ApprovalListResponse(approvals: all.map(Self.response))
     }
@@ -96,14 +96,14 @@ extension AdminCommands {
         _ request: IDRequest,
         by caller: AdminCaller
     ) throws(AdminFailure) -> ApprovalResponse {
-        try show(approval(request.id, by: caller), roles(caller.remoteUser))
+        try show(approval(request.id, by: caller), roles(caller))
     }
 
     func cancelApproval(
         _ request: IDRequest,
         by caller: AdminCaller
     ) throws(AdminFailure) -> IDResponse {
-        let (roles, pending) = (roles(caller.remoteUser), try approval(request.id, by: caller))
+        let (roles, pending) = (roles(caller), try approval(request.id, by: caller))
         try waiting { try await roles.cancel(pending) }
         return IDResponse(id: pending.id, state: "cancelled")
     }
@@ -114,7 +114,7 @@ extension AdminCommands {
         by caller: AdminCaller,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> ApproveResponse {
-        let (roles, pending) = (roles(caller.remoteUser), try approval(request.id, by: caller))
+        let (roles, pending) = (roles(caller), try approval(request.id, by: caller))
         let approved = try waiting { try await roles.approve(pending, of: request.target) }
         var response = ApproveResponse(id: pending.id)
         guard approved.row.isErasure else {
@@ -136,7 +136,7 @@ extension AdminCommands {
         _ id: String,
         by caller: AdminCaller
     ) throws(AdminFailure) -> PendingApproval {
-        let roles = roles(caller.remoteUser)
+        let roles = roles(caller)
         return try waiting { try await roles.approval(id) }
     }
 

@@ -15,7 +15,7 @@ extension AdminCommands {
             response.pendingConfirmation = pending.list.lines
             response.confirmWithinSeconds = Int64(pending.endsAt.milliseconds(since: now) / 1_000)
         }
-        if case .remote(_, let address) = caller { response.clientAddress = address }
+        response.clientAddress = caller.address
         return response
     }
 
@@ -103,8 +103,8 @@ extension AdminCommands {
     }
 
     private func origin(of caller: AdminCaller) throws(AdminFailure) -> Origin? {
-        guard case .remote(let user, let address) = caller else { return nil }
-        return Origin(gateway.role(of: UserID(trusted: user)), from: try IPNetwork(address))
+        guard let user = caller.remoteUser, let address = caller.address else { return nil }
+        return Origin(gateway.role(of: user), from: try IPNetwork(address))
     }
 }
 

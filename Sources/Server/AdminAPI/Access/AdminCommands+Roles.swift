@@ -16,8 +16,11 @@ struct CommandAuthorization: Sendable {
 extension AdminCaller {
     /// The user who sent a remote command, or nil on the local socket.
     var remoteUser: UserID? {
-        if case .remote(let userID, _) = self { UserID(trusted: userID) } else { nil }
+        if case .remote(let userID, _, _) = self { UserID(trusted: userID) } else { nil }
     }
+
+    /// The role of the caller's service token, which replaces the role of the user.
+    var tokenRole: Role? { serviceToken.map { Role(name: $0.role) ?? .user } }
 }
 
 extension Role {
@@ -47,8 +50,8 @@ extension AdminFailure {
 
 /// The commands for roles and permissions, which delegate to `RoleAdministration`.
 extension AdminCommands {
-    func roles(_ user: UserID?) -> RoleAdministration {
-        RoleAdministration(accountService, by: user)
+    func roles(_ caller: AdminCaller?) -> RoleAdministration {
+        RoleAdministration(accountService, by: caller?.remoteUser, tokenRole: caller?.tokenRole)
     }
 
     /// Checks a remote user's permission against the current state, without changing anything.
@@ -58,7 +61,12 @@ extension AdminCommands {
         _ request: AdminRequest,
         _ rule: CommandRule
     ) throws(AdminFailure) -> CommandAuthorization {
-        let roles = roles(request.remoteUser)
+        guard request.caller?.serviceToken == nil || rule.admitsServiceTokens else {
+            throw .denied(
+                "A service token cannot approve requests or create tokens. Use `warbler login`."
+            )
+        }
+        let roles = roles(request.caller)
         return try waiting { [gateway] in
             // Check the general permission first, so that an unauthorized user cannot learn which
             // accounts exist.
@@ -85,7 +93,7 @@ extension AdminCommands {
     /// an account.
     func recordProvisioner(_ request: AdminRequest, _ rule: CommandRule) throws(AdminFailure) {
         guard let account = rule.opens, request.remoteUser != nil else { return }
-        let (roles, name) = (roles(request.remoteUser), try request.text("name"))
+        let (roles, name) = (roles(request.caller), try request.text("name"))
         let isNew = account == .new
         try waiting { try await roles.recordProvisioner(name, by: rule.action, isNew: isNew) }
     }
@@ -94,7 +102,7 @@ extension AdminCommands {
         _ request: RoleAssignRequest,
         by caller: AdminCaller
     ) throws(AdminFailure) -> RoleResponse {
-        let (roles, name) = (roles(caller.remoteUser), request.name)
+        let (roles, name) = (roles(caller), request.name)
         let role = try role(named: request.role)
         return Self.response(for: try waiting { try await roles.assign(role, to: name) })
     }
@@ -129,7 +137,7 @@ extension AdminCommands {
         by caller: AdminCaller
     ) throws(AdminFailure) -> AccessExplainResponse {
         let (roles, userName, name) = (
-            roles(caller.remoteUser), request.user, request.permission
+            roles(caller), request.user, request.permission
         )
         guard let action = AccessAction(rawValue: name) ?? CommandRule.all[name]?.action else {
             let names = AccessAction.allCases.map(\.rawValue).joined(separator: ", ")

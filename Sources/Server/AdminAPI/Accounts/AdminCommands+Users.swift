@@ -84,7 +84,7 @@ extension AdminCommands {
         by caller: AdminCaller
     ) throws(AdminFailure) -> AccountResponse {
         let name = request.name
-        try waiting { [accounts] in try await accounts.checkReset(of: name, by: caller.remoteUser) }
+        try checkReset(of: name, by: caller)
         let password = try password(request.password, generate: request.generatePassword)
         let user = try waiting { [accounts] in
             try await accounts.resetPassword(of: name, to: password)
@@ -93,6 +93,26 @@ extension AdminCommands {
             userID: user.raw,
             password: request.generatePassword ? password : nil
         )
+    }
+
+    private func checkReset(of name: String, by caller: AdminCaller) throws(AdminFailure) {
+        try waiting { [accounts] in
+            try await accounts.checkReset(
+                of: name,
+                by: caller.remoteUser,
+                tokenRole: caller.tokenRole
+            )
+        }
+    }
+
+    func logOut(_ request: UserLogoutRequest) throws(AdminFailure) -> UserLogoutResponse {
+        let (user, count) = try waiting { [accounts] in
+            try await accounts.logOut(
+                request.name,
+                device: request.device.map { DeviceID(trusted: $0) }
+            )
+        }
+        return UserLogoutResponse(userID: user.raw, devicesRemoved: Int64(count))
     }
 
     func deactivate(
@@ -124,7 +144,12 @@ extension AdminCommands {
         let name = request.name
         let isAdministrator = request.admin
         let link = try waiting { [accounts] in
-            try await accounts.invite(name, isAdministrator: isAdministrator, by: caller.remoteUser)
+            try await accounts.invite(
+                name,
+                isAdministrator: isAdministrator,
+                by: caller.remoteUser,
+                serviceToken: caller.serviceToken?.id
+            )
         }
         return InvitationResponse(
             link: link,
@@ -166,9 +191,13 @@ extension AdminCommands {
         by caller: AdminCaller
     ) throws(AdminFailure) -> AccountRecoveryResponse {
         let name = request.name
-        try waiting { [accounts] in try await accounts.checkReset(of: name, by: caller.remoteUser) }
+        try checkReset(of: name, by: caller)
         if let link = try waiting({ [accounts] in
-            try await accounts.recover(name, by: caller.remoteUser)
+            try await accounts.recover(
+                name,
+                by: caller.remoteUser,
+                serviceToken: caller.serviceToken?.id
+            )
         }) {
             return AccountRecoveryResponse(link: link)
         }
@@ -211,44 +240,61 @@ extension AdminCommands {
     }
 
     func listUsers(_ request: UserListRequest) throws(AdminFailure) -> UserListResponse {
-        let onlyWithoutMFA = request.withoutMFA
-        let users = try waiting { [accounts] in
-            try await accounts.list().map { ($0, try $0.factors().requiresSecondFactor) }
+        let paging = try Paging(search: request.search, after: request.after, limit: request.limit)
+        return try waiting { [gateway] in
+            func lacksMFA(_ account: AccountView) throws -> Bool {
+                try !account.isDeactivated && !account.isServerNoticesUser
+                    && !account.factors().requiresSecondFactor
+            }
+            let page = try await gateway.reading.latestOfShared().accountPage(
+                matching: paging.search,
+                after: paging.after.map { UserID(trusted: $0) },
+                limit: paging.limit,
+                where: request.withoutMFA ? lacksMFA : nil
+            )
+            let users = try page.items.map { try summary(of: $0, $0.factors()) }
+            return UserListResponse(users: users, next: page.next?.raw)
         }
-        let wanted = users.filter {
-            !onlyWithoutMFA || !$1 && !$0.isDeactivated && !$0.isServerNoticesUser
-        }
-        return UserListResponse(users: wanted.map { summary(of: $0, hasSecondFactor: $1) })
     }
 
     func showUser(_ request: NameRequest) throws(AdminFailure) -> UserResponse {
-        let name = request.name
-        let (account, devices, rooms) = try waiting { [accounts] in
-            let account = try await accounts.find(name)
-            return (account, try account.devices(), try account.roomsJoined())
+        try waiting { [accounts] in
+            let account = try await accounts.find(request.name)
+            let factors = try account.factors()
+            let devices = try account.devices().map { device in
+                DeviceSummary(
+                    id: device.id.raw,
+                    name: device.name,
+                    createdAt: Int64(device.createdAt.milliseconds),
+                    lastUsedAt: Int64(try account.lastUse(of: device).milliseconds)
+                )
+            }
+            return UserResponse(
+                summary: try summary(of: account, factors),
+                authenticatorApp: factors.authenticator != nil,
+                passkeys: Int64(factors.passkeys.count),
+                recoveryCodes: Int64(factors.recoveryCodes.count),
+                appPasswords: factors.appPasswords.map(\.name),
+                linkedIdentities: linked(factors),
+                devices: devices,
+                roomsJoined: Int64(try account.joinedRoomCount())
+            )
         }
-        let factors = try waiting { try account.factors() }
-        return UserResponse(
-            summary: summary(of: account, hasSecondFactor: factors.requiresSecondFactor),
-            recoveryCodes: Int64(factors.recoveryCodes.count),
-            appPasswords: factors.appPasswords.map(\.name),
-            linkedIdentities: linked(factors),
-            devices: devices.map(\.id.raw),
-            roomsJoined: Int64(rooms.count)
-        )
     }
 
-    private func summary(of account: AccountView, hasSecondFactor: Bool) -> UserSummary {
-        UserSummary(
+    private func summary(of account: AccountView, _ factors: Factors) throws -> UserSummary {
+        var summary = UserSummary(
             userID: account.userID.raw,
             createdAt: Int64(account.createdAt.milliseconds),
             role: gateway.role(of: account.userID).name,
             deactivated: account.isDeactivated,
             locked: !account.locks.isEmpty,
             suspended: account.isSuspended,
-            mfaEnabled: hasSecondFactor,
+            mfaEnabled: factors.requiresSecondFactor,
             note: account.isServerNoticesUser ? "server notices user" : nil
         )
+        summary.displayName = try account.profile().displayName
+        return summary
     }
 
     // MARK: Passwords

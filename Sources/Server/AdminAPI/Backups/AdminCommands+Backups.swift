@@ -18,7 +18,7 @@ import Platform
 /// The commands for continuous backups.
 extension AdminCommands {
     /// The lag at which a target counts as unhealthy.
-    private static var lagSecondsMax: UInt64 { 30 }
+    static var lagSecondsMax: UInt64 { 30 }
     /// The time limit for checking the targets. A directory that is mounted from another machine
     /// may never respond.
     static var checkTimeoutSeconds: Int { 5 }
@@ -259,7 +259,7 @@ extension AdminCommands {
         }
     }
 
-    private func row(
+    func row(
         _ target: String,
         _ plan: BackupPlan,
         _ found: TargetCheck,

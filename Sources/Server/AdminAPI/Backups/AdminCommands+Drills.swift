@@ -133,20 +133,38 @@ extension AdminCommands {
 
     /// Returns a row of the drill table in `backup status`.
     func drillRow(_ target: String, _ found: DrillStatus) -> BackupStatusResponse.Drill {
-        let result =
-            switch found.last {
-            case nil: "pending"
-            case let last? where !last.succeeded: "failed"
-            case let last? where last.firstSkippedPartition != 0: "partial"
-            case _?: "passed"
-            }
-        return .init(
+        .init(
             target: target,
             lastDrillAt: found.last.map { Int64($0.beganAt.milliseconds) },
-            result: result,
+            result: found.last.map(Self.result) ?? "pending",
             durationSeconds: found.last.map { Int64(($0.milliseconds + 999) / 1_000) },
             recoveryKeyTestedAt: found.withRecoveryKey.map { Int64($0.beganAt.milliseconds) }
         )
+    }
+
+    private static func result(of drill: BackupDrill) -> String {
+        !drill.succeeded ? "failed" : drill.firstSkippedPartition != 0 ? "partial" : "passed"
+    }
+
+    func drillHistory() throws(AdminFailure) -> DrillHistoryResponse {
+        let rows = node.view().reader(.control)
+        var history: [DrillHistoryResponse.Drill] = []
+        for (target, _) in try backupPlans() {
+            for kind in DrillKind.allCases {
+                history += try reading { try rows.backupDrills(kind, of: target) }.map { drill in
+                    DrillHistoryResponse.Drill(
+                        beganAt: Int64(clamping: drill.beganAt.milliseconds),
+                        target: target,
+                        result: Self.result(of: drill),
+                        withRecoveryKey: kind == .recovery,
+                        durationSeconds: Int64((drill.milliseconds + 999) / 1_000),
+                        messagesDecrypted: Int64(clamping: drill.messages),
+                        error: drill.succeeded ? nil : drill.errorMessage
+                    )
+                }
+            }
+        }
+        return DrillHistoryResponse(drills: history.sorted { $0.beganAt > $1.beganAt })
     }
 
     // MARK: Signed report

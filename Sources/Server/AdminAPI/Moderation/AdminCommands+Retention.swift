@@ -88,7 +88,7 @@ extension AdminCommands {
 }
 
 /// The text form of a lifetime in milliseconds, such as `90d`. A nil lifetime is `forever`.
-private enum Lifetime {
+enum Lifetime {
     static let day: UInt64 = 86_400_000
     private static let longest = 1_000 * 365 * day
     private static let units: [(suffix: Character, milliseconds: UInt64)] = [

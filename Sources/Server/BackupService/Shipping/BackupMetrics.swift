@@ -15,6 +15,18 @@ package struct BackupMetrics {
     }
 
     package func register(with metrics: Metrics) {
+        metrics.family(.backupTargets) { [source] in
+            let plans = try? source.node.view().reader(.control).backupPlans()
+            return plans.map { [Metrics.Sample(Double($0.count))] } ?? []
+        }
+        metrics.family(.backupLagSeconds) { [shipper] in
+            shipper.progress.map { Metrics.Sample(Double($0.lagNanoseconds) / 1e9, $0.target) }
+        }
+        metrics.family(.backupRestorableTime) { [shipper] in
+            shipper.progress.filter { $0.restorableUntil > .zero }.map {
+                Metrics.Sample(Double($0.restorableUntil.milliseconds) / 1_000, $0.target)
+            }
+        }
         metrics.family(.backupHealthy) { [shipper] in
             shipper.shipped.map { Metrics.Sample($0.isGood ? 1 : 0, $0.target) }
         }

@@ -117,6 +117,21 @@ package final class BackupShipper: @unchecked Sendable {
         return errors.withLock { errors in names.map { ($0.raw, errors[$0] == nil) } }
     }
 
+    /// The progress of the targets to which this node ships.
+    ///
+    /// The lag is the age of the oldest entry that the target lacks. Until this node has written a
+    /// manifest, it is the time since this node began to ship, and `restorableUntil` is zero.
+    package var progress: [(target: String, lagNanoseconds: UInt64, restorableUntil: WallTime)] {
+        let now = MonotonicTime.now
+        return queue.sync { targets }.sorted { $0.key < $1.key }.map { name, target in
+            guard let stored = target.progress.withLock({ $0 }) else {
+                return (name.raw, now.nanoseconds(since: target.createdAt), WallTime.zero)
+            }
+            let lag = ages.nanoseconds(behind: stored.ends, now: now)
+            return (name.raw, lag, stored.restorableUntil)
+        }
+    }
+
     /// The results of the background checks of the targets to which this node ships.
     var checks: [(target: String, summary: CheckSummary)] {
         queue.sync {

@@ -61,6 +61,11 @@ final class TargetShipper: @unchecked Sendable {
     /// The positions after which this target still needs the local log. Empty if they are unknown.
     let durableEnds = Mutex<[PartitionID: LogIndex]>([:])
 
+    /// The contents of the last manifest that this shipper wrote, for other threads. Nil before the
+    /// first manifest.
+    let progress = Mutex<(ends: [PartitionID: LogIndex], restorableUntil: WallTime)?>(nil)
+    let createdAt = MonotonicTime.now
+
     /// The state of the backup, or nil if it must be read from the target.
     var newest: BackupManifest?
     private var retryAt = MonotonicTime.zero
@@ -329,6 +334,8 @@ final class TargetShipper: @unchecked Sendable {
         checkSummary.withLock { $0 = summary }
         let ends = next.mergedEnds
         durableEnds.withLock { $0 = ends }
+        let reached = (next.ends, next.state.clock.wallTime)
+        progress.withLock { $0 = reached }
         if next.branches.isEmpty, !next.needsBase { media.releaseUnreferenced() }
         queueDeletions(of: before, notIn: next)
         try deleteObjects(in: target, notIn: next)

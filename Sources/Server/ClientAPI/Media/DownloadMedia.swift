@@ -122,6 +122,7 @@ extension Call {
     ) -> BodySource {
         let next = Mutex(range.lowerBound)
         let (gateway, user, template) = (gateway, user, request.template)
+        let (session, address) = (session, request.remoteAddress)
         return BodySource(count: range.count) { take in
             files.fileQueue.submit(for: ByteString(user)) {
                 let start = next.withLock { $0 }
@@ -130,6 +131,12 @@ extension Call {
                 do throws(BlobError) {
                     let bytes = try file.read(start..<end)
                     next.withLock { $0 = end }
+                    gateway.activity.record(
+                        session,
+                        from: address,
+                        .downloadBytes,
+                        amount: bytes.count
+                    )
                     take(bytes)
                 } catch {
                     gateway.reportError(error, template)

@@ -139,6 +139,7 @@ extension Call {
 
     func countInvitations(_ count: Int) throws(MatrixError) {
         guard count > 0 else { return }
+        try observeInvitations(count)
         let now = MonotonicTime.now
         let cost = Double(count)
         guard gateway.limiter.take(.invitesPerDay, user, cost: cost, now: now) == nil else {

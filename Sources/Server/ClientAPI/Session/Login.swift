@@ -27,11 +27,12 @@ extension Endpoint {
                         try await passwordLogin(call, body, device)
                     }
                 case "m.login.token":
-                    try await call.countingFailure(of: "") {
+                    try await call.countingFailure(of: "", as: .wrongToken) {
                         try await tokenLogin(call, try body.requiredText("token"), device)
                     }
                 default: throw MatrixError(.unknown, "Unknown login type", status: 400)
                 }
+            call.reportLogin(.succeeded, of: user)
             var response: JSONValue = [
                 "user_id": .string(user.raw), "device_id": .string(device.id.raw),
                 "home_server": .string(call.settings.serverName),

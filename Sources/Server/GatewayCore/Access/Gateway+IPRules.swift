@@ -99,7 +99,8 @@ extension EndpointDescriptor {
             nil
         // These paths only revoke access.
         case "/warbler/revoke", "/warbler/logout/{provider}": nil
-        case "/warbler/device": [.admin]
+        case "/warbler/device", "/warbler/console": [.admin]
+        case "/warbler/logo": [.client, .admin]
         // The login in the request determines which listener applies.
         case "/warbler/login", "/warbler/provider/{provider}", "/warbler/callback/{provider}",
             "/warbler/continue", "/admin/lock/{userId}", "/admin/suspend/{userId}",

@@ -85,6 +85,7 @@ extension Gateway {
             event: event
         )
         auditCounters.withLock { $0.add(1, source) }
+        if event.action == "login" { rejections.countFailedLogin() }
     }
 
     /// Counts a denied action for the audit log.

@@ -1,7 +1,7 @@
 /// The kinds of rate limit. Each kind has its own token bucket per principal.
 ///
-/// The raw values are the configuration keys (`Configuration.RateLimits`), except for the last five
-/// cases, four of which are daily limits.
+/// The raw values are the configuration keys (`Configuration.RateLimits`), except for the daily
+/// limits and the cases that follow them.
 package enum RateKind: String, Sendable, CaseIterable {
     case message, join, invite, profile, report, registration, typing, upload, download, other
     case createRoom = "create_room"
@@ -18,6 +18,11 @@ package enum RateKind: String, Sendable, CaseIterable {
     case bytesPerDay
     /// The rate-limit rejections that are sent without a delay.
     case refused
+    /// The password guesses of a network, or the admin commands of a user, that a detection
+    /// throttles.
+    case throttledGuess
+    /// The other requests that a detection throttles.
+    case throttledRequest
 
     /// Whether the limit applies to all nodes together, as limits on guessing and on infrequent
     /// actions do. The other limits only stop one client from monopolising the node that it is
@@ -30,7 +35,7 @@ package enum RateKind: String, Sendable, CaseIterable {
         switch self {
         case .registration, .loginPerAddress, .loginPerAccount, .failedLogin, .unknownNetworkLogin,
             .createRoom, .report, .keyClaim, .roomsPerDay, .invitesPerDay,
-            .unknownNetworkLoginsPerDay:
+            .unknownNetworkLoginsPerDay, .throttledGuess, .throttledRequest:
             1
         case .bytesPerDay: 1_048_576
         case .message, .join, .invite, .profile, .deviceKeys, .typing, .upload, .download,

@@ -47,9 +47,12 @@ package struct EndpointTable<Services: Sendable>: Sendable {
 package final class BoundEndpoint: Sendable {
     let descriptor: EndpointDescriptor
     let work: EndpointHandler
+    /// The value of `descriptor.measure`, which is too slow to compute for each request.
+    let measure: Activity.Measure?
 
     init(_ descriptor: EndpointDescriptor, _ work: EndpointHandler) {
         self.descriptor = descriptor
         self.work = work
+        measure = descriptor.measure
     }
 }

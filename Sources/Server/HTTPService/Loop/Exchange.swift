@@ -28,6 +28,7 @@ final class Exchange: WheelEntry, @unchecked Sendable {
         var hasResponse = false
         var isClosed = false
         var callbacks = Callbacks()
+        var account: String?
 
         mutating func takeCallbacks() -> Callbacks {
             defer { callbacks = Callbacks() }
@@ -89,6 +90,8 @@ final class Exchange: WheelEntry, @unchecked Sendable {
         }
         return releaseOutsideLock(callbacks) != nil
     }
+
+    func setAccount(_ account: String) { shared.withLock { $0.account = account } }
 
     var isClosed: Bool { shared.withLock { $0.isClosed } }
 
@@ -216,7 +219,8 @@ extension Exchange {
                     - start.uptimeNanoseconds,
                 remoteAddress: remoteAddress,
                 isHTTP2: isHTTP2,
-                isTLS: isTLS
+                isTLS: isTLS,
+                account: response.account ?? shared.withLock { $0.account }
             )
         )
     }

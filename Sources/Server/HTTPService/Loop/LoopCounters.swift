@@ -67,4 +67,6 @@ package struct AccessRecord: Sendable {
     package let remoteAddress: IPAddress
     package let isHTTP2: Bool
     package let isTLS: Bool
+    /// The account that the handler authenticated, if any.
+    package var account: String?
 }

@@ -20,6 +20,8 @@ package struct HTTPResponse: Sendable {
     /// Whether the body may be compressed. Set this to false if it contains a secret, which the
     /// compressed length could leak to an attacker who controls other content (BREACH).
     package var allowsCompression = true
+    /// The account for the access log, for a handler that has no access to its `Responder`.
+    package var account: String?
 
     package init(status: Int, headers: [HTTPHeader] = [], body: [UInt8] = []) {
         precondition((200...599).contains(status), "an answer is final: 200 to 599")

@@ -21,6 +21,8 @@ package struct PageLogin: Sendable, Hashable {
         case confirmation(Confirmation)
         /// Authorises the `warbler` CLI that displays this user code.
         case cliLogin(code: String)
+        /// Opens the admin console.
+        case console
     }
 
     /// The section of My account that the user requested.
@@ -151,6 +153,7 @@ extension PageLogin.Purpose {
         case .cliLogin(let code):
             writer.u8(5)
             writer.string(code)
+        case .console: writer.u8(6)
         }
     }
 
@@ -173,6 +176,7 @@ extension PageLogin.Purpose {
                 )
             )
         case 5: self = .cliLogin(code: try reader.string())
+        case 6: self = .console
         case let other: throw DecodeError.unknownKind(UInt64(other))
         }
     }

@@ -19,11 +19,13 @@ package enum AccessToken {
         case expiring = "wbe"
         /// A refresh token, which is exchanged for a new pair of access and refresh tokens.
         case refresh = "wbr"
+        /// A service token for the admin API, which is stored in the control partition.
+        case service = "wbs"
 
         /// The size in bytes of the payload that follows the partition.
         var bytesCount: Int {
             switch self {
-            case .access, .login: secretCount
+            case .access, .login, .service: secretCount
             case .expiring, .refresh: 60
             }
         }

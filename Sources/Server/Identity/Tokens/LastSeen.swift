@@ -42,6 +42,12 @@ package final class LastSeen: Sendable {
         }
     }
 
+    /// Returns the users with a request at or after `time`. A device's time can be up to a minute
+    /// older than its last request. The cost is linear in the number of devices.
+    package func users(since time: WallTime) -> Set<UserID> {
+        Set(activities.withLock { $0 }.lazy.filter { $0.value.time >= time }.map(\.key.user))
+    }
+
     package subscript(_ user: UserID, _ device: DeviceID) -> Activity? {
         activities.withLock { $0[Device(user: user, device: device)] }
     }

@@ -34,7 +34,11 @@ extension AuditEvent {
         self.init(request.command, role: role)
         switch request.caller {
         case .local(let user): actor = "unix:\(user)"
-        case .remote(let user, let from): (actor, address) = (ByteString(user), from)
+        case .remote(let user, let from, let token):
+            (actor, address) = (ByteString(user), from)
+            guard let token else { break }
+            self.role = token.role
+            details = [AuditDetail("token", token.id), AuditDetail("token_name", token.name)]
         case nil: break
         }
         let rule = CommandRule.all[request.command]

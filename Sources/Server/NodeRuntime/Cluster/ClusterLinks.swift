@@ -66,9 +66,12 @@ package final class ClusterLinks: Sendable {
     package let survivors = QuorumLossRecoveryClient()
     package let auditMonitor = AuditDivergenceMonitor()
     package let splitBrain = SplitBrainMonitor()
+    package let reports: NodeReports
     let directory: String
     let serverName: String
     private let settings: SharedSettings
+    /// The names of the settings that should be equal on all nodes, in alphabetical order.
+    private let sharedNames: [ByteString]
     let clusterRing: KeyRingService<ClusterKeyRing>
     let key: NodeKey
     let logger: Logger
@@ -78,15 +81,25 @@ package final class ClusterLinks: Sendable {
     private let publisher: NodeDescriptionPublisher
     /// The gateway that records joins in the audit log. It is nil until the node serves requests.
     package let recorder = Shared<Gateway?>(nil)
+    /// The handler for the activity that other nodes report to anomaly detection.
+    package let onActivity = Shared<(@Sendable (PeerActivity) -> Void)?>(nil)
+    /// The handler for the alert state of other nodes.
+    package let onAlerts = Shared<(@Sendable (AlertGossip, _ from: NodeID) -> Void)?>(nil)
     /// The current list of seeds, or nil if nodes join with tokens.
     let seeds: Shared<SeedList?>
     /// Whether `SeedConflictMonitor` has found a competing cluster.
     let hasSeedConflict = Shared(false)
 
+    /// The free space below which a disk counts as nearly full.
+    let diskReserveBytes: UInt64
+
     package init(_ files: NodeFiles, _ configuration: Configuration, _ logger: Logger) throws {
         directory = files.directory
         serverName = configuration.server.name
+        diskReserveBytes = UInt64(configuration.storage.reserveLowBytes)
         settings = SharedSettings(configuration)
+        sharedNames = configuration.shared.keys.sorted().map { ByteString($0) }
+        reports = NodeReports(directory: files.directory)
         publisher = NodeDescriptionPublisher(configuration.cluster)
         clusterRing = files.clusterRing
         key = Self.key(of: files.nodeRing.ring)
@@ -138,6 +151,7 @@ package final class ClusterLinks: Sendable {
 
     package func stop() {
         splitBrain.stop()
+        reports.stop()
         queue.sync {
             state.withLock { $0.node = nil }
             disconnect()
@@ -188,7 +202,7 @@ package final class ClusterLinks: Sendable {
 
     /// Returns descriptions of the settings in which other nodes differ from this node, and the
     /// names of nodes that have not sent their settings.
-    func compareSettings() -> (differences: [String], unreported: [String]) {
+    package func compareSettings() -> (differences: [String], unreported: [String]) {
         state.withLock { state in
             var differences: [String] = []
             var unreported: [String] = []
@@ -197,8 +211,9 @@ package final class ClusterLinks: Sendable {
                     unreported.append(node.name)
                     continue
                 }
-                for (name, value) in settings.values.sorted(by: { $0.key < $1.key }) {
-                    let other = theirs[name] ?? "not set"
+                for name in sharedNames {
+                    let value = settings.values[name] ?? SharedSettings.missingValue
+                    let other = theirs[name] ?? SharedSettings.missingValue
                     guard other != value else { continue }
                     differences.append(
                         "\(name) is \(value) on this node and \(other) on \(node.name)"
@@ -294,8 +309,16 @@ package final class ClusterLinks: Sendable {
                     self?.state.withLock { $0.blobs }?.take(message, from: sender)
                 } else if case .filesHeld(let message) = message {
                     self?.inventory?.take(message, from: sender)
+                } else if case .nodeReport(let report) = message {
+                    self?.reports.receive(report, from: sender)
+                } else if case .usageHistory(let history) = message {
+                    self?.reports.receive(history)
                 } else if case .auditDigest(let report) = message {
                     self?.auditMonitor.receive(report, from: sender)
+                } else if case .alerts(let gossip) = message {
+                    self?.onAlerts.withLock { $0 }?(gossip, sender)
+                } else if case .activity(let report) = message {
+                    self?.onActivity.withLock { $0 }?(report)
                 } else if case .backupErrors(let message) = message {
                     self?.state.withLock { $0.backups }?(message, sender)
                 } else {
@@ -484,7 +507,8 @@ package final class ClusterLinks: Sendable {
                 "peer unreachable",
                 [.node: LogValue(peer), .reason: LogValue(failure.description)]
             )
-        case .connected(let peer, .requests): send([(peer, .settings(settings))])
+        case .connected(let peer, .requests):
+            send([(peer, .settings(settings)), (peer, .usageHistory(reports.history))])
         case .connected, .failed: break
         case .refused(let refusal, let caller):
             guard mayLogRejection() else { return }

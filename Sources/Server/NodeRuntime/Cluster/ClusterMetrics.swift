@@ -1,28 +1,33 @@
+import Homeserver
 import MultiRaft
 package import Observability
 import Partitions
 import PeerLinks
 import Primitives
 
-/// The metrics for each peer connection, as seen from this node, and for each partition.
-package struct ClusterMetrics {
-    let cluster: ClusterLinks
-    let maintenance: NodeMaintenance
+/// The metrics of the quorum, of each peer and of each partition, as seen from this node.
+package struct ClusterMetrics: Sendable {
+    private let view: ClusterView
+    private let maintenance: NodeMaintenance
+    private var cluster: ClusterLinks { view.links }
 
-    package init(cluster: ClusterLinks, maintenance: NodeMaintenance) {
-        self.cluster = cluster
+    package init(view: ClusterView, maintenance: NodeMaintenance) {
+        self.view = view
         self.maintenance = maintenance
     }
 
     package func register(with metrics: Metrics) {
-        metrics.family(.peerUp) { [cluster] in
-            cluster.reachable.map { Metrics.Sample($0.isUp ? 1 : 0, "\($0.node)") }
-        }
-        metrics.family(.peerRoundTripSeconds) { [maintenance] in
-            maintenance.nodes.compactMap { node in
-                node.roundTripMilliseconds.map { Metrics.Sample(Double($0) / 1_000, "\(node.id)") }
+        registerQuorum(with: metrics)
+        metrics.family(.peerUp) {
+            let reachable = cluster.reachable
+            return peers.compactMap { id, name in
+                reachable.first { $0.node == id }.map { Metrics.Sample($0.isUp ? 1 : 0, name) }
             }
         }
+        metrics.family(.peerRoundTripSeconds) {
+            samplesByPeer { $0.roundTripMilliseconds.map { Double($0) / 1_000 } }
+        }
+        metrics.family(.peerLagEntries) { samplesByPeer { $0.behind.map { Double($0) } } }
         metrics.gauge(.auditDivergentNodes) { [cluster] in
             Double(cluster.auditMonitor.result.findings.count)
         }
@@ -67,16 +72,50 @@ package struct ClusterMetrics {
         }
     }
 
+    private func registerQuorum(with metrics: Metrics) {
+        metrics.gauge(.clusterNodes) { Double(peers.count + 1) }
+        metrics.family(.failuresTolerated) { quorumSample { max(0, $0.failuresLeft) } }
+        metrics.family(.partitionsWithoutQuorum) { quorumSample { $0.withoutQuorum.count } }
+        metrics.counter(.leaderChanges) { Double(maintenance.leaderChanges) }
+        metrics.gauge(.clockSkewSeconds) {
+            Double(maintenance.cluster?.clockSkewMilliseconds ?? 0) / 1_000
+        }
+    }
+
+    /// Returns one sample, which is 0 on a single node. Returns none while this node awaits
+    /// replicas, because it does not know their voters.
+    private func quorumSample(_ value: (ClusterStatus) -> Int) -> [Metrics.Sample] {
+        guard let status = maintenance.cluster else { return [Metrics.Sample(0)] }
+        return status.awaited == 0 ? [Metrics.Sample(Double(value(status)))] : []
+    }
+
+    /// The other members of the cluster. Removed nodes are omitted, because a new node may have the
+    /// same name.
+    private var peers: [(id: NodeID, name: String)] {
+        guard let status = maintenance.cluster, let nodes = try? view.nodes(status) else {
+            return []
+        }
+        return nodes.filter { $0.id != status.own && $0.row?.state.isRemoved != true }
+            .map { ($0.id, $0.name) }
+    }
+
+    private func samplesByPeer(_ value: (ClusterStatus.Node) -> Double?) -> [Metrics.Sample] {
+        let nodes = maintenance.cluster?.nodes ?? []
+        return peers.compactMap { id, name in
+            nodes.first { $0.id == id }.flatMap(value).map { Metrics.Sample($0, name) }
+        }
+    }
+
     private func family(
         _ name: MetricName,
         of metrics: Metrics,
         _ value: @escaping @Sendable (SendQueueCounters) -> Double
     ) {
-        metrics.family(name) { [cluster] in
-            cluster.counters.sorted { $0.key < $1.key }.flatMap { node, lanes in
-                lanes.sorted { $0.key.rawValue < $1.key.rawValue }.map { lane, counters in
-                    Metrics.Sample(value(counters), "\(node)", "\(lane)")
-                }
+        metrics.family(name) {
+            let counters = cluster.counters
+            return peers.flatMap { id, peer -> [Metrics.Sample] in
+                let lanes = (counters[id] ?? [:]).sorted { $0.key.rawValue < $1.key.rawValue }
+                return lanes.map { Metrics.Sample(value($0.value), peer, "\($0.key)") }
             }
         }
     }

@@ -18,7 +18,7 @@ package struct ClusterView: Sendable {
         self.links = links
     }
 
-    private static var ticksPerSecond: UInt64 { 10 }
+    static var ticksPerSecond: UInt64 { 10 }
 
     /// A node and its row in the control partition. The node of a single-node server has no row.
     package struct KnownNode {
@@ -90,7 +90,10 @@ package struct ClusterView: Sendable {
         return summary
     }
 
-    package func status() throws(AdminFailure) -> ClusterStatusResponse {
+    /// Returns the result of `cluster.status`.
+    ///
+    /// - Parameter isQuick: Whether to omit the missing files, which requires a query to each peer.
+    package func status(isQuick: Bool = false) throws(AdminFailure) -> ClusterStatusResponse {
         let clusterStatus = try clusterStatus()
         let nodes = try nodes(clusterStatus)
         let own = nodes.first { $0.id == clusterStatus.own }?.name ?? "node-\(clusterStatus.own)"
@@ -98,13 +101,13 @@ package struct ClusterView: Sendable {
         let up = members.count { clusterStatus.isUp($0.id) }
         let lost = clusterStatus.withoutQuorum.count
         let settings = links.compareSettings()
-        let missing = filesMissing(clusterStatus)
+        let missing = isQuick ? [:] : filesMissing(clusterStatus)
         let auditLog = auditLogStatus(members)
         let next =
             missing.values.contains { $0 > 0 } && members.count > 2 && members.count == up
             ? "Wait until no media files are missing before you remove a node."
             : advice(clusterStatus, members)
-        return ClusterStatusResponse(
+        var response = ClusterStatusResponse(
             reportedBy: own,
             nodesUp: "\(up) of \(members.count)",
             quorum: quorumText(clusterStatus),
@@ -121,9 +124,12 @@ package struct ClusterView: Sendable {
             placement: placement(clusterStatus),
             nodes: nodes.map { node in
                 let files = missing[node.id].map { AdminValue.integer(Int64($0)) } ?? "unknown"
-                return line(node, clusterStatus, filesMissing: files)
+                return line(node, clusterStatus, filesMissing: isQuick ? .none : .some(files))
             }
         )
+        response.hasQuorum = clusterStatus.awaited == 0 ? lost == 0 : nil
+        response.latency = latency(between: members.filter { clusterStatus.isUp($0.id) })
+        return response
     }
 
     package func show(_ request: NameRequest) throws(AdminFailure) -> NodeResponse {
@@ -182,7 +188,7 @@ package struct ClusterView: Sendable {
             leaderCount: Int64(seen?.leads ?? 0),
             lagEntries: node.id == clusterStatus.own
                 ? 0 : seen?.behind.map { .integer(Int64($0)) } ?? "unknown",
-            disk: seen.map { $0.space == .enough ? "ok" : "nearly full" } ?? "unknown",
+            disk: seen.map { isDiskLow($0) ? "nearly full" : "ok" } ?? "unknown",
             address: node.row.map { $0.description.address },
             filesMissing: filesMissing
         )
@@ -193,6 +199,8 @@ package struct ClusterView: Sendable {
         if node.id != clusterStatus.own, clusterStatus.isUp(node.id) {
             line.roundTripMs = seen?.roundTripMilliseconds.map { Int64(max(1, $0)) }
         }
+        line.up = node.row?.state != .removed && clusterStatus.isUp(node.id)
+        addReport(of: node.id, to: &line)
         return line
     }
 
@@ -233,7 +241,7 @@ package struct ClusterView: Sendable {
             return "Wait until this node has received its replicas. If it makes no progress, run "
                 + "`warbler cluster status` on another node."
         }
-        if let full = clusterStatus.nodes.first(where: { $0.space != .enough }),
+        if let full = clusterStatus.nodes.first(where: isDiskLow),
             let node = nodes.first(where: { $0.id == full.id })
         {
             return "Free disk space on node \(node.name). The node exits when its disk is full."

@@ -25,6 +25,13 @@ package final class DiskReserve: Sendable {
         return UInt64(statistics.f_bavail) * UInt64(statistics.f_frsize)
     }
 
+    /// The size of the file system in bytes, or 0 if it cannot be determined.
+    package var totalBytes: UInt64 {
+        var statistics = statvfs()
+        guard statvfs(directory, &statistics) == 0 else { return 0 }
+        return UInt64(statistics.f_blocks) * UInt64(statistics.f_frsize)
+    }
+
     /// Measures the free space again. Returns the level and whether it changed.
     @discardableResult
     func refresh() -> (changed: Bool, level: StorageSpace) {

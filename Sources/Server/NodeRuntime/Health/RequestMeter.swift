@@ -15,13 +15,19 @@ package final class RequestMeter: Sendable {
         var responses: Counter
         /// Nil for `/sync`, whose duration depends on how long the long poll waits.
         var seconds: Histogram?
+        /// Set only for successful responses of the endpoint that sends a message.
+        var messages: Counter?
     }
 
     private let metrics: Metrics
+    private let messages: Counter
     /// The cache is bounded by the number of routes and their status codes.
     private let known = Mutex<[Kind: Instruments]>([:])
 
-    package init(_ metrics: Metrics) { self.metrics = metrics }
+    package init(_ metrics: Metrics) {
+        self.metrics = metrics
+        messages = metrics.counter(.messagesSent)
+    }
 
     package func observe(_ record: AccessRecord) {
         let kind = Kind(method: record.method, template: record.template, status: record.status)
@@ -32,12 +38,15 @@ package final class RequestMeter: Sendable {
             return made
         }
         instruments.responses.add()
+        instruments.messages?.add()
         guard record.durationNanoseconds > 0 else { return }
         instruments.seconds?.observe(Double(record.durationNanoseconds) / 1e9)
     }
 
     private func make(_ kind: Kind) -> Instruments {
-        Instruments(
+        let sendsMessage =
+            kind.method == .put && kind.template.hasSuffix("/send/{eventType}/{txnId}")
+        return Instruments(
             responses: metrics.counter(
                 .httpRequests,
                 "\(kind.method)",
@@ -45,7 +54,8 @@ package final class RequestMeter: Sendable {
                 String(kind.status)
             ),
             seconds: kind.template.hasSuffix("/sync")
-                ? nil : metrics.histogram(.httpRequestDuration, kind.template)
+                ? nil : metrics.histogram(.httpRequestDuration, kind.template),
+            messages: sendsMessage && kind.status == 200 ? messages : nil
         )
     }
 }

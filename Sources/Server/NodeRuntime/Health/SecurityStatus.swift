@@ -79,9 +79,13 @@ package struct SecurityStatus {
         let files = [
             ("audit.syslog_ca_file", configuration.audit.syslogAuthorityFile),
             ("audit.syslog_client_certificate_file", configuration.audit.syslogIdentityFile),
+            ("logging.syslog_ca_file", configuration.logging.syslogAuthorityFile),
+            ("logging.syslog_client_certificate_file", configuration.logging.syslogIdentityFile),
             ("ldap.ca_file", configuration.ldap.authorityFile),
         ]
-        let keys = configuration.listen.map(\.tlsKeyFile) + [configuration.audit.syslogIdentityFile]
+        let keys =
+            configuration.listen.map(\.tlsKeyFile)
+            + [configuration.audit.syslogIdentityFile, configuration.logging.syslogIdentityFile]
         for case let path? in keys { try checkPrivateKey(at: path) }
         for case (let key, let path?) in files
         where (try? TextFile.read(path))?.contains("CERTIFICATE-----") != true {

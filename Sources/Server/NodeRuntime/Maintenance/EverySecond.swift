@@ -2,7 +2,7 @@ import Dispatch
 import Synchronization
 
 /// A timer that runs possibly blocking work once per second on its own queue.
-final class EverySecond: Sendable {
+package final class EverySecond: Sendable {
     /// The longest wait in `stop`, so that a hung remote machine cannot block shutdown.
     private static let stopSeconds = 2
 
@@ -10,11 +10,13 @@ final class EverySecond: Sendable {
     private let work = DispatchGroup()
     private let isCancelled = Atomic(false)
 
-    init(_ label: String) { queue = DispatchQueue(label: label) }
+    package init(_ label: String) { queue = DispatchQueue(label: label) }
 
     var isStopped: Bool { isCancelled.load(ordering: .sequentiallyConsistent) }
 
-    func start(at deadline: DispatchTime = .now(), _ body: @escaping @Sendable () -> Void) {
+    package func start(_ body: @escaping @Sendable () -> Void) { start(at: .now(), body) }
+
+    func start(at deadline: DispatchTime, _ body: @escaping @Sendable () -> Void) {
         queue.asyncAfter(deadline: deadline) { [self] in
             work.enter()
             defer { work.leave() }
@@ -27,7 +29,7 @@ final class EverySecond: Sendable {
     /// Stops the timer.
     ///
     /// - Parameter last: A closure that runs after the work in flight.
-    func stop(after last: @escaping @Sendable () -> Void = {}) {
+    package func stop(after last: @escaping @Sendable () -> Void = {}) {
         isCancelled.store(true, ordering: .sequentiallyConsistent)
         queue.async(group: work, execute: last)
         _ = work.wait(timeout: .now() + .seconds(Self.stopSeconds))

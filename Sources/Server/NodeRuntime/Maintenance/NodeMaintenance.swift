@@ -48,7 +48,8 @@ package final class NodeMaintenance: @unchecked Sendable {
     private let times = Mutex(Times())
     private let seen = Mutex<[PartitionStatus]>([])
     private let goalMet = Mutex(true)
-    private let seenNodes = Mutex<[ClusterStatus.Node]>([])
+    private let seenCluster = Mutex<ClusterStatus?>(nil)
+    private let leaders = Mutex(LeaderChangeCounter())
     /// Accessed only by `everySecond`.
     private var scrubbed: LogScrub
     private let scrubFile: ScrubFile
@@ -126,7 +127,8 @@ package final class NodeMaintenance: @unchecked Sendable {
         seen.withLock { $0 = partitions }
         let topology = node.topology
         let cluster = node.isSingleNode && topology.policy == nil ? nil : node.cluster()
-        seenNodes.withLock { $0 = cluster?.nodes ?? [] }
+        seenCluster.withLock { $0 = cluster }
+        leaders.withLock { $0.observe(partitions) }
         let isMet = topology.policy == nil || cluster?.placementProblems(topology).isEmpty == true
         goalMet.withLock { $0 = isMet }
         let (changed, level) = disk.refresh()
@@ -281,8 +283,12 @@ package final class NodeMaintenance: @unchecked Sendable {
     /// wait for the scheduler.
     package var partitions: [PartitionStatus] { seen.withLock { $0 } }
 
-    /// The status of the cluster's nodes, at most one second old.
-    var nodes: [ClusterStatus.Node] { seenNodes.withLock { $0 } }
+    /// The status of the cluster, at most one second old. It is nil on a single node without a
+    /// placement policy.
+    package var cluster: ClusterStatus? { seenCluster.withLock { $0 } }
+
+    /// The number of leader changes that this node has observed.
+    var leaderChanges: Int { leaders.withLock(\.count) }
 
     var transferStatistics: TransferStatistics { node.transferStatistics }
 

@@ -172,6 +172,14 @@ package struct AccountView: Sendable {
         package let id: DeviceID
         /// The display name, or nil if there is none or it was erased.
         package let name: String?
+        package let createdAt: WallTime
+        fileprivate let tokenMAC: [UInt8]
+    }
+
+    /// Returns the time of the last recorded use of a device. Most requests are not recorded.
+    package func lastUse(of device: Device) throws(MatrixError) -> WallTime {
+        let token = try view.mappingErrors { try view.home(of: userID).token(device.tokenMAC) }
+        return max(device.createdAt, token?.usedAt ?? .zero)
     }
 
     package func deviceIDs() throws(MatrixError) -> [DeviceID] {
@@ -192,7 +200,12 @@ package struct AccountView: Sendable {
     }
 
     private func device(_ id: DeviceID, _ row: DeviceRow) throws(MatrixError) -> Device {
-        Device(id: id, name: try open(row.sealedName, .device(userID, id)))
+        Device(
+            id: id,
+            name: try open(row.sealedName, .device(userID, id)),
+            createdAt: row.createdAt,
+            tokenMAC: row.tokenMAC
+        )
     }
 
     private func open(_ sealed: [UInt8], _ binding: ItemBinding) throws(MatrixError) -> String? {

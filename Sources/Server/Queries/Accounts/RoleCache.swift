@@ -53,12 +53,14 @@ package final class RoleCache: Sendable {
     }
 }
 
-/// A view of roles, approval requests and invitations.
+/// A view of roles, approval requests, service tokens and invitations.
 package struct AccessView: Sendable {
     fileprivate let rows: StateReader
 
     package func roleRow(of user: UserID) throws -> RoleRow { try rows.roleRow(of: user) }
     package func approvals() throws -> [(id: String, row: ApprovalRow)] { try rows.approvals() }
+    package func serviceToken(_ id: String) throws -> ServiceTokenRow? { try rows.serviceToken(id) }
+    package func serviceTokens() throws -> [ServiceTokenRow] { try rows.serviceTokens() }
     package func invitation(of user: UserID) throws -> InvitationRow? {
         try rows.invitation(of: user)
     }

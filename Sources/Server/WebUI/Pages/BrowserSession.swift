@@ -1,8 +1,8 @@
-import Accounts
+package import Accounts
 import AuditLog
 import Encryption
 import GatewayCore
-import HTTPService
+package import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
@@ -107,7 +107,8 @@ extension AccountCall {
         (settings.oauth?.isSecure == true ? "__Host-warbler-" : "warbler-") + name
     }
 
-    private func cookie(_ name: String) -> String? {
+    /// Returns the value of one of this server's cookies.
+    package func cookie(_ name: String) -> String? {
         let start = cookieName(name) + "="
         return request.headerValues("cookie").flatMap { $0.split(separator: ";") }
             .map { $0.drop { $0 == " " } }.first { $0.hasPrefix(start) }
@@ -116,7 +117,7 @@ extension AccountCall {
 
     /// Returns a `Set-Cookie` header. With `SameSite=Lax`, browsers send the cookie for a link from
     /// another site but not for a form from another site.
-    private func setCookie(_ name: String, _ value: String, isExpired: Bool = false) -> HTTPHeader {
+    package func setCookie(_ name: String, _ value: String, isExpired: Bool = false) -> HTTPHeader {
         let security = settings.oauth?.isSecure == true ? "; Secure" : ""
         let end = isExpired ? "; Max-Age=0" : ""
         return HTTPHeader(

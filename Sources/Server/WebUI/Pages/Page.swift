@@ -1,7 +1,7 @@
-import Accounts
+package import Accounts
 import Encryption
-import GatewayCore
-import HTTPService
+package import GatewayCore
+package import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
@@ -9,24 +9,69 @@ import Primitives
 
 /// An HTML page with a strict Content Security Policy. It loads no external resources and works
 /// without JavaScript.
-struct Page: Sendable {
-    let title: String
-    var status = 200
-    let language: PageLanguage
-    /// The additional `form-action` source of the Content Security Policy.
-    var formActionSource = ""
-    /// The page's inline script. The policy allows only this script, by its hash.
-    var script: String?
-    let content: HTML
+package struct Page: Sendable {
+    /// The arrangement of a page's body.
+    package enum Layout: Sendable {
+        /// The content is one card below the organisation's logo and name.
+        case form
+        /// The content is the whole body. The style sheet follows the shared base style sheet.
+        case custom(StyleSheet)
+    }
+
+    private let title: String
+    private let status: Int
+    private let language: PageLanguage
+    private let branding: Branding?
+    private let layout: Layout
+    private let formActionSource: String
+    private let script: String?
+    private let allowsFetch: Bool
+    private let content: HTML
+
+    /// Creates a page.
+    ///
+    /// - Parameters:
+    ///   - formActionSource: An additional `form-action` source of the Content Security Policy.
+    ///   - script: The page's inline script. The policy allows only this script, by its hash.
+    ///   - allowsFetch: Whether the script may send requests to this server.
+    package init(
+        title: String,
+        status: Int = 200,
+        language: PageLanguage,
+        branding: Branding? = Branding.current,
+        layout: Layout = .form,
+        formActionSource: String = "",
+        script: String? = nil,
+        allowsFetch: Bool = false,
+        content: HTML
+    ) {
+        self.title = title
+        self.status = status
+        self.language = language
+        self.branding = branding
+        self.layout = layout
+        self.formActionSource = formActionSource
+        self.script = script
+        self.allowsFetch = allowsFetch
+        self.content = content
+    }
 
     /// The headers that prevent caching and hide the referrer from other sites. Same-origin
     /// requests keep their origin, which `isFromOwnPage` needs to validate forms.
-    static let headers = [
+    package static let headers = [
         HTTPHeader("Cache-Control", "no-store"),
         HTTPHeader("Referrer-Policy", "same-origin"),
     ]
 
-    var response: HTTPResponse {
+    /// The complete document with its security headers.
+    package var response: HTTPResponse {
+        let (style, body): (StyleSheet, HTML) =
+            switch layout {
+            case .form:
+                (.form, "<header>\(branding?.html ?? "")</header><main>\n\(content)\n</main>")
+            case .custom(let style): (style, content)
+            }
+        let icon: HTML? = branding.map { "<link rel=\"icon\" href=\"\($0.logoPath)\">" }
         let page: HTML = """
             <!doctype html>
             <html lang="\(language.rawValue)">
@@ -34,18 +79,17 @@ struct Page: Sendable {
             <meta charset="utf-8">
             <meta name="viewport" content="width=device-width, initial-scale=1">
             <title>\(title)</title>
-            <style>\(HTML(stringLiteral: Self.style))</style>
+            \(icon ?? "")\(StyleSheet.base.element)\(style.element)
             </head>
-            <body><main>
-            \(content)
-            </main>\(script.map { HTML(stringLiteral: "<script>\($0)</script>") } ?? "")</body>
+            <body>\(body)\(script.map { HTML(stringLiteral: "<script>\($0)</script>") } ?? "")</body>
             </html>
 
             """
         let scripts = script.map { "; script-src '\(Self.hash(of: $0))'" } ?? ""
         let policy =
-            "default-src 'none'; style-src '\(Self.styleHash)'\(scripts); form-action 'self' \(formActionSource); "
-            + "base-uri 'none'; frame-ancestors 'none'"
+            "default-src 'none'; style-src '\(StyleSheet.base.hash)' '\(style.hash)'\(scripts); "
+            + "img-src 'self'; \(allowsFetch ? "connect-src 'self'; " : "")"
+            + "form-action 'self' \(formActionSource); base-uri 'none'; frame-ancestors 'none'"
         var response = HTTPResponse(
             status: status,
             headers: Self.headers + [
@@ -62,7 +106,7 @@ struct Page: Sendable {
     }
 
     /// Returns a redirect. With status 303, the browser does not resubmit a posted form.
-    static func redirect(to address: String, status: Int = 303) -> HTTPResponse {
+    package static func redirect(to address: String, status: Int = 303) -> HTTPResponse {
         HTTPResponse(status: status, headers: [HTTPHeader("Location", address)] + headers)
     }
 
@@ -89,58 +133,9 @@ struct Page: Sendable {
         return response
     }
 
-    private static func hash(of text: String) -> String {
+    static func hash(of text: String) -> String {
         "sha256-" + Base64.encode(Cipher.sha256(Array(text.utf8))) + "="
     }
-
-    private static let styleHash = hash(of: style)
-
-    /// The style sheet. Its colours are variables with dark-mode values, and narrow screens omit
-    /// the border.
-    private static let style = """
-        :root{color-scheme:light dark;font:1.0625rem/1.5 system-ui,sans-serif;--page:#f2f4f7;--card:#fff;\
-        --ink:#1b1e23;--soft:#545b67;--line:#767d89;--rule:#d9dde4;--main:#0b5cad;--link:#0b5cad;\
-        --bad:#b3261e;--ring:#b55d00}\
-        @media(prefers-color-scheme:dark){:root{--page:#121418;--card:#1c1f25;--ink:#eceef2;--soft:#b4bac6;\
-        --line:#8a919e;--rule:#3a404a;--main:#1c69b8;--link:#8fbcf2;--bad:#ff9a8f;--ring:#ffb24d}}\
-        body{margin:0;padding:4vh 1rem;color:var(--ink);background:var(--page)}\
-        main{box-sizing:border-box;max-width:29rem;margin:auto;padding:.5rem 1.75rem 1.75rem;\
-        background:var(--card);border:1px solid var(--rule);border-radius:.75rem;overflow-wrap:anywhere}\
-        @media(max-width:31rem){body{padding:0;background:var(--card)}main{padding:0 1.125rem 1.5rem;\
-        border:0}}\
-        h1{margin:1.25rem 0 .75rem;font-size:1.5rem;line-height:1.25}\
-        h2{margin:2rem 0 .5rem;padding-top:1.25rem;border-top:1px solid var(--rule);font-size:1.1875rem;\
-        line-height:1.3}\
-        p{margin:.75rem 0}\
-        a{color:var(--link)}\
-        label{display:block;margin:1rem 0 .375rem}\
-        input{box-sizing:border-box;width:100%;padding:.625rem .75rem;font:inherit;color:inherit;\
-        background:var(--card);border:1px solid var(--line);border-radius:.375rem}\
-        input[type=checkbox]{width:auto;margin:0 .375rem 0 0}\
-        button,.button{display:block;box-sizing:border-box;width:100%;margin-top:1rem;padding:.6875rem;\
-        font:inherit;font-weight:600;text-align:center;text-decoration:none;color:#fff;\
-        background:var(--main);border:1px solid var(--main);border-radius:.375rem;cursor:pointer}\
-        button.quiet{color:inherit;background:none;border-color:var(--line);font-weight:400}\
-        button.grave{color:var(--bad);background:none;border-color:var(--bad)}\
-        :focus-visible{outline:3px solid var(--ring);outline-offset:2px}\
-        .small{color:var(--soft);font-size:.9375rem}\
-        .note,[role=alert]{margin:1rem 0;padding:.625rem .75rem;border:1px solid var(--line);\
-        border-left-width:.375rem;border-radius:.375rem}\
-        [role=alert]{border-color:var(--bad)}\
-        ul{margin:.5rem 0;padding:0;list-style:none}\
-        li{display:flex;flex-wrap:wrap;gap:.25rem 1rem;align-items:center;justify-content:space-between;\
-        padding:.625rem 0}\
-        li+li{border-top:1px solid var(--rule)}\
-        ol{margin:.5rem 0;padding-left:1.5rem}\
-        ol>li{display:list-item;padding:.25rem 0;border:0}\
-        .address{text-align:center;font-weight:600;user-select:all}\
-        li button{width:auto;margin:0;padding:.3125rem .75rem}\
-        form{margin:0}\
-        footer{margin-top:2rem;border-top:1px solid var(--rule)}\
-        summary{margin-top:1rem;cursor:pointer}\
-        code{font-size:1.0625rem}\
-        svg{display:block;width:15rem;max-width:100%;margin:1rem auto;border-radius:.375rem}
-        """
 }
 
 extension LoginStrings {
@@ -221,7 +216,7 @@ enum PageError: Error, Sendable {
 
 extension EndpointWork where Services == AccountService {
     /// Creates the handler of a web page that exists only if the login pages are enabled.
-    static func page(
+    package static func page(
         _ handler: @escaping @Sendable (AccountCall) async throws -> HTTPResponse
     ) -> Self {
         .anyPage { call in
@@ -233,23 +228,28 @@ extension EndpointWork where Services == AccountService {
     }
 
     /// Creates the handler of a web page, which shows errors as HTML pages.
-    static func anyPage(
+    package static func anyPage(
         _ handler: @escaping @Sendable (AccountCall) async throws -> HTTPResponse
     ) -> Self {
         .raw { call, accounts in
-            let language = PageLanguage(call)
-            do {
-                return try await handler(AccountCall(call, accounts))
-            } catch let refusal as OAuthError {
-                return PageError.badRequest(refusal.message).response(status: 400, in: language)
-            } catch let problem as PageError {
-                return problem.response(status: 400, in: language)
+            try await Branding.$current.withValue(call.settings.branding) {
+                let language = PageLanguage(call)
+                do {
+                    let call = AccountCall(call, accounts)
+                    var response = try await handler(call)
+                    response.account = call.browser.authenticatedUser?.userID.raw
+                    return response
+                } catch let refusal as OAuthError {
+                    return PageError.badRequest(refusal.message).response(status: 400, in: language)
+                } catch let problem as PageError {
+                    return problem.response(status: 400, in: language)
+                }
             }
         } refuse: { call, error in
-            (error == .addressNotAllowed ? PageError.addressNotAllowed : .busy).response(
-                status: error.status,
-                in: PageLanguage(call)
-            )
+            let problem = error == .addressNotAllowed ? PageError.addressNotAllowed : .busy
+            return Branding.$current.withValue(call.settings.branding) {
+                problem.response(status: error.status, in: PageLanguage(call))
+            }
             .withRetryAfter(from: error)
         }
     }

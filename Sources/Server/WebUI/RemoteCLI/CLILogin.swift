@@ -83,9 +83,14 @@ extension AccountCall {
             .init(.loginPerAddress, ByteString(request.remoteAddress.network.description)),
             .init(.failedLogin, ByteString("desk \(code)")),
         ])
-        guard let approval = try await gateway.reading.deviceCodeApproval(of: code),
-            Call.isEqual(confirmationCode, grant.confirmationCode(to: code, by: approval.userID))
-        else { throw pending }
+        guard let approval = try await gateway.reading.deviceCodeApproval(of: code) else {
+            throw pending
+        }
+        guard Call.isEqual(confirmationCode, grant.confirmationCode(to: code, by: approval.userID))
+        else {
+            reportLogin(.wrongToken, of: approval.userID)
+            throw pending
+        }
         let holder = try await gateway.holder(approval.userID)
         try admit(holder.role, at: .admin)
         guard holder.role.isPrivileged, holder.restriction == nil else {

@@ -37,7 +37,7 @@ struct CLILoginStrings: Sendable {
                 doNotShare:
                     "Never share this code or enter it on a website. An attacker could use it to administer this server as you.",
                 noRole:
-                    "This account has no administrative role, so it cannot use the CLI. Ask a server owner to assign you a role."
+                    "This account has no administrative role, so it cannot use the console or the CLI. Ask a server owner to assign you a role."
             )
         case .german:
             CLILoginStrings(
@@ -59,7 +59,7 @@ struct CLILoginStrings: Sendable {
                 doNotShare:
                     "Geben Sie diesen Code niemals weiter und geben Sie ihn auf keiner Website ein. Ein Angreifer könnte damit diesen Server in Ihrem Namen verwalten.",
                 noRole:
-                    "Dieses Konto hat keine Administrationsrolle und kann die CLI daher nicht verwenden. Bitten Sie einen Eigentümer des Servers, Ihnen eine Rolle zuzuweisen."
+                    "Dieses Konto hat keine Administrationsrolle und kann daher weder die Konsole noch die CLI verwenden. Bitten Sie einen Eigentümer des Servers, Ihnen eine Rolle zuzuweisen."
             )
         case .chinese:
             CLILoginStrings(
@@ -74,7 +74,7 @@ struct CLILoginStrings: Sendable {
                 allow: "授权",
                 enterConfirmationCode: "在终端中输入此确认码",
                 doNotShare: "切勿将此确认码告诉他人或在任何网站上输入。攻击者可能利用它以您的身份管理此服务器。",
-                noRole: "此账户没有管理角色，无法使用命令行工具。请联系服务器所有者为您分配角色。"
+                noRole: "此账户没有管理角色，无法使用管理控制台或命令行工具。请联系服务器所有者为您分配角色。"
             )
         }
     }

@@ -25,7 +25,7 @@ struct BackupCommands: ParsableCommand {
             """,
         subcommands: [
             BackupStart.self, BackupStatus.self, BackupVerify.self, BackupDrillCommand.self,
-            BackupReport.self, BackupKeep.self, BackupStop.self,
+            BackupHistory.self, BackupReport.self, BackupKeep.self, BackupStop.self,
         ]
     )
 }

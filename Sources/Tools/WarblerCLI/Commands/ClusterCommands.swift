@@ -18,7 +18,8 @@ struct ClusterCommands: ParsableCommand {
             A stopped node remains a member of the cluster until you run `warbler cluster remove`.
             """,
         subcommands: [
-            ClusterStatusCommand.self, ClusterAdd.self, ClusterDrain.self, ClusterUndrain.self,
+            ClusterStatusCommand.self, ClusterSettings.self, ClusterHistory.self,
+            ClusterAdd.self, ClusterDrain.self, ClusterUndrain.self,
             ClusterTransfer.self, ClusterRemove.self, ClusterCanStop.self, ClusterAddress.self,
             ClusterPlacement.self, ClusterRecover.self, ClusterTokens.self,
         ]
@@ -39,8 +40,10 @@ struct ClusterStatusCommand: ParsableCommand {
 
             For each node, the table shows the number of partitions in which it is a voter and the \
             leader, and the number of committed log entries and uploaded media files that it has \
-            not received yet. It also shows the node's region and zone, and the round-trip time \
-            from the contacted node.
+            not received yet. It also shows the node's region and zone, the round-trip time \
+            from the contacted node, its version and its free disk space. With --json, the output \
+            adds each node's disk size, certificate expiry and clock offset, and the round-trip \
+            times between all nodes.
 
             If the cluster has a placement policy, "placement" shows whether the survival goal is \
             met. The quorum is "partial" if only the rooms of regions other than the home region \
@@ -48,9 +51,21 @@ struct ClusterStatusCommand: ParsableCommand {
             """
     )
 
+    @Flag(help: "Do not wait for other nodes, and omit the number of missing media files.")
+    var quick = false
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call(\.clusterStatus)) }
+    /// The fields that would repeat another field or make the table too wide.
+    private static let onlyInJSON = [
+        "has_quorum", "latency", "up", "disk_total_bytes", "certificate_expires_at",
+        "clock_offset_ms",
+    ]
+
+    func run() throws {
+        let request = ClusterStatusRequest(quick: quick ? true : nil)
+        let status = AdminValue(encoding: try node.call(\.clusterStatus, request))
+        node.show(node.json ? status : status.omitting(fields: Self.onlyInJSON))
+    }
 }
 
 struct ClusterAdd: ParsableCommand {

@@ -203,3 +203,14 @@ struct BackupReport: ParsableCommand {
         )
     }
 }
+
+struct BackupHistory: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "history",
+        abstract: "List the last 20 restore drills of each target."
+    )
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.backupHistory)) }
+}

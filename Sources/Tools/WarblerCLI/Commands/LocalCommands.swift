@@ -56,12 +56,7 @@ struct ExplainCommand: ParsableCommand {
     }
 
     private func wrapped(_ text: String) -> String {
-        var lines = [""]
-        for word in text.split(separator: " ") {
-            if lines[lines.count - 1].count + word.count > 78 { lines.append("") }
-            lines[lines.count - 1] += (lines[lines.count - 1].isEmpty ? "" : " ") + word
-        }
-        return lines.joined(separator: "\n")
+        Report.wrapped(text, width: 79).joined(separator: "\n")
     }
 }
 

@@ -17,7 +17,7 @@ struct UserCommands: ParsableCommand {
             UserCreate.self, UserInvite.self, UserList.self, UserShow.self,
             UserResetPassword.self, UserRecover.self, UserLock.self, UserUnlock.self,
             UserSuspend.self, UserUnsuspend.self, UserLink.self, UserUnlink.self,
-            UserDeactivate.self,
+            UserLogout.self, UserDeactivate.self,
         ]
     )
 }
@@ -87,12 +87,43 @@ struct UserList: ParsableCommand {
 
     @Flag(help: "List only accounts that have no second factor, omitting deactivated accounts.")
     var withoutMfa = false
+    @Option(
+        help: ArgumentHelp(
+            "List only accounts whose user name or display name contains this text.",
+            valueName: "text"
+        )
+    ) var search: String?
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let response = try node.call(\.userList, .init(withoutMFA: withoutMfa))
-        node.show(response, asText: response.users)
+        let users: [UserSummary] = try allPages { after, limit in
+            let page = try node.call(
+                \.userList,
+                .init(withoutMFA: withoutMfa, search: search, after: after, limit: limit)
+            )
+            return (page.users, page.next)
+        }
+        node.show(UserListResponse(users: users), asText: users)
     }
+}
+
+struct UserLogout: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "logout",
+        abstract: "End all sessions of a user, or log out one device.",
+        discussion: """
+            Without --device, the command logs out all devices, browsers and terminals, and \
+            revokes the user's app passwords and service tokens. The password and the second \
+            factors stay valid. If they may have been stolen, use `warbler user recover`.
+            """
+    )
+
+    @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
+    @Option(help: ArgumentHelp("A device that `warbler user show` lists.", valueName: "id"))
+    var device: String?
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.userLogout, .init(name: name, device: device))) }
 }
 
 struct UserShow: ParsableCommand {

@@ -85,14 +85,18 @@ struct SetupSummary {
         }
         do {
             let roles = try configuration.call(\.roleList, NoArguments()).roles
-            guard !roles.contains(where: { $0.role == "owner" }) else { return landingPage }
+            guard !roles.contains(where: { $0.role == "owner" }) else {
+                return
+                    "\(landingPage)\n\nTo manage the server, open the console:\n\n  \(url)/console"
+            }
             let response = try configuration.call(\.userInvite, .init(name: name, admin: true))
             // The local admin socket needs no approval.
             guard case .completed(let invitation) = response else {
                 throw Outcome.incompleteResponse("the node sent no invitation link")
             }
             let user = name.hasPrefix("@") ? name : "@\(name):\(configuration.server.name)"
-            return "Open this link to create the owner account \(user). It works once, for "
+            return "The link below ends in the admin console, \(url)/console.\n"
+                + "Open this link to create the owner account \(user). It works once, for "
                 + "\(invitation.validDays) days:\n\n  \(invitation.link)"
         } catch {
             return "Cannot create a link for the first owner: \(error)\nChoose another name with "

@@ -105,7 +105,7 @@ struct TrialCluster {
         // Nodes report their locations in the background. If one does not, the policy is refused.
         let zones = Set(([1] + numbers).map { regions.location(of: $0).zone })
         _ = poll {
-            let status = try? configuration.call(\.clusterStatus, NoArguments())
+            let status = try? configuration.call(\.clusterStatus, ClusterStatusRequest())
             return zones.isSubset(of: status?.nodes.compactMap(\.zone) ?? [])
         }
         _ = try configuration.call(\.clusterPlacementSet, regions.policy)

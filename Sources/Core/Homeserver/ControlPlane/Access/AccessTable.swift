@@ -6,8 +6,10 @@ package enum AccessAction: String, CaseIterable, Sendable {
     case bench
     // CLI commands
     case ownAccess = "access.own"
+    case manageTokens = "tokens.manage"
     case readCluster = "cluster.read"
     case manageCluster = "cluster.manage"
+    case manageAlerts = "alerts.manage"
     case stopBackups = "backups.stop"
     /// Operations that expose all keys, name a path on the server or discard data. This permission
     /// is equivalent to full access.
@@ -28,6 +30,8 @@ package enum AccessAction: String, CaseIterable, Sendable {
     case assignRoles = "roles.assign"
     case manageIPRules = "ip_rules.manage"
     case readAudit = "audit.read"
+    case readSecurity = "security.read"
+    case manageSecurity = "security.manage"
 
     /// The set of callers that have a permission.
     package enum Grant: Sendable, Hashable {
@@ -45,10 +49,11 @@ package enum AccessAction: String, CaseIterable, Sendable {
         switch self {
         case .discover, .login, .bench: .everyone
         case .chat: .accounts
-        case .ownAccess:
+        case .ownAccess, .manageTokens:
             .roles([.owner, .administrator, .operator, .moderator, .auditor, .support])
         case .readCluster: .roles([.owner, .administrator, .operator, .auditor])
         case .manageCluster: .roles([.owner, .administrator, .operator])
+        case .manageAlerts: .roles([.owner, .administrator, .operator])
         case .stopBackups: .roles([.owner])
         case .exportData: .roles([])
         case .readUsers: .roles([.owner, .administrator, .auditor, .support])
@@ -66,6 +71,8 @@ package enum AccessAction: String, CaseIterable, Sendable {
         case .assignRoles: .roles([.owner, .administrator])
         case .manageIPRules: .roles([.owner])
         case .readAudit: .roles([.owner, .auditor])
+        case .readSecurity: .roles([.owner, .administrator, .auditor])
+        case .manageSecurity: .roles([.owner, .administrator])
         }
     }
 
@@ -94,10 +101,14 @@ package enum AccessAction: String, CaseIterable, Sendable {
             "Use the benchmark endpoints, which exist only if the server runs with `--bench`."
         case .ownAccess:
             "Check your own permissions, and fetch the hashes that reveal audit log tampering."
+        case .manageTokens:
+            "Create, list and revoke your own service tokens."
         case .readCluster:
             "View the status of nodes, the cluster, encryption keys, backups and retention."
         case .manageCluster:
             "Drain and remove nodes, rotate keys, verify logs and run restore drills."
+        case .manageAlerts:
+            "Silence alerts, end silences and send a test alert."
         case .stopBackups:
             "Stop continuous backup to a target, and change the backup window."
         case .exportData:
@@ -108,13 +119,13 @@ package enum AccessAction: String, CaseIterable, Sendable {
         case .readUsers:
             "List and view accounts and invitations, and compare accounts with LDAP."
         case .supportUsers:
-            "Unlock accounts, reset passwords and start account recovery."
+            "Unlock accounts, end sessions, reset passwords and start account recovery."
         case .manageUsers:
             "Create, invite, lock, suspend and deactivate users, and link external identities."
         case .eraseUsers:
             "Deactivate an account and permanently erase its messages and files."
         case .moderateRooms:
-            "List and close abuse reports, show rooms, and list, quarantine and delete media."
+            "List and show rooms, handle abuse reports, and list, quarantine and delete media."
         case .eraseRooms:
             "Permanently erase the contents of a room by destroying its key."
         case .manageRetention:
@@ -135,6 +146,10 @@ package enum AccessAction: String, CaseIterable, Sendable {
             "Assign roles to accounts."
         case .manageIPRules:
             "Change IP allowlists and denylists."
+        case .readSecurity:
+            "View detected attacks and their evidence."
+        case .manageSecurity:
+            "Dismiss detections, which lifts their throttles."
         case .readAudit:
             "Search and export the audit log, and view its status."
         }

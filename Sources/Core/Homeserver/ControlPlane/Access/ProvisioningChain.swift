@@ -13,6 +13,8 @@ package struct ProvisioningChain: Sendable {
         self.holder = holder
         var unvisited = holder.row.provisioners
         while let next = unvisited.popLast() {
+            // A service token counts as its creator, who is recorded beside it.
+            guard next.serviceTokenRole == nil else { continue }
             if provisioners.insert(next).inserted { unvisited += try rows(next).provisioners }
         }
     }

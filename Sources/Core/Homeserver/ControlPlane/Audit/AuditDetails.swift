@@ -210,6 +210,12 @@ extension SetJoinToken {
     }
 }
 
+extension SetServiceToken {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
+        [AuditDetail(change.row == nil ? "token_revoked" : "token_created", change.id)]
+    }
+}
+
 extension SetBackupPlan {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         let was = try decider.rows.backupPlans().contains { $0.target == target }

@@ -90,7 +90,30 @@ package struct BackupDrillRow: Row {
     }
 }
 
+/// The drills of one kind and target that preceded the latest one, newest first.
+package struct EarlierDrillsRow: Row {
+    static let countMax = 19
+
+    package var drills: [BackupDrill]
+
+    package init(drills: [BackupDrill]) { self.drills = drills }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.u8(UInt8(drills.count))
+        for drill in drills { drill.encode(into: &writer) }
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        drills = []
+        for _ in 0..<(try reader.u8()) { drills.append(try BackupDrill(from: &reader)) }
+    }
+}
+
 extension StateKeys {
+    func earlierDrills(_ kind: DrillKind, _ target: String) -> RowKey<EarlierDrillsRow> {
+        RowKey(key(.earlierDrills).u16(UInt16(kind.rawValue)).last(target))
+    }
+
     func backupDrill(_ kind: DrillKind, _ target: String) -> RowKey<BackupDrillRow> {
         RowKey(key(.backupDrill).u16(UInt16(kind.rawValue)).last(target))
     }
@@ -100,6 +123,12 @@ extension StateReader {
     /// Returns the latest drill of this kind for `target`.
     package func backupDrill(_ kind: DrillKind, of target: String) throws -> BackupDrill? {
         try self[keys.backupDrill(kind, target)]?.drill
+    }
+
+    /// Returns the last 20 drills of this kind for `target`, newest first.
+    package func backupDrills(_ kind: DrillKind, of target: String) throws -> [BackupDrill] {
+        guard let latest = try backupDrill(kind, of: target) else { return [] }
+        return [latest] + (try self[keys.earlierDrills(kind, target)]?.drills ?? [])
     }
 }
 
@@ -131,6 +160,12 @@ package struct BackupDrilled: FactPayload {
     }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        if let previous = try rows[rows.keys.backupDrill(key, target)]?.drill {
+            let history = rows.keys.earlierDrills(key, target)
+            let earlier = try rows[history]?.drills ?? []
+            let kept = ([previous] + earlier).prefix(EarlierDrillsRow.countMax)
+            rows.put(history, EarlierDrillsRow(drills: Array(kept)))
+        }
         rows.put(rows.keys.backupDrill(key, target), BackupDrillRow(drill: drill))
     }
 }

@@ -28,7 +28,10 @@ package struct BackupPlanSet: FactPayload {
             rows.put(rows.keys.backupPlan(target), BackupPlanRow(plan: plan))
         } else {
             rows.delete(rows.keys.backupPlan(target))
-            for kind in DrillKind.allCases { rows.delete(rows.keys.backupDrill(kind, target)) }
+            for kind in DrillKind.allCases {
+                rows.delete(rows.keys.backupDrill(kind, target))
+                rows.delete(rows.keys.earlierDrills(kind, target))
+            }
         }
     }
 }

@@ -398,7 +398,9 @@ extension AccountCall {
             server: settings.serverName,
             maySetPassword: try gateway.maySetOwnPassword(owner.account),
             allowsAppPasswords: gateway.allowsAppPasswords(of: owner.account.userID),
-            hasPasskeys: relyingParty != nil
+            hasPasskeys: relyingParty != nil,
+            consoleURL: gateway.role(of: owner.account.userID).isPrivileged
+                ? settings.publicBaseURL.map { $0 + "/console" } : nil
         ).response(note: note, problem: problem)
     }
 }

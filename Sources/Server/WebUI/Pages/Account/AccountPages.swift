@@ -1,5 +1,6 @@
 import Accounts
 import Encryption
+import GatewayCore
 import HTTPService
 import Homeserver
 import Identity
@@ -24,34 +25,57 @@ struct AccountPages: Sendable {
     let allowsAppPasswords: Bool
     /// Whether browsers can use passkeys with this server.
     let hasPasskeys: Bool
+    /// The address of the console, or nil if the user has no administrative role.
+    let consoleURL: String?
 
     private var strings: AccountStrings { .of(language) }
 
     func response(note: String?, problem: MatrixError?) -> HTTPResponse {
-        let reset = action == .reset ? resetSection : ""
         let message: HTML =
             problem.map(LoginStrings.of(language).alert)
             ?? note.map { "<p class=\"note\" role=\"status\">\($0)</p>" } ?? ""
+        let console: HTML? = consoleURL.map { " · <a href=\"\($0)\">\(strings.console)</a>" }
+        let sections = sections
+        let links = sections.map { "<a href=\"#\($0.id)-section\">\($0.title)</a>" as HTML }
+        let cards = sections.map { "<section id=\"\($0.id)-section\">\($0.html)</section>" as HTML }
         return Page(
             title: strings.account,
             status: problem?.status ?? 200,
             language: language,
+            layout: .custom(.account),
             content: """
-                <h1>\(strings.account)</h1>
-                <p>\(LoginStrings.of(language).signedInAs.filled(with: owner.authenticatedUser.userID.raw))</p>
-                \(message)
-                \(reset)
-                \(deviceSection)
-                \(factorSection)
-                \(appPasswordSection)
-                \(filesSection)
-                \(linkedAccounts)
-                \(maySetPassword ? passwordSection : "")
-                \(action == .reset ? "" : resetSection)
-                \(deactivationSection)
-                <footer>\(form(.leave, strings.signOutOfPage, isQuiet: true))</footer>
+                <header><div>\(Branding.current?.html ?? "")
+                \(form(.leave, strings.signOutOfPage, isQuiet: true))</div></header>
+                <main>
+                <div class="title"><h1>\(strings.account)</h1>
+                <p>\(LoginStrings.of(language).signedInAs.filled(with: owner.authenticatedUser.userID.raw))\
+                \(console ?? "")</p></div>
+                <nav aria-label="\(strings.account)">\(HTML(joining: links))</nav>
+                <div>\(message)
+                \(HTML(joining: cards))</div>
+                </main>
                 """
         ).response.withRetryAfter(from: problem)
+    }
+
+    /// The sections that apply to this user. The section for which a client opened the page is first.
+    private var sections: [(id: String, title: String, html: HTML)] {
+        let all: [(id: String, title: String, html: HTML)] = [
+            ("reset", strings.reset, action == .reset ? resetSection : ""),
+            ("devices", strings.devicesHeading, deviceSection),
+            ("factors", strings.factors, factorSection),
+            ("password", LoginStrings.of(language).password, maySetPassword ? passwordSection : ""),
+            ("app-passwords", strings.appPasswords, appPasswordSection),
+            ("linked-accounts", ProviderStrings.of(language).linkedAccounts, linkedAccounts),
+            ("files", FileStrings.of(language).heading, filesSection),
+            ("reset", strings.reset, action == .reset ? "" : resetSection),
+            ("close", strings.deactivate, deactivationSection),
+        ]
+        return all.filter { !$0.html.text.allSatisfy(\.isWhitespace) }
+    }
+
+    private func list(_ rows: [HTML], whenEmpty text: String) -> HTML {
+        rows.isEmpty ? "<p class=\"empty\">\(text)</p>" : "<ul>\(HTML(joining: rows))</ul>"
     }
 
     func form(
@@ -85,7 +109,8 @@ struct AccountPages: Sendable {
         }
         return """
             <h2 id="devices">\(strings.devicesHeading)</h2>
-            <ul>\(HTML(joining: rows))</ul>
+            <p>\(strings.whyDevices)</p>
+            \(list(rows, whenEmpty: strings.noDevices))
             <p class="small">\(strings.signOutEverywhereEffect)</p>
             \(form(.leaveEverywhere, strings.signOutEverywhere, isQuiet: true))
             """
@@ -97,19 +122,23 @@ struct AccountPages: Sendable {
             ? "\(form(.beginAuthenticator, strings.setUpAuthenticator))"
             : """
             <p>\(strings.hasAuthenticator)</p>
-            \(form(.beginAuthenticator, strings.replaceAuthenticator, isQuiet: true))
-            \(form(.removeAuthenticator, strings.removeAuthenticator, isQuiet: true))
+            <div class="actions">\(form(.beginAuthenticator, strings.replaceAuthenticator, isQuiet: true))
+            \(form(.removeAuthenticator, strings.removeAuthenticator, isQuiet: true))</div>
             """ as HTML
         let left = owner.factors.recoveryCodes.count
         let codes: HTML =
             owner.factors.requiresSecondFactor
             ? """
+            <h3>\(strings.recoveryCodes)</h3>
             <p>\(strings.codesLeft.filled(with: String(left)))</p>
             \(form(.newRecoveryCodes, strings.newRecoveryCodes, isQuiet: true))
             """ : ""
+        let (tone, state) =
+            owner.factors.requiresSecondFactor ? ("good", strings.isOn) : ("warn", strings.isOff)
         return """
-            <h2 id="factors">\(strings.factors)</h2>
+            <h2 id="factors">\(strings.factors) <span class="badge \(tone)">\(state)</span></h2>
             <p>\(strings.whyFactors)</p>
+            <h3>\(strings.authenticator)</h3>
             \(authenticator)
             \(passkeys)
             \(codes)
@@ -146,7 +175,7 @@ struct AccountPages: Sendable {
         return """
             <h2 id="app-passwords">\(strings.appPasswords)</h2>
             <p>\(strings.whyAppPasswords)</p>
-            <ul>\(HTML(joining: rows))</ul>
+            \(list(rows, whenEmpty: strings.noAppPasswords))
             \(creation)
             """
     }
@@ -182,7 +211,8 @@ struct AccountPages: Sendable {
             """
         return """
             <h2 id="close">\(strings.deactivate)</h2>
-            <details\(action == .deactivation ? " open" : "")><summary>\(strings.deactivationWarning)</summary>
+            <p>\(strings.deactivationWarning)</p>
+            <details\(action == .deactivation ? " open" : "")><summary>\(strings.deactivate)…</summary>
             \(form(.close, strings.deactivateNow, isQuiet: true, fields))
             </details>
             """

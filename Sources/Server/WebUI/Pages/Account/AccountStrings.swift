@@ -6,6 +6,14 @@ struct AccountStrings: Sendable {
     let signOutOfPage: String
     let signedOut: String
     let devicesHeading: String
+    let whyDevices: String
+    let noDevices: String
+    let noAppPasswords: String
+    let authenticator: String
+    let recoveryCodes: String
+    let console: String
+    let isOn: String
+    let isOff: String
     let logOut: String
     let deviceSignedOut: String
     let signOutEverywhere: String
@@ -65,6 +73,15 @@ struct AccountStrings: Sendable {
         signOutOfPage: "Sign out of this page",
         signedOut: "You have signed out",
         devicesHeading: "Devices",
+        whyDevices:
+            "These apps are signed in to your account. Sign out any device that you do not recognise.",
+        noDevices: "No devices yet. Sign in with a Matrix app to start chatting.",
+        noAppPasswords: "You have no app passwords.",
+        authenticator: "Authenticator app",
+        recoveryCodes: "Recovery codes",
+        console: "Admin console",
+        isOn: "On",
+        isOff: "Off",
         logOut: "Sign out",
         deviceSignedOut: "The device has been signed out.",
         signOutEverywhere: "Sign out of all devices",
@@ -126,6 +143,15 @@ struct AccountStrings: Sendable {
         signOutOfPage: "Von dieser Seite abmelden",
         signedOut: "Sie wurden abgemeldet",
         devicesHeading: "Geräte",
+        whyDevices:
+            "Diese Apps sind bei Ihrem Konto angemeldet. Melden Sie Geräte ab, die Sie nicht kennen.",
+        noDevices: "Noch keine Geräte. Melden Sie sich zum Chatten mit einer Matrix-App an.",
+        noAppPasswords: "Sie haben keine App-Passwörter.",
+        authenticator: "Authenticator-App",
+        recoveryCodes: "Wiederherstellungscodes",
+        console: "Verwaltungskonsole",
+        isOn: "Aktiv",
+        isOff: "Nicht aktiv",
         logOut: "Abmelden",
         deviceSignedOut: "Das Gerät wurde abgemeldet.",
         signOutEverywhere: "Von allen Geräten abmelden",
@@ -190,6 +216,14 @@ struct AccountStrings: Sendable {
         signOutOfPage: "在此页面退出登录",
         signedOut: "您已退出登录",
         devicesHeading: "设备",
+        whyDevices: "以下应用已登录您的账户。请让您不认识的设备退出登录。",
+        noDevices: "暂无设备。请使用 Matrix 应用登录并开始聊天。",
+        noAppPasswords: "您没有应用专用密码。",
+        authenticator: "身份验证器应用",
+        recoveryCodes: "恢复代码",
+        console: "管理控制台",
+        isOn: "已启用",
+        isOff: "未启用",
         logOut: "退出登录",
         deviceSignedOut: "该设备已退出登录。",
         signOutEverywhere: "在所有设备上退出登录",

@@ -51,6 +51,7 @@ extension AccountCall {
         let password = fields["password"] ?? ""
         try settings.checkPasswordSize(password)
         guard let found = try await ldapUser(named: fields["user"] ?? "", password) else {
+            reportLogin(.wrongPassword, of: nil, claiming: localUser(fields["user"] ?? ""))
             throw MatrixError.invalidParam(strings.wrong.filled(with: ldapTitle))
         }
         do {

@@ -49,11 +49,15 @@ extension Endpoint {
                 let problem = call.gateway.matrixError(of: error, call.request.template)
                 return call.page(of: link, text, problem: problem)
             }
-            // Continue to My account, which asks for a second factor or sets one up.
+            // Continue to My account or, for a new owner, to the console. Both ask for a second
+            // factor or set one up.
+            let opensConsole =
+                link.kind == .invitation && link.isAdministrator
+                && call.gateway.admits(call.request.remoteAddress, as: .owner, at: .admin)
             let login = PageLogin(
                 in: BrowserSession.digest(secret),
                 language: PageLanguage(call).rawValue,
-                for: .account(.everything)
+                for: opensConsole ? .console : .account(.everything)
             )
             var begun = login
             begun.user = authenticatedUser
@@ -84,8 +88,15 @@ extension AccountCall {
             else { throw PageError.linkExpired }
         }
         if let creator = link.creator {
+            var holder = try await gateway.holder(creator).afterReauthentication
+            if let id = link.serviceToken {
+                guard let token = try await gateway.reading.latestAccess().serviceToken(id),
+                    try await gateway.state(of: token) != .ended
+                else { throw PageError.linkExpired }
+                holder = holder.limited(to: token.role)
+            }
             let decision = try await Access.decide(
-                .remoteCLI(gateway.holder(creator).afterReauthentication),
+                .remoteCLI(holder),
                 link.kind == .invitation ? .manageUsers : .supportUsers,
                 on: gateway.holder(link.userID),
                 giving: link.isAdministrator ? .owner : nil

@@ -44,6 +44,9 @@ extension AccountCall {
         case .account(let place):
             let query = place == .crossSigningReset ? "?action=\(AccountAction.reset.rawValue)" : ""
             response = Page.redirect(to: "account" + query)
+        case .console:
+            response = Page.redirect(to: consolePath)
+            response.headers.append(try await beginConsoleSession(of: authenticatedUser))
         case .confirmation(let confirmation):
             let until = time.adding(milliseconds: InteractiveSessions.lifetime)
             try await change(

@@ -48,5 +48,6 @@ extension AccountCall {
                 details: details
             )
         )
+        reportLogin(.succeeded, of: authenticatedUser.userID)
     }
 }

@@ -51,6 +51,7 @@ struct LoginForm: Sendable {
             \(register)
             <button name="answer" value="refuse" class="quiet" formnovalidate>\(strings.cancel)</button>
             </form>
+            <footer><p class="small">\(strings.forgotPassword)</p></footer>
             """
         )
     }
@@ -60,7 +61,7 @@ struct LoginForm: Sendable {
             switch login.purpose {
             case .client(let name, let request): accessRequest(of: name, at: request.redirect)
             case .legacyClient(let address): accessRequest(of: "", at: address)
-            case .account, .cliLogin: ""
+            case .account, .cliLogin, .console: ""
             case .confirmation(let confirmation):
                 "<p><strong>\(strings.action(confirmation.action))</strong></p><p>\(strings.onlyIfYou)</p>"
             }
@@ -97,6 +98,7 @@ struct LoginForm: Sendable {
         case .client(let name, _): "<p>\(accessRequest(of: name))</p>"
         case .legacyClient: "<p>\(accessRequest(of: ""))</p>"
         case .account: ""
+        case .console: "<p>\(ConsoleLoginStrings.of(language).reason)</p>"
         case .cliLogin: "<p>\(CLILoginStrings.of(language).reason)</p>"
         case .confirmation: "<p>\(strings.onlyIfYou)</p>"
         }
@@ -180,7 +182,7 @@ struct LoginForm: Sendable {
             switch login.purpose {
             case .client(_, let request): request.redirect.formActionSource
             case .legacyClient(let address): address.formActionSource
-            case .account, .confirmation, .cliLogin: ""
+            case .account, .confirmation, .cliLogin, .console: ""
             }
         return Page(
             title: title,
@@ -198,7 +200,7 @@ extension PageLogin {
     var allowsRegistration: Bool {
         switch purpose {
         case .client, .legacyClient: true
-        case .account, .confirmation, .cliLogin: false
+        case .account, .confirmation, .cliLogin, .console: false
         }
     }
 }

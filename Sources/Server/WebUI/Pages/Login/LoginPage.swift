@@ -122,7 +122,7 @@ extension AccountCall {
                     try await prove(&login, by: fields)
                 }
             case .secondFactor(let account, let factors):
-                try await countingFailure(of: account.userID.raw) {
+                try await countingFailure(of: account.userID.raw, as: .wrongSecondFactor) {
                     try await verifySecondFactor(&login, account, factors, by: fields)
                 }
             case .setUp(let account):
@@ -155,6 +155,7 @@ extension AccountCall {
         var login = login
         let step = try await step(of: &login)
         if case .consent = step, case .account = login.purpose { return try await finish(login) }
+        if case .consent = step, case .console = login.purpose { return try await finish(login) }
         if case .setUp = step, login.newSecret.isEmpty {
             login.newSecret = gateway.node.random(TOTP.secretCount)
         }

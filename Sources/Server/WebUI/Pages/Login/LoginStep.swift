@@ -30,29 +30,29 @@ extension AccountCall {
             login.user = nil
             return .credentials
         }
-        let (role, isCLILogin) = (gateway.role(of: account.userID), login.listener == .admin)
+        let (role, isAdminLogin) = (gateway.role(of: account.userID), login.listener == .admin)
         try base.admit(role, of: account.userID, at: login.listener)
         guard account.locks.isEmpty else {
             countDeniedLogin(of: account.userID, reason: "account locked")
             throw PageError.locked
         }
-        guard role.isPrivileged || !isCLILogin else {
+        guard role.isPrivileged || !isAdminLogin else {
             countDeniedLogin(of: account.userID, reason: "no administrative role")
             throw PageError.noRole
         }
         guard !credentials.hasSecondFactor else { return .consent }
         let factors = try account.factors()
         if factors.requiresSecondFactor { return .secondFactor(account, factors) }
-        // A remote CLI login always requires a second factor, regardless of the setting for Matrix
-        // clients.
-        return isCLILogin || gateway.needsSecondFactor(account) ? .setUp(account) : .consent
+        // The remote CLI and the console always require a second factor, regardless of the setting
+        // for Matrix clients.
+        return isAdminLogin || gateway.needsSecondFactor(account) ? .setUp(account) : .consent
     }
 
     /// Returns whether an authentication is recent enough for `purpose`. A confirmation also
     /// requires that the user is the one who made the request.
     private func isRecent(_ credentials: AuthenticatedUser, for purpose: PageLogin.Purpose) -> Bool
     {
-        if case .cliLogin = purpose { return isFresh(credentials) }
+        if purpose.isAdministrative { return isFresh(credentials) }
         // The age is checked here because forms carry the authentication too, not just the cookie,
         // and each form issues the next one.
         guard credentials.authenticatedAt.adding(milliseconds: BrowserSession.loginLifetime) > time
@@ -70,5 +70,15 @@ extension AccountCall {
 }
 
 extension PageLogin {
-    var listener: Listener { if case .cliLogin = purpose { .admin } else { .client } }
+    var listener: Listener { purpose.isAdministrative ? .admin : .client }
+}
+
+extension PageLogin.Purpose {
+    /// Whether the login lets the user run admin commands.
+    fileprivate var isAdministrative: Bool {
+        switch self {
+        case .cliLogin, .console: true
+        case .client, .legacyClient, .account, .confirmation: false
+        }
+    }
 }

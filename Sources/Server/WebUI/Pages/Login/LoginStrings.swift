@@ -31,6 +31,7 @@ struct LoginStrings: Sendable {
     let linkExpired: String
     let another: String
     let noAccount: String
+    let forgotPassword: String
     let haveAccount: String
     let register: String
     let registerOn: String
@@ -103,6 +104,7 @@ struct LoginStrings: Sendable {
         linkExpired: "This link has expired or has already been used. Request a new link.",
         another: "Use another account",
         noAccount: "Create account",
+        forgotPassword: "Forgot your password? Ask your administrator for help.",
         haveAccount: "Sign in instead",
         register: "Create account",
         registerOn: "Create an account on %",
@@ -172,6 +174,7 @@ struct LoginStrings: Sendable {
             "Dieser Link ist abgelaufen oder wurde bereits verwendet. Fordern Sie einen neuen Link an.",
         another: "Anderes Konto verwenden",
         noAccount: "Konto erstellen",
+        forgotPassword: "Passwort vergessen? Wenden Sie sich an Ihren Administrator.",
         haveAccount: "Stattdessen anmelden",
         register: "Konto erstellen",
         registerOn: "Konto auf % erstellen",
@@ -238,6 +241,7 @@ struct LoginStrings: Sendable {
         linkExpired: "此链接已过期或已被使用，请重新获取链接。",
         another: "使用其他账户",
         noAccount: "创建账户",
+        forgotPassword: "忘记密码？请联系管理员。",
         haveAccount: "登录已有账户",
         register: "创建账户",
         registerOn: "注册 % 账户",

@@ -100,9 +100,9 @@ extension AccountPages {
                 ))</li>
                 """ as HTML
         }
-        let list: HTML =
-            rows.isEmpty ? "" : "<p>\(strings.passkeys)</p><ul>\(HTML(joining: rows))</ul>"
+        let list: HTML = rows.isEmpty ? "" : "<ul>\(HTML(joining: rows))</ul>"
         return """
+            <h3>\(strings.passkeys)</h3>
             \(list)
             \(hasPasskeys ? form(.beginPasskey, strings.add, isQuiet: true) : "<p class=\"small\">\(strings.unavailable)</p>")
             """

@@ -25,7 +25,7 @@ struct PasskeyStrings: Sendable {
     }
 
     private static let english = PasskeyStrings(
-        passkeys: "Your passkeys and security keys:",
+        passkeys: "Passkeys and security keys",
         use: "Use a passkey or security key",
         useFailed: "The passkey could not be verified. Try again, or use another method.",
         add: "Add a passkey or security key",
@@ -45,7 +45,7 @@ struct PasskeyStrings: Sendable {
     )
 
     private static let german = PasskeyStrings(
-        passkeys: "Ihre Passkeys und Sicherheitsschlüssel:",
+        passkeys: "Passkeys und Sicherheitsschlüssel",
         use: "Passkey oder Sicherheitsschlüssel verwenden",
         useFailed:
             "Der Passkey konnte nicht überprüft werden. Versuchen Sie es erneut oder verwenden Sie eine andere Methode.",
@@ -66,7 +66,7 @@ struct PasskeyStrings: Sendable {
     )
 
     private static let chinese = PasskeyStrings(
-        passkeys: "您的通行密钥和安全密钥：",
+        passkeys: "通行密钥和安全密钥",
         use: "使用通行密钥或安全密钥",
         useFailed: "无法验证通行密钥。请重试，或使用其他验证方式。",
         add: "添加通行密钥或安全密钥",

@@ -233,7 +233,7 @@ extension PageLogin {
     fileprivate var needsFreshProof: Bool {
         switch purpose {
         case .client, .legacyClient: false
-        case .account, .confirmation, .cliLogin: true
+        case .account, .confirmation, .cliLogin, .console: true
         }
     }
 }

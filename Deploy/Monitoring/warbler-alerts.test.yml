@@ -1,0 +1,624 @@
+# Unit tests of the alert rules. To run them: promtool test rules warbler-alerts.test.yml
+#
+# A series has one sample per minute. Each test checks the alert before, during and after a fault.
+rule_files: [warbler-alerts.yml]
+tests:
+  - name: WarblerNodeDown fires and resolves
+    interval: 1m
+    input_series:
+      - series: up{job="warbler", instance="a:9008"}
+        values: 1x9 0x19 1x9
+    alert_rule_test:
+      - {alertname: WarblerNodeDown, eval_time: 9m}
+      - alertname: WarblerNodeDown
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: Node a:9008 is down.
+              runbook: Specs/Reference/Runbook.md#warblernodedown
+      - {alertname: WarblerNodeDown, eval_time: 39m}
+
+  - name: WarblerNodeNotReady fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_ready{job="warbler", instance="a:9008"}
+        values: 1x9 0x19 1x9
+    alert_rule_test:
+      - {alertname: WarblerNodeNotReady, eval_time: 9m}
+      - alertname: WarblerNodeNotReady
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: Node a:9008 is running but not ready.
+              runbook: Specs/Reference/Runbook.md#warblernodenotready
+      - {alertname: WarblerNodeNotReady, eval_time: 39m}
+
+  - name: WarblerQuorumLost fires and resolves
+    interval: 1m
+    input_series:
+      - series: up{job="warbler", instance="a:9008"}
+        values: 1x39
+      - series: up{job="warbler", instance="b:9008"}
+        values: 1x39
+      - series: warbler_cluster_partitions_without_quorum{job="warbler", instance="a:9008"}
+        values: 0x9 4x19 0x9
+      - series: warbler_cluster_partitions_without_quorum{job="warbler", instance="b:9008"}
+        values: 4x39
+    alert_rule_test:
+      - {alertname: WarblerQuorumLost, eval_time: 9m}
+      - alertname: WarblerQuorumLost
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: warbler}
+            exp_annotations:
+              summary: Cluster warbler has lost its quorum.
+              runbook: Specs/Reference/Runbook.md#warblerquorumlost
+      - {alertname: WarblerQuorumLost, eval_time: 39m}
+
+  - name: WarblerQuorumLost fires when every node is down
+    interval: 1m
+    input_series:
+      - series: up{job="warbler", instance="a:9008"}
+        values: 1x9 0x19 1x9
+      - series: warbler_cluster_partitions_without_quorum{job="warbler", instance="a:9008"}
+        values: 0x9 stale _x19 0x9
+    alert_rule_test:
+      - {alertname: WarblerQuorumLost, eval_time: 9m}
+      - alertname: WarblerQuorumLost
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: warbler}
+            exp_annotations:
+              summary: Cluster warbler has lost its quorum.
+              runbook: Specs/Reference/Runbook.md#warblerquorumlost
+      - {alertname: WarblerQuorumLost, eval_time: 39m}
+
+  - name: WarblerNoFailureTolerance fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_cluster_failures_tolerated{job="warbler", instance="a:9008"}
+        values: 0x39
+      - series: warbler_cluster_nodes{job="warbler", instance="a:9008"}
+        values: 2x9 3x19 2x9
+    alert_rule_test:
+      - {alertname: WarblerNoFailureTolerance, eval_time: 9m}
+      - alertname: WarblerNoFailureTolerance
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler}
+            exp_annotations:
+              summary: Cluster warbler cannot tolerate a node failure.
+              runbook: Specs/Reference/Runbook.md#warblernofailuretolerance
+      - {alertname: WarblerNoFailureTolerance, eval_time: 39m}
+
+  - name: WarblerPeerUnreachable fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_peer_up{job="warbler", instance="a:9008", peer="b"}
+        values: 1x9 0x19 1x9
+    alert_rule_test:
+      - {alertname: WarblerPeerUnreachable, eval_time: 9m}
+      - alertname: WarblerPeerUnreachable
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008", peer: b}
+            exp_annotations:
+              summary: Node a:9008 cannot reach node b.
+              runbook: Specs/Reference/Runbook.md#warblerpeerunreachable
+      - {alertname: WarblerPeerUnreachable, eval_time: 39m}
+
+  - name: WarblerReplicaLagging fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_peer_lag_entries{job="warbler", instance="a:9008", peer="b"}
+        values: 10000x9 10001x19 10000x9
+    alert_rule_test:
+      - {alertname: WarblerReplicaLagging, eval_time: 9m}
+      - alertname: WarblerReplicaLagging
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, peer: b}
+            exp_annotations:
+              summary: Node b lags behind the cluster.
+              runbook: Specs/Reference/Runbook.md#warblerreplicalagging
+      - {alertname: WarblerReplicaLagging, eval_time: 39m}
+
+  - name: WarblerFrequentLeaderChanges fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_leader_changes_total{job="warbler", instance="a:9008"}
+        values: 0+0.5x19 10+2x39 88x29
+      - series: warbler_partition_term{job="warbler", instance="a:9008", partition="0"}
+        values: 1x89
+      - series: warbler_partition_term{job="warbler", instance="a:9008", partition="1"}
+        values: 1x89
+    alert_rule_test:
+      - {alertname: WarblerFrequentLeaderChanges, eval_time: 19m}
+      - alertname: WarblerFrequentLeaderChanges
+        eval_time: 59m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: Node a:9008 sees frequent leader changes.
+              runbook: Specs/Reference/Runbook.md#warblerfrequentleaderchanges
+      - {alertname: WarblerFrequentLeaderChanges, eval_time: 89m}
+
+  - name: WarblerSurvivalGoalNotMet fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_placement_goal_met{job="warbler", instance="a:9008"}
+        values: 1x9 0x19 1x9
+    alert_rule_test:
+      - {alertname: WarblerSurvivalGoalNotMet, eval_time: 9m}
+      - alertname: WarblerSurvivalGoalNotMet
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler}
+            exp_annotations:
+              summary: Cluster warbler does not meet its survival goal.
+              runbook: Specs/Reference/Runbook.md#warblersurvivalgoalnotmet
+      - {alertname: WarblerSurvivalGoalNotMet, eval_time: 39m}
+
+  - name: WarblerSplitBrain fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_split_brain{job="warbler", instance="a:9008"}
+        values: 0x9 1x19 0x9
+    alert_rule_test:
+      - {alertname: WarblerSplitBrain, eval_time: 9m}
+      - alertname: WarblerSplitBrain
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: Node a:9008 has detected a split brain.
+              runbook: Specs/Reference/Runbook.md#warblersplitbrain
+      - {alertname: WarblerSplitBrain, eval_time: 39m}
+
+  - name: WarblerClockSkew fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_clock_skew_seconds{job="warbler", instance="a:9008"}
+        values: 0.4x9 -0.6x19 0.4x9
+    alert_rule_test:
+      - {alertname: WarblerClockSkew, eval_time: 9m}
+      - alertname: WarblerClockSkew
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: The clock of node a:9008 differs from the other clocks.
+              runbook: Specs/Reference/Runbook.md#warblerclockskew
+      - {alertname: WarblerClockSkew, eval_time: 39m}
+
+  - name: WarblerDiskFilling fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_disk_free_bytes{job="warbler", instance="a:9008"}
+        values: 390x59 390-1x119 900x9
+      - series: warbler_disk_size_bytes{job="warbler", instance="a:9008"}
+        values: 1000x189
+    alert_rule_test:
+      - {alertname: WarblerDiskFilling, eval_time: 59m}
+      - alertname: WarblerDiskFilling
+        eval_time: 179m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: The disk of node a:9008 will be full within three days.
+              runbook: Specs/Reference/Runbook.md#warblerdiskfilling
+      - {alertname: WarblerDiskFilling, eval_time: 189m}
+
+  - name: WarblerDiskSpaceLow fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_disk_free_bytes{job="warbler", instance="a:9008"}
+        values: 100x9 99x19 100x9
+      - series: warbler_disk_size_bytes{job="warbler", instance="a:9008"}
+        values: 1000x39
+    alert_rule_test:
+      - {alertname: WarblerDiskSpaceLow, eval_time: 9m}
+      - alertname: WarblerDiskSpaceLow
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: The disk of node a:9008 has less than 10 % free space.
+              runbook: Specs/Reference/Runbook.md#warblerdiskspacelow
+      - {alertname: WarblerDiskSpaceLow, eval_time: 39m}
+
+  - name: WarblerDiskFull fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_disk_state{job="warbler", instance="a:9008"}
+        values: 0x9 1x19 0x9
+    alert_rule_test:
+      - {alertname: WarblerDiskFull, eval_time: 9m}
+      - alertname: WarblerDiskFull
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: The disk of node a:9008 is full.
+              runbook: Specs/Reference/Runbook.md#warblerdiskfull
+      - {alertname: WarblerDiskFull, eval_time: 39m}
+
+  - name: WarblerSlowDisk fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_log_sync_duration_seconds_bucket{job="warbler", instance="a:9008", le="0.5"}
+        values: 0+100x9 900x29 1000+100x19
+      - series: warbler_log_sync_duration_seconds_bucket{job="warbler", instance="a:9008", le="1"}
+        values: 0+100x59
+      - series: warbler_log_sync_duration_seconds_bucket{job="warbler", instance="a:9008", le="+Inf"}
+        values: 0+100x59
+    alert_rule_test:
+      - {alertname: WarblerSlowDisk, eval_time: 9m}
+      - alertname: WarblerSlowDisk
+        eval_time: 39m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: The disk of node a:9008 is slow.
+              runbook: Specs/Reference/Runbook.md#warblerslowdisk
+      - {alertname: WarblerSlowDisk, eval_time: 59m}
+
+  - name: WarblerPartitionUnavailable fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_partitions_unavailable{job="warbler", instance="a:9008"}
+        values: 0x9 1x19 0x9
+    alert_rule_test:
+      - {alertname: WarblerPartitionUnavailable, eval_time: 9m}
+      - alertname: WarblerPartitionUnavailable
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: Node a:9008 cannot serve some partitions.
+              runbook: Specs/Reference/Runbook.md#warblerpartitionunavailable
+      - {alertname: WarblerPartitionUnavailable, eval_time: 39m}
+
+  - name: WarblerRaftSnapshotFailed fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_raft_snapshot_failed_partitions{job="warbler", instance="a:9008"}
+        values: 0x9 1x19 0x9
+    alert_rule_test:
+      - {alertname: WarblerRaftSnapshotFailed, eval_time: 9m}
+      - alertname: WarblerRaftSnapshotFailed
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: Node a:9008 cannot take a Raft snapshot.
+              runbook: Specs/Reference/Runbook.md#warblerraftsnapshotfailed
+      - {alertname: WarblerRaftSnapshotFailed, eval_time: 39m}
+
+  - name: WarblerMediaFilesMissing fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_media_missing_files{job="warbler", instance="a:9008"}
+        values: 0x9 1x69 0x9
+    alert_rule_test:
+      - {alertname: WarblerMediaFilesMissing, eval_time: 9m}
+      - alertname: WarblerMediaFilesMissing
+        eval_time: 79m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: Node a:9008 lacks some media files.
+              runbook: Specs/Reference/Runbook.md#warblermediafilesmissing
+      - {alertname: WarblerMediaFilesMissing, eval_time: 89m}
+
+  - name: WarblerMediaFilesLost fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_media_lost_files{job="warbler", instance="a:9008"}
+        values: 0x9 1x19 0x9
+    alert_rule_test:
+      - {alertname: WarblerMediaFilesLost, eval_time: 9m}
+      - alertname: WarblerMediaFilesLost
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler}
+            exp_annotations:
+              summary: Cluster warbler has lost media files.
+              runbook: Specs/Reference/Runbook.md#warblermediafileslost
+      - {alertname: WarblerMediaFilesLost, eval_time: 39m}
+
+  - name: WarblerBackupMissing fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_backup_targets{job="warbler", instance="a:9008"}
+        values: 1x9 0x19 1x9
+    alert_rule_test:
+      - {alertname: WarblerBackupMissing, eval_time: 9m}
+      - alertname: WarblerBackupMissing
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler}
+            exp_annotations:
+              summary: Cluster warbler has no backup.
+              runbook: Specs/Reference/Runbook.md#warblerbackupmissing
+      - {alertname: WarblerBackupMissing, eval_time: 39m}
+
+  - name: WarblerBackupStalled fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_backup_healthy{job="warbler", instance="a:9008", target="/backup"}
+        values: 1x9 0x19 1x9
+      - series: warbler_backup_lag_seconds{job="warbler", instance="a:9008", target="/backup"}
+        values: 0x39
+    alert_rule_test:
+      - {alertname: WarblerBackupStalled, eval_time: 9m}
+      - alertname: WarblerBackupStalled
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: warbler, target: /backup}
+            exp_annotations:
+              summary: The backup to /backup has stalled.
+              runbook: Specs/Reference/Runbook.md#warblerbackupstalled
+      - {alertname: WarblerBackupStalled, eval_time: 39m}
+
+  - name: WarblerBackupStalled fires when the target hangs without an error
+    interval: 1m
+    input_series:
+      - series: warbler_backup_healthy{job="warbler", instance="a:9008", target="/backup"}
+        values: 1x39
+      - series: warbler_backup_lag_seconds{job="warbler", instance="a:9008", target="/backup"}
+        values: 300x9 301x19 300x9
+    alert_rule_test:
+      - {alertname: WarblerBackupStalled, eval_time: 9m}
+      - alertname: WarblerBackupStalled
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: warbler, target: /backup}
+            exp_annotations:
+              summary: The backup to /backup has stalled.
+              runbook: Specs/Reference/Runbook.md#warblerbackupstalled
+      - {alertname: WarblerBackupStalled, eval_time: 39m}
+
+  - name: WarblerBackupStalled fires although another node has just taken over the backup
+    interval: 1m
+    input_series:
+      - series: warbler_backup_healthy{job="warbler", instance="a:9008", target="/backup"}
+        values: 1x9 0x17 stale
+      - series: warbler_backup_healthy{job="warbler", instance="b:9008", target="/backup"}
+        values: _x28 0x1 1x9
+    alert_rule_test:
+      - {alertname: WarblerBackupStalled, eval_time: 9m}
+      - alertname: WarblerBackupStalled
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: warbler, target: /backup}
+            exp_annotations:
+              summary: The backup to /backup has stalled.
+              runbook: Specs/Reference/Runbook.md#warblerbackupstalled
+      - {alertname: WarblerBackupStalled, eval_time: 39m}
+
+  - name: WarblerBackupNotRunning fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_backup_targets{job="warbler", instance="a:9008"}
+        values: 1x39
+      - series: warbler_backup_healthy{job="warbler", instance="a:9008", target="/backup"}
+        values: 1x9 stale _x19 1x9
+    alert_rule_test:
+      - {alertname: WarblerBackupNotRunning, eval_time: 9m}
+      - alertname: WarblerBackupNotRunning
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: warbler}
+            exp_annotations:
+              summary: No node of cluster warbler is running the backup.
+              runbook: Specs/Reference/Runbook.md#warblerbackupnotrunning
+      - {alertname: WarblerBackupNotRunning, eval_time: 39m}
+
+  - name: WarblerBackupDamaged fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_backup_lost_objects{job="warbler", instance="a:9008", target="/backup"}
+        values: 0x9 1x19 0x9
+    alert_rule_test:
+      - {alertname: WarblerBackupDamaged, eval_time: 9m}
+      - alertname: WarblerBackupDamaged
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, target: /backup}
+            exp_annotations:
+              summary: The backup in /backup is damaged.
+              runbook: Specs/Reference/Runbook.md#warblerbackupdamaged
+      - {alertname: WarblerBackupDamaged, eval_time: 39m}
+
+  - name: WarblerRestoreDrillFailed fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_backup_drill_success{job="warbler", instance="a:9008", target="/backup"}
+        values: 1x9 0x19 1x9
+    alert_rule_test:
+      - {alertname: WarblerRestoreDrillFailed, eval_time: 9m}
+      - alertname: WarblerRestoreDrillFailed
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: warbler, target: /backup}
+            exp_annotations:
+              summary: The restore drill of /backup failed.
+              runbook: Specs/Reference/Runbook.md#warblerrestoredrillfailed
+      - {alertname: WarblerRestoreDrillFailed, eval_time: 39m}
+
+  - name: WarblerRestoreDrillOverdue fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_backup_healthy{job="warbler", instance="a:9008", target="/backup"}
+        values: 1x389
+      - series: warbler_backup_drill_timestamp_seconds{job="warbler", instance="a:9008", target="/backup"}
+        values: 0x9 -1296000x369 22000x9
+    alert_rule_test:
+      - {alertname: WarblerRestoreDrillOverdue, eval_time: 9m}
+      - alertname: WarblerRestoreDrillOverdue
+        eval_time: 379m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, target: /backup}
+            exp_annotations:
+              summary: The backup in /backup has had no recent restore drill.
+              runbook: Specs/Reference/Runbook.md#warblerrestoredrilloverdue
+      - {alertname: WarblerRestoreDrillOverdue, eval_time: 389m}
+
+  - name: WarblerRestoreDrillOverdue fires when no drill has ever run
+    interval: 1m
+    input_series:
+      - series: warbler_backup_healthy{job="warbler", instance="a:9008", target="/backup"}
+        values: 1x389
+      - series: warbler_backup_drill_timestamp_seconds{job="warbler", instance="a:9008", target="/backup"}
+        values: _x380 22000x9
+    alert_rule_test:
+      - {alertname: WarblerRestoreDrillOverdue, eval_time: 9m}
+      - alertname: WarblerRestoreDrillOverdue
+        eval_time: 379m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, target: /backup}
+            exp_annotations:
+              summary: The backup in /backup has had no recent restore drill.
+              runbook: Specs/Reference/Runbook.md#warblerrestoredrilloverdue
+      - {alertname: WarblerRestoreDrillOverdue, eval_time: 389m}
+
+  - name: WarblerHighErrorRate fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_http_requests_total{job="warbler", instance="a:9008", route="/_matrix/client/v3/sync", status="200"}
+        values: 0+100x59
+      - series: warbler_http_requests_total{job="warbler", instance="a:9008", route="/_matrix/client/v3/sync", status="503"}
+        values: 0+5x9 55+10x29 350+5x19
+      - series: warbler_http_requests_total{job="warbler", instance="a:9008", route="/readyz", status="503"}
+        values: 0+100x59
+    alert_rule_test:
+      - {alertname: WarblerHighErrorRate, eval_time: 9m}
+      - alertname: WarblerHighErrorRate
+        eval_time: 39m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: More than 5 % of the client requests to node a:9008 fail.
+              runbook: Specs/Reference/Runbook.md#warblerhigherrorrate
+      - {alertname: WarblerHighErrorRate, eval_time: 59m}
+
+  - name: WarblerSlowCommits fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_commit_duration_seconds_bucket{job="warbler", instance="a:9008", le="2.5"}
+        values: 0+100x9 900x29 1000+100x19
+      - series: warbler_commit_duration_seconds_bucket{job="warbler", instance="a:9008", le="5"}
+        values: 0+100x59
+      - series: warbler_commit_duration_seconds_bucket{job="warbler", instance="a:9008", le="+Inf"}
+        values: 0+100x59
+    alert_rule_test:
+      - {alertname: WarblerSlowCommits, eval_time: 9m}
+      - alertname: WarblerSlowCommits
+        eval_time: 39m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: Writes through node a:9008 are slow.
+              runbook: Specs/Reference/Runbook.md#warblerslowcommits
+      - {alertname: WarblerSlowCommits, eval_time: 59m}
+
+  - name: WarblerFileDescriptorsLow fires and resolves
+    interval: 1m
+    input_series:
+      - series: process_open_fds{job="warbler", instance="a:9008"}
+        values: 800x9 801x19 800x9
+      - series: process_max_fds{job="warbler", instance="a:9008"}
+        values: 1000x39
+    alert_rule_test:
+      - {alertname: WarblerFileDescriptorsLow, eval_time: 9m}
+      - alertname: WarblerFileDescriptorsLow
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: Node a:9008 is running out of file descriptors.
+              runbook: Specs/Reference/Runbook.md#warblerfiledescriptorslow
+      - {alertname: WarblerFileDescriptorsLow, eval_time: 39m}
+
+  - name: WarblerCertificateExpiring fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_certificate_expiry_timestamp_seconds{job="warbler", instance="a:9008"}
+        values: 1300000x9 1200000x19 1300000x9
+    alert_rule_test:
+      - {alertname: WarblerCertificateExpiring, eval_time: 9m}
+      - alertname: WarblerCertificateExpiring
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: The TLS certificate of node a:9008 expires within 14 days.
+              runbook: Specs/Reference/Runbook.md#warblercertificateexpiring
+      - {alertname: WarblerCertificateExpiring, eval_time: 39m}
+
+  - name: WarblerManyLoginFailures fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_login_failures_total{job="warbler", instance="a:9008"}
+        values: 0+50x9 520+70x29 2600+50x19
+    alert_rule_test:
+      - {alertname: WarblerManyLoginFailures, eval_time: 9m}
+      - alertname: WarblerManyLoginFailures
+        eval_time: 39m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler}
+            exp_annotations:
+              summary: Cluster warbler rejects more than one login per second.
+              runbook: Specs/Reference/Runbook.md#warblermanyloginfailures
+      - {alertname: WarblerManyLoginFailures, eval_time: 59m}
+
+  - name: WarblerAuditLogDiverged fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_audit_divergent_nodes{job="warbler", instance="a:9008"}
+        values: 0x9 1x19 0x9
+    alert_rule_test:
+      - {alertname: WarblerAuditLogDiverged, eval_time: 9m}
+      - alertname: WarblerAuditLogDiverged
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: Node a:9008 has found a diverged copy of the audit log.
+              runbook: Specs/Reference/Runbook.md#warblerauditlogdiverged
+      - {alertname: WarblerAuditLogDiverged, eval_time: 39m}
+
+  - name: WarblerAuditSyslogFailing fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_audit_syslog_healthy{job="warbler", instance="a:9008"}
+        values: 1x9 0x19 1x9
+    alert_rule_test:
+      - {alertname: WarblerAuditSyslogFailing, eval_time: 9m}
+      - alertname: WarblerAuditSyslogFailing
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler}
+            exp_annotations:
+              summary: Cluster warbler cannot forward its audit log to syslog.
+              runbook: Specs/Reference/Runbook.md#warblerauditsyslogfailing
+      - {alertname: WarblerAuditSyslogFailing, eval_time: 39m}
+
+  - name: WarblerLogLinesDropped fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_dropped_log_lines_total{job="warbler", instance="a:9008"}
+        values: 0x9 0+1x9 9x29
+    alert_rule_test:
+      - {alertname: WarblerLogLinesDropped, eval_time: 9m}
+      - alertname: WarblerLogLinesDropped
+        eval_time: 19m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: Node a:9008 is discarding log lines.
+              runbook: Specs/Reference/Runbook.md#warblerloglinesdropped
+      - {alertname: WarblerLogLinesDropped, eval_time: 39m}

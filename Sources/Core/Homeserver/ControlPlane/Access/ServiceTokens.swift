@@ -1,0 +1,235 @@
+import Keyspace
+package import MatrixModel
+package import Primitives
+package import Projections
+
+/// A service token, with which a program uses the admin API as the token's creator, but with the
+/// token's role. The row records the state of the cluster and of the creator's account, and the
+/// token ends when that state changes.
+package struct ServiceTokenRow: Row {
+    /// The MAC of the token. The token itself is not stored.
+    package var mac: [UInt8]
+    package var name: String
+    package var role: Role
+    package var creator: UserID
+    package var createdAt: WallTime
+    package var expiresAt: WallTime
+    package var binding: Binding
+
+    /// Three counters that only increase, so a token that has ended cannot become valid again.
+    package struct Binding: Sendable, Hashable {
+        /// The cluster's timeline. A restore may have lost the revocation of the token.
+        package var timelineNumber: UInt64
+        /// The creator's `RoleRow.roleGeneration`.
+        package var roleGeneration: UInt64
+        /// The creator's `Factors.revocationCount`.
+        package var revocationCount: UInt64
+
+        package init(timelineNumber: UInt64, roleGeneration: UInt64, revocationCount: UInt64) {
+            self.timelineNumber = timelineNumber
+            self.roleGeneration = roleGeneration
+            self.revocationCount = revocationCount
+        }
+    }
+
+    package init(
+        mac: [UInt8],
+        name: String,
+        role: Role,
+        creator: UserID,
+        createdAt: WallTime,
+        expiresAt: WallTime,
+        binding: Binding
+    ) {
+        (self.mac, self.name, self.role, self.creator) = (mac, name, role, creator)
+        (self.createdAt, self.expiresAt, self.binding) = (createdAt, expiresAt, binding)
+    }
+
+    /// Returns the public ID of the token that has this MAC.
+    package static func id(ofMAC mac: [UInt8]) -> String { hexadecimal(mac.prefix(8)) }
+
+    package var id: String { Self.id(ofMAC: mac) }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.blob(mac)
+        writer.string(name)
+        writer.u8(role.rawValue)
+        writer.string(creator)
+        writer.varint(createdAt)
+        writer.varint(expiresAt)
+        writer.varint(binding.timelineNumber)
+        writer.varint(binding.roleGeneration)
+        writer.varint(binding.revocationCount)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        mac = Array(try reader.blob())
+        name = try reader.string()
+        role = try Role(from: &reader)
+        creator = try reader.string()
+        createdAt = try reader.wallTime()
+        expiresAt = try reader.wallTime()
+        binding = Binding(
+            timelineNumber: try reader.varint(),
+            roleGeneration: try reader.varint(),
+            revocationCount: try reader.varint()
+        )
+    }
+}
+
+extension StateKeys {
+    func serviceToken(_ id: String) -> RowKey<ServiceTokenRow> {
+        RowKey(key(.serviceToken).last(id))
+    }
+    var serviceTokens: RowPrefix<ServiceTokenRow> { RowPrefix(key(.serviceToken)) }
+}
+
+extension StateReader {
+    package func serviceToken(_ id: String) throws -> ServiceTokenRow? {
+        try self[keys.serviceToken(id)]
+    }
+
+    /// Returns all service tokens, including those that have ended without a revocation.
+    package func serviceTokens() throws -> [ServiceTokenRow] {
+        try named(keys.serviceTokens, as: ByteString.self).map(\.row)
+    }
+}
+
+/// A fact that creates or deletes a service token.
+package struct ServiceTokenSet: FactPayload {
+    package static var kind: UInt8 { 180 }
+    package var id: String
+    /// Nil deletes the token.
+    package var row: ServiceTokenRow?
+
+    package init(id: String, row: ServiceTokenRow?) {
+        self.id = id
+        self.row = row
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(id)
+        writer.bool(row != nil)
+        row?.encode(into: &writer)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        id = try reader.string()
+        row = try reader.bool() ? try ServiceTokenRow(from: &reader) : nil
+    }
+
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        if let row {
+            rows.put(rows.keys.serviceToken(id), row)
+        } else {
+            rows.delete(rows.keys.serviceToken(id))
+        }
+    }
+}
+
+/// A command that creates or revokes a service token. A creation also deletes ended tokens.
+package struct SetServiceToken: CommandPayload {
+    package static let perUserMax = 20
+    package static let totalMax = 1_000
+    package static let nameBytesMax = 64
+    private static let endedRemovedMax = 100
+
+    package var change: ServiceTokenSet
+
+    package init(_ change: ServiceTokenSet) { self.change = change }
+
+    package static var kind: UInt8 { 180 }
+
+    package func encode(into writer: inout ByteWriter) { change.encode(into: &writer) }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        change = try ServiceTokenSet(from: &reader)
+    }
+
+    package var scopes: [ByteString] { ["service tokens"] }
+    package var isAllowedOnLowDisk: Bool { change.row == nil }
+
+    package func decide(
+        in decider: inout Decider,
+        _ context: DecisionContext
+    ) throws -> Decision {
+        let rows = decider.rows
+        guard let new = change.row else {
+            guard try rows.serviceToken(change.id) != nil else {
+                return .rejected(.noSuchServiceToken)
+            }
+            return .append([.serviceTokenSet(change)], .done)
+        }
+        guard Self.isValid(name: new.name) else {
+            return .rejected(
+                .invalidParam(
+                    "A token name must be 1 to \(Self.nameBytesMax) characters long, and may "
+                        + "contain only a-z, digits, dots, underscores and hyphens."
+                )
+            )
+        }
+        var (live, ended) = ([ServiceTokenRow](), [ServiceTokenSet]())
+        for row in try rows.serviceTokens() {
+            let generation = try rows.roleRow(of: row.creator).roleGeneration
+            let wasRevoked =
+                row.creator == new.creator
+                && row.binding.revocationCount < new.binding.revocationCount
+            if row.expiresAt <= context.now || row.binding.roleGeneration < generation
+                || row.binding.timelineNumber < new.binding.timelineNumber || wasRevoked
+            {
+                ended.append(ServiceTokenSet(id: row.id, row: nil))
+            } else {
+                live.append(row)
+            }
+        }
+        guard live.count < Self.totalMax,
+            live.count(where: { $0.creator == new.creator }) < Self.perUserMax
+        else {
+            return .rejected(
+                .limitReached(
+                    "A user can have at most \(Self.perUserMax) service tokens, and the server "
+                        + "at most \(Self.totalMax). Revoke a token first."
+                )
+            )
+        }
+        let changes = Array(ended.prefix(Self.endedRemovedMax)) + [change]
+        return .append(changes.map(Fact.serviceTokenSet), .done)
+    }
+
+    private static func isValid(name: String) -> Bool {
+        (1...nameBytesMax).contains(name.utf8.count)
+            && name.utf8.allSatisfy("abcdefghijklmnopqrstuvwxyz0123456789._-".utf8.contains)
+    }
+}
+
+extension MatrixError {
+    package static let noSuchServiceToken = MatrixError.notFound(
+        "There is no service token with this ID. Run `warbler token list` to see the IDs."
+    )
+}
+
+extension RoleHolder {
+    /// Returns the holder as the creator of a service token, which has only the token's role.
+    package func limited(to tokenRole: Role) -> RoleHolder {
+        var row = row
+        row.role = role.includes(tokenRole) ? tokenRole : .user
+        return RoleHolder(userID, row, restriction: restriction)
+    }
+}
+
+/// The provisioner that stands for a service token whose role is lower than its creator's. It is
+/// recorded beside the creator, so that groups cannot raise the account above the token's role.
+extension UserID {
+    private static let serviceTokenPrefix = "Token."
+
+    /// Returns the provisioner for a token's role. The capital letter keeps it from being a user.
+    package static func serviceToken(of role: Role, createdBy creator: UserID) -> UserID {
+        UserID(trusted: "@\(serviceTokenPrefix)\(role.name):\(creator.serverName)")
+    }
+
+    /// The role of the token for which this provisioner stands, or nil for a user.
+    package var serviceTokenRole: Role? {
+        guard localpart.hasPrefix(Self.serviceTokenPrefix) else { return nil }
+        return Role(name: String(localpart.dropFirst(Self.serviceTokenPrefix.count)))
+    }
+}

@@ -1,0 +1,155 @@
+import Encryption
+package import GatewayCore
+package import HTTPService
+package import Homeserver
+import Identity
+package import MatrixModel
+import Primitives
+import Queries
+
+/// Whether a service token works.
+package enum ServiceTokenState: String, Sendable {
+    case active
+    /// The creator is locked or suspended, or must log in again to renew the role.
+    case suspended
+    /// The token will never work again.
+    case ended
+}
+
+/// Checks service tokens. See `Specs/Explanation/ServiceTokens.md`.
+extension Gateway {
+    /// Returns the state of a token, including changes that were made on other nodes.
+    package func state(of token: ServiceTokenRow) async throws -> ServiceTokenState {
+        let creator = try await holder(token.creator)
+        guard token.expiresAt > time, try await tokenBinding(of: creator) == token.binding else {
+            return .ended
+        }
+        return creator.restriction == nil ? .active : .suspended
+    }
+
+    /// Returns the state to which a new token is bound, or nil if the creator has no active account.
+    fileprivate func tokenBinding(of creator: RoleHolder) async throws -> ServiceTokenRow.Binding? {
+        guard let account = try await account(creator.userID), !account.isDeactivated else {
+            return nil
+        }
+        return ServiceTokenRow.Binding(
+            timelineNumber: reading.settings.timelineNumber,
+            roleGeneration: creator.row.roleGeneration,
+            revocationCount: try account.factors().revocationCount
+        )
+    }
+
+    /// Authenticates a request that carries a service token, and applies the IP rules of both the
+    /// token's role and the creator's role.
+    package func serviceToken(of request: HTTPRequest) async throws -> ServiceTokenRow {
+        let call = Call(anonymous: request, self)
+        try call.admit(nil, at: .admin)
+        let network = ByteString(request.remoteAddress.network.description)
+        guard let text = request.bearerToken, AccessToken.partition(of: text, .service) != nil
+        else {
+            try limit(.unknownToken, network)
+            throw Self.invalidServiceToken
+        }
+        let mac = AccessToken.mac(text, key: node.tokenKey)
+        let id = ServiceTokenRow.id(ofMAC: mac)
+        // A known token is not a guess, so guesses from the same network do not block it. It has its
+        // own limit, so a stolen token cannot keep its creator from revoking it.
+        if try reading.localAccess().serviceToken(id) == nil {
+            try limit(.unknownToken, network)
+        } else {
+            try limit(.other, ByteString("service token \(id)"))
+        }
+        guard let token = try await reading.latestAccess().serviceToken(id),
+            Cipher.constantTimeEquals(token.mac, mac)
+        else { throw Self.invalidServiceToken }
+        // That read also brought the IP rules and the roles up to date.
+        for role in [token.role, role(of: token.creator)] {
+            try call.admit(role, of: token.creator, at: .admin)
+        }
+        switch try await state(of: token) {
+        case .active: return token
+        case .ended: throw Self.invalidServiceToken
+        case .suspended:
+            throw MatrixError(
+                .userLocked,
+                "The service token is suspended, because its creator cannot use their role now. "
+                    + "Ask an administrator to run `warbler role list`."
+            )
+        }
+    }
+
+    private static let invalidServiceToken = MatrixError(
+        .unknownToken,
+        "The Authorization header has no valid service token. The token may have expired or been "
+            + "revoked. Create a new one with `warbler token create`."
+    )
+}
+
+/// The creation, listing and revocation of service tokens.
+extension RoleAdministration {
+    /// Creates a service token, and returns the secret with the stored row.
+    ///
+    /// - Parameter creator: The user as whom the token acts.
+    /// - Parameter lifetime: The lifetime in milliseconds.
+    package func createToken(
+        named name: String,
+        role: Role,
+        for creator: UserID,
+        lifetime: UInt64
+    ) async throws -> (secret: String, row: ServiceTokenRow) {
+        let holder = try await gateway.holder(creator)
+        let decision = decide(.remoteCLI(holder), .manageTokens)
+        guard decision.outcome == .yes, let binding = try await gateway.tokenBinding(of: holder)
+        else { throw PermissionDenied(reason: decision.reason) }
+        guard holder.role.includes(role) else {
+            throw PermissionDenied(
+                reason: "\(creator) has the role \(holder.role.name), which does not include "
+                    + "the role \(role.name). Choose a lower role for the token."
+            )
+        }
+        let random = gateway.node.random(AccessToken.secretCount)
+        let (secret, now) = (AccessToken.mint(.service, .control, secret: random), gateway.time)
+        let row = ServiceTokenRow(
+            mac: AccessToken.mac(secret, key: gateway.node.tokenKey),
+            name: name,
+            role: role,
+            creator: creator,
+            createdAt: now,
+            expiresAt: now.adding(milliseconds: lifetime),
+            binding: binding
+        )
+        try await set(ServiceTokenSet(id: row.id, row: row))
+        return (secret, row)
+    }
+
+    /// Returns the unexpired tokens, oldest first. Without the permission `access.read`, the actor
+    /// sees only their own tokens.
+    package func tokens() async throws -> [ServiceTokenRow] {
+        let holder = try await require(.manageTokens).holder
+        let seesAll = holder.map { decide(.remoteCLI($0), .readAccess).outcome == .yes } ?? true
+        let now = gateway.time
+        return try await gateway.reading.latestAccess().serviceTokens()
+            .filter { $0.expiresAt > now && (seesAll || Self.owns(holder, $0)) }
+            .sorted { $0.createdAt < $1.createdAt }
+    }
+
+    /// Revokes a token of the actor, or of an account that the actor may manage.
+    package func revokeToken(_ id: String) async throws {
+        guard let token = try await tokens().first(where: { $0.id == id }) else {
+            throw MatrixError.noSuchServiceToken
+        }
+        if try await !Self.owns(require(.manageTokens).holder, token) {
+            try await require(.manageUsers, on: gateway.holder(token.creator))
+        }
+        try await set(ServiceTokenSet(id: id, row: nil))
+    }
+
+    /// Compares the roles too, because the actor may be a token of the same user with a lower role.
+    private static func owns(_ holder: RoleHolder?, _ token: ServiceTokenRow) -> Bool {
+        holder?.userID == token.creator && holder?.role.includes(token.role) == true
+    }
+
+    private func set(_ change: ServiceTokenSet) async throws {
+        _ = try await gateway.perform(.setServiceToken(SetServiceToken(change)), in: .control)
+    }
+}

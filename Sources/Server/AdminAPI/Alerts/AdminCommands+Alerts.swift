@@ -1,0 +1,108 @@
+import Accounts
+import AdminDefinitions
+import AdminProtocol
+package import AlertService
+import Alerting
+import Dispatch
+import GatewayCore
+import Homeserver
+import MultiRaft
+import NodeRuntime
+import Platform
+import Primitives
+
+/// The commands for silences, and the backup check of the built-in alerts.
+extension AdminCommands {
+    /// The time after which a first backup that is still in progress counts as stale.
+    private static var firstBackupMillisecondsMax: UInt64 { 86_400_000 }
+
+    /// Gives the alerts access to the parts of the node that have now started.
+    package func attach(to alerts: AlertService) {
+        alerts.attach(gateway) { try checkBackups() }
+    }
+
+    func silence(_ request: AlertSilenceRequest, as role: Role) throws -> AlertSilenceResponse {
+        guard let milliseconds = try? Lifetime.parse(request.duration) else {
+            throw AdminFailure.badArgument(
+                "The duration must be a positive number with one of the units s (seconds), "
+                    + "m (minutes), h (hours) and d (days), such as `2h`."
+            )
+        }
+        let key = try alertKey(request.kind, request.target, role)
+        let end = gateway.time.adding(milliseconds: milliseconds)
+        try changeSilence(SilenceAlert(key, milliseconds: milliseconds))
+        return AlertSilenceResponse(key, until: end)
+    }
+
+    func unsilence(_ request: AlertUnsilenceRequest, as role: Role) throws -> AlertSilenceResponse {
+        let key = try alertKey(request.kind, request.target, role)
+        try changeSilence(SilenceAlert(key, milliseconds: 0))
+        return AlertSilenceResponse(key, until: nil)
+    }
+
+    private func changeSilence(_ change: SilenceAlert) throws(AdminFailure) {
+        _ = try submit(.silenceAlert(change), to: .control)
+        // `alert.list` reads the local replica, which must contain the change.
+        try waiting { [node] in try await node.readBarrier([.control]) }
+    }
+
+    private func alertKey(
+        _ name: String,
+        _ target: String?,
+        _ role: Role
+    ) throws(AdminFailure) -> AlertKey {
+        guard let kind = AlertKind(rawValue: name) else {
+            let names = AlertKind.allCases.map(\.rawValue).joined(separator: ", ")
+            throw .badArgument("The kind of the alert must be one of \(names).")
+        }
+        guard kind != .detection || role.has(.manageSecurity) else {
+            throw .denied("A silence for detections requires the permission security.manage.")
+        }
+        return AlertKey(kind, ByteString(target ?? ""))
+    }
+
+    /// Applies the rules of `warbler backup status`, and reports failed drills separately.
+    private func checkBackups() throws -> AlertObservation {
+        var found = AlertObservation(of: [.backupMissing, .backupStale, .drillFailed])
+        let plans = try backupPlans()
+        if plans.isEmpty {
+            found.add(.backupMissing, isCritical: false, "No backup target is configured.")
+        }
+        let deadline = DispatchTime.now() + .seconds(Self.checkTimeoutSeconds)
+        let checks = plans.map { startCheck(of: $0.target, $0.plan, deadline: deadline) }
+        for ((target, plan), check) in zip(plans, checks) {
+            let drill = try drills(of: target, plan).errorMessage
+            if !drill.isEmpty {
+                found.add(
+                    .drillFailed,
+                    target,
+                    isCritical: true,
+                    "The backup is unverified: \(drill)"
+                )
+            }
+            let status = row(target, plan, check(), DrillStatus())
+            let isFirst =
+                status.restorableUntil == nil && status.error == nil
+                && WallTime.now
+                    < plan.startedAt.adding(milliseconds: Self.firstBackupMillisecondsMax)
+            guard !status.healthy, !isFirst else { continue }
+            let reason =
+                status.error
+                ?? "\(status.pendingEntries) log entries and \(status.pendingFiles) files are waiting"
+            found.add(
+                .backupStale,
+                target,
+                isCritical: true,
+                "The backup is not current: \(reason)"
+            )
+        }
+        return found
+    }
+}
+
+extension Role {
+    /// Returns whether the permission table grants an action to this role.
+    func has(_ action: AccessAction) -> Bool {
+        if case .roles(let roles) = action.grant { roles.contains(self) } else { false }
+    }
+}

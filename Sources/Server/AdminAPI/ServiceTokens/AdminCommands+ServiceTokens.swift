@@ -1,0 +1,92 @@
+import Accounts
+import AdminDefinitions
+import AdminProtocol
+import GatewayCore
+import Homeserver
+import MatrixModel
+import Primitives
+
+extension CommandRule {
+    /// Whether a service token may run the command, if its role has the permission.
+    var admitsServiceTokens: Bool {
+        let catalogue = CommandCatalogue.shared
+        return ![catalogue.approvalApprove.rule.name, catalogue.tokenCreate.rule.name].contains(
+            name
+        )
+    }
+}
+
+/// The commands for service tokens, which delegate to `RoleAdministration`.
+extension AdminCommands {
+    func createToken(
+        _ request: ServiceTokenRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> ServiceTokenResponse {
+        guard let role = Role(name: request.role), role.isPrivileged else {
+            let names = Role.allCases.filter(\.isPrivileged).map(\.name).joined(separator: ", ")
+            throw .badArgument("Invalid role for a service token. Use one of: \(names).")
+        }
+        guard let lifetime = try Lifetime.parse(request.lifetime ?? "30d"),
+            lifetime <= 365 * Lifetime.day
+        else { throw .badArgument("The lifetime of a service token can be at most one year (1y).") }
+        let creator: UserID
+        switch (caller.remoteUser, request.user) {
+        case (let user?, nil): creator = user
+        case (nil, let name?):
+            creator = try waiting { [accountService] in
+                try AccountAdministration(accountService).userID(name)
+            }
+        case (nil, nil):
+            throw .badArgument(
+                "A service token acts as a user. On the local admin socket, name that user with "
+                    + "--user."
+            )
+        case (_?, _?):
+            throw .denied("Only the local admin socket can name the user of a token. Omit --user.")
+        }
+        let roles = roles(caller)
+        let (secret, row) = try waiting {
+            try await roles.createToken(
+                named: request.name,
+                role: role,
+                for: creator,
+                lifetime: lifetime
+            )
+        }
+        return ServiceTokenResponse(
+            id: row.id,
+            expiresAt: Int64(row.expiresAt.milliseconds),
+            token: secret
+        )
+    }
+
+    func listTokens(by caller: AdminCaller) throws(AdminFailure) -> ServiceTokenListResponse {
+        let roles = roles(caller)
+        return try waiting { [gateway] in
+            var tokens: [ServiceTokenSummary] = []
+            for row in try await roles.tokens() {
+                tokens.append(
+                    ServiceTokenSummary(
+                        id: row.id,
+                        name: row.name,
+                        role: row.role.name,
+                        createdBy: row.creator.raw,
+                        createdAt: Int64(row.createdAt.milliseconds),
+                        expiresAt: Int64(row.expiresAt.milliseconds),
+                        state: try await gateway.state(of: row).rawValue
+                    )
+                )
+            }
+            return ServiceTokenListResponse(tokens: tokens)
+        }
+    }
+
+    func revokeToken(
+        _ request: IDRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> IDResponse {
+        let roles = roles(caller)
+        try waiting { try await roles.revokeToken(request.id) }
+        return IDResponse(id: request.id, state: "revoked")
+    }
+}

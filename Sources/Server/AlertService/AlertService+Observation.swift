@@ -1,0 +1,62 @@
+import Alerting
+import GatewayCore
+import Homeserver
+import MultiRaft
+import NodeRuntime
+import Partitions
+import Platform
+import Primitives
+import Queries
+import Synchronization
+
+/// The inputs of the alerts that a node can read at one moment without a quorum.
+struct ClusterSnapshot: Sendable {
+    let nodes: [NodeFacts]
+    let names: [NodeID: String]
+    let ownName: String
+    let hasQuorum: Bool?
+    let silences: AlertSilences
+    let time: WallTime
+
+    init(_ view: ClusterView, _ health: Health) throws {
+        let cluster = try view.health()
+        nodes = cluster.nodes.map { member in
+            var node = NodeFacts(name: member.name)
+            node.isUp = member.isUp
+            node.isBelowReserve = member.isDiskLow
+            node.disk = member.report.map { ($0.diskFreeBytes, $0.diskTotalBytes) }
+            node.certificateExpiresAt = member.report?.certificateExpiresAt
+            node.clockOffsetMilliseconds = member.clockOffsetMilliseconds
+            node.auditDivergence = member.auditDivergence
+            return node
+        }
+        names = Dictionary(cluster.nodes.map { ($0.id, $0.name) }) { first, _ in first }
+        ownName = names[view.node.number] ?? ""
+        hasQuorum = health.lacksQuorum ? false : cluster.hasQuorum
+        // Unreadable silences must not suppress all alerts.
+        silences = (try? view.node.storedView().reader(.control).alertSilences()) ?? AlertSilences()
+        time = view.node.agreedMilliseconds(at: .now)
+    }
+}
+
+extension AlertService {
+    /// Returns the conditions of all kinds that this node can check.
+    func observe(_ cluster: ClusterSnapshot) -> AlertObservation {
+        let firing = Set(engine.withLock { $0.ledger.firing }.map(\.key))
+        var observation = AlertObservation(
+            nodes: cluster.nodes,
+            hasQuorum: cluster.hasQuorum,
+            firing: firing,
+            now: cluster.time
+        )
+        if let checked = backups.withLock({ $0?.found }) { observation.add(checked) }
+        // Only the notifying node needs the detections, because their alerts have no hold time.
+        if engine.withLock({ $0.isNotifier }), let gateway = started.withLock({ $0?.gateway }),
+            let open = try? gateway.reading.openDetections(at: cluster.time)
+        {
+            let detections = open.map { (id: "\($0.row.id)", kind: $0.row.kind.name) }
+            observation.add(AlertObservation(detections: detections, firing: firing))
+        }
+        return observation
+    }
+}

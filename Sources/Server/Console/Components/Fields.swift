@@ -1,0 +1,83 @@
+import WebUI
+
+/// Form fields. Each field shows the value of the request's parameter with the same name, so a
+/// rejected form keeps its input.
+extension ConsoleContext {
+    /// Returns a text field.
+    ///
+    /// - Parameter type: The `type` attribute, such as `text`, `number` or `date`.
+    func textField(
+        _ name: String,
+        _ label: String,
+        hint note: String = "",
+        value: String = "",
+        placeholder: String = "",
+        type: String = "text",
+        isRequired: Bool = false
+    ) -> HTML {
+        field(
+            name,
+            label,
+            note,
+            """
+            <input id="field-\(name)" name="\(name)" type="\(type)" value="\(self[name] ?? value)" \
+            placeholder="\(placeholder)" maxlength="1000" autocomplete="off" spellcheck="false" \
+            autocapitalize="none"\(isRequired ? " required" : "")\(describedBy(name, note))>
+            """
+        )
+    }
+
+    func selectField(
+        _ name: String,
+        _ label: String,
+        _ options: [(value: String, label: String)],
+        selected: String = "",
+        hint note: String = ""
+    ) -> HTML {
+        let current = self[name] ?? selected
+        let items = options.map { option -> HTML in
+            let mark = option.value == current ? " selected" : ""
+            return "<option value=\"\(option.value)\"\(mark)>\(option.label)</option>"
+        }
+        return field(
+            name,
+            label,
+            note,
+            """
+            <select id="field-\(name)" name="\(name)"\(describedBy(name, note))>\
+            \(HTML(joining: items))</select>
+            """
+        )
+    }
+
+    /// Returns a checkbox. Read its state with `isChecked`.
+    func checkbox(_ name: String, _ label: String, hint note: String = "") -> HTML {
+        """
+        <div class="field"><label class="check"><input type="checkbox" name="\(name)" value="yes"\
+        \(isChecked(name) ? " checked" : "")>\(label)</label>\(hint(note))</div>
+        """
+    }
+
+    /// Returns a form that reloads this page with the values of its fields as parameters.
+    func filterForm(_ fields: [HTML], button: String? = nil) -> HTML {
+        """
+        <form class="filters" role="search" action="\(url(path))">\(HTML(joining: fields))\
+        <button class="button quiet">\(button ?? t("Search", "Suchen", "搜索"))</button></form>
+        """
+    }
+
+    /// Returns a form with one search field, whose parameter is `q`.
+    func searchForm(_ label: String, placeholder: String = "") -> HTML {
+        filterForm([textField("q", label, placeholder: placeholder, type: "search")])
+    }
+
+    private func field(_ name: String, _ label: String, _ note: String, _ control: HTML) -> HTML {
+        let help: HTML = note.isEmpty ? "" : "<p class=\"hint\" id=\"hint-\(name)\">\(note)</p>"
+        return
+            "<div class=\"field\"><label for=\"field-\(name)\">\(label)</label>\(control)\(help)</div>"
+    }
+
+    private func describedBy(_ name: String, _ note: String) -> HTML {
+        note.isEmpty ? "" : " aria-describedby=\"hint-\(name)\""
+    }
+}

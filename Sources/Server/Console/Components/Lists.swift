@@ -1,0 +1,98 @@
+import AdminDefinitions
+import Homeserver
+import WebUI
+
+/// The paging, cells and labels that the lists of users, rooms and security objects share.
+extension ConsoleContext {
+    static let rowsPerPage: Int64 = 50
+
+    /// Returns the part of a complete list that the parameter `skip` selects, and its pager.
+    func page<Item>(of all: [Item]) -> (items: [Item], pager: HTML) {
+        let size = Int(Self.rowsPerPage)
+        guard all.count > size else { return (all, "") }
+        let start = min(max(self["skip"].flatMap { Int($0) } ?? 0, 0), all.count - 1)
+        let end = min(start + size, all.count)
+        let (range, total) = ("\(number(start + 1))–\(number(end))", number(all.count))
+        let links = pager(
+            t("\(range) of \(total)", "\(range) von \(total)", "第 \(range) 项，共 \(total) 项"),
+            previous: start > 0 ? url(changing: ["skip": String(max(start - size, 0))]) : nil,
+            next: end < all.count ? url(changing: ["skip": String(end)]) : nil
+        )
+        return (Array(all[start..<end]), links)
+    }
+
+    /// Returns the pager of a list whose command continues at the parameter `after`.
+    func cursorPager(next: String?) -> HTML {
+        pager(
+            first: self["after"] == nil ? nil : url(changing: ["after": nil]),
+            next: next.map { url(changing: ["after": $0]) }
+        )
+    }
+
+    /// Returns the placeholder of an empty page of search results.
+    ///
+    /// - Parameter hasMore: Whether the command stopped before the end of the list.
+    func noMatches(hasMore: Bool) -> HTML {
+        guard hasMore else {
+            return empty(
+                t("No matches", "Keine Treffer", "没有匹配项"),
+                t(
+                    "Check the spelling, or remove a filter.",
+                    "Prüfen Sie die Schreibweise oder entfernen Sie einen Filter.",
+                    "请检查拼写或移除筛选条件。"
+                )
+            )
+        }
+        return empty(
+            t("No matches so far", "Bisher keine Treffer", "暂未找到匹配项"),
+            t(
+                "The search has not reached the end of the list. Select Next to continue.",
+                "Die Suche hat das Ende der Liste noch nicht erreicht. Wählen Sie „Weiter“.",
+                "尚未搜索完整个列表。请选择“下一页”继续。"
+            )
+        )
+    }
+
+    /// Returns links to the tabs of a section whose first tab is also its page in the sidebar.
+    func tabs(_ pages: [ConsolePage], firstLabel: String) -> HTML {
+        tabs(pages, labels: [firstLabel] + pages.dropFirst().map { $0.title[language] })
+    }
+
+    // MARK: Cells
+
+    /// Returns a value above a line of secondary text. Both may be long words that a user chose.
+    func titled(_ title: HTML, _ note: String = "") -> HTML {
+        "<div class=\"cell\">\(title)\(hint(note))</div>"
+    }
+
+    /// Returns a user ID, as a link if the role may see the account.
+    func userLink(_ id: String) -> HTML {
+        // No command accepts the reserved name of the server notices user.
+        guard can(\.userShow), !id.hasPrefix("@Notices:") else { return "\(id)" }
+        return link(id, url("users/show", ["name": id]))
+    }
+
+    /// Returns a room's name or ID, as a link if the role may see the room.
+    func roomLink(_ id: String, name: String? = nil) -> HTML {
+        can(\.roomShow) ? link(name ?? id, url("rooms/show", ["room": id])) : "\(name ?? id)"
+    }
+
+    func roleName(_ role: String) -> HTML { "\(Role(name: role).map(name(of:)) ?? role)" }
+
+    func yesOrNo(_ value: Bool) -> HTML { "\(value ? t("Yes", "Ja", "是") : t("No", "Nein", "否"))" }
+
+    func list(_ values: [String]) -> HTML {
+        "\(values.isEmpty ? t("None", "Keine", "无") : values.joined(separator: ", "))"
+    }
+
+    // MARK: Labels
+
+    var userLabel: String { t("User", "Benutzer", "用户") }
+    var roomLabel: String { t("Room", "Raum", "房间") }
+    var roleLabel: String { t("Role", "Rolle", "角色") }
+    var statusLabel: String { t("Status", "Status", "状态") }
+    var createdLabel: String { t("Created", "Erstellt", "创建时间") }
+    var expiresLabel: String { t("Expires", "Läuft ab", "过期时间") }
+    var revokeLabel: String { t("Revoke", "Widerrufen", "撤销") }
+    var commandLineLabel: String { t("Command line", "Befehlszeile", "命令行") }
+}

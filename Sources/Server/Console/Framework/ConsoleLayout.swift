@@ -1,0 +1,108 @@
+import Accounts
+import GatewayCore
+import HTTPService
+import Homeserver
+import MatrixModel
+import WebUI
+
+extension ConsoleContext {
+    /// The entries of the sidebar. Each leads to the first page of its section that the user may
+    /// see.
+    var sections: [(entry: ConsolePage, destination: ConsolePage)] {
+        ConsolePage.all.filter { $0.icon != nil }.compactMap { entry in
+            ConsolePage.all
+                .first { $0.path.prefix { $0 != "/" } == entry.path && $0.isAllowed(self) }
+                .map { (entry, $0) }
+        }
+    }
+}
+
+/// The frame around every page of a signed-in user: the sidebar, the top bar and the script.
+struct ConsoleLayout {
+    let context: ConsoleContext
+    let call: AccountCall
+    let isLive: Bool
+
+    func response(title: String, status: Int, _ content: HTML) -> HTTPResponse {
+        let (c, branding) = (context, call.settings.branding)
+        let lost = c.t(
+            "This page is out of date, because the node does not respond. Reconnecting…",
+            "Diese Seite ist veraltet, weil der Knoten nicht antwortet. Die Verbindung wird wiederhergestellt…",
+            "节点无响应，此页面内容已过时。正在重新连接…"
+        )
+        let polled = isLive ? c.url(changing: [:]) : c.url("session")
+        let body: HTML = """
+            <a class="skip" href="#content">\(c.t("Skip to content", "Zum Inhalt springen", "跳到正文"))</a>
+            <div class="shell" data-poll="\(polled)"\(isLive ? " data-live" : "")>
+            <header class="identity"><a href="\(c.root)">\(branding.html)</a></header>
+            \(navigation("sidebar", c.t("Main", "Hauptmenü", "主导航")))
+            \(topBar)
+            <main tabindex="-1" id="main">
+            <div id="offline" role="status" hidden>\(c.notice(.warning, lost))</div>
+            <div id="outage" role="status" hidden></div>
+            <div id="content">\(content)</div>
+            </main></div>
+            """
+        var response = Page(
+            title: "\(title) · \(branding.name)",
+            status: status,
+            language: c.language,
+            branding: branding,
+            layout: .custom(.console),
+            script: LiveScript.text,
+            allowsFetch: true,
+            content: body
+        ).response
+        if call.request.query("lang") != nil {
+            response.headers.append(call.setCookie("language", c.language.rawValue))
+        }
+        return response
+    }
+
+    private func navigation(_ style: String, _ label: String) -> HTML {
+        let section = context.path.prefix { $0 != "/" }
+        let links = context.sections.map { entry, destination -> HTML in
+            let current: HTML = entry.path == section ? " aria-current=\"page\"" : ""
+            return """
+                <a href="\(context.url(destination.path))"\(current)>\(entry.icon?.html ?? "")\
+                \(entry.title[context.language])</a>
+                """
+        }
+        return "<nav class=\"\(style)\" aria-label=\"\(label)\">\(HTML(joining: links))</nav>"
+    }
+
+    private var topBar: HTML {
+        let c = context
+        let names: [(language: PageLanguage, name: String)] = [
+            (.english, "English"), (.german, "Deutsch"), (.chinese, "中文"),
+        ]
+        let languages = names.map { language, name -> HTML in
+            let current: HTML = language == c.language ? " aria-current=\"true\"" : ""
+            return """
+                <a lang="\(language.rawValue)" href="\(c.url(changing: ["lang": language.rawValue]))"\
+                \(current)>\(name)</a>
+                """
+        }
+        let live: HTML =
+            isLive
+            ? "<span class=\"live\">\(c.t("Updates automatically", "Wird automatisch aktualisiert", "自动更新"))</span>"
+            : ""
+        let (user, menu) = (c.holder.userID.raw, c.t("Menu", "Menü", "菜单"))
+        return """
+            <aside class="top" aria-label="\(c.t("Account and language", "Konto und Sprache", "账户和语言"))">
+            <p class="server">\(c.t("Admin console", "Verwaltungskonsole", "管理控制台")) · \(c.serverName)\(live)</p>
+            <details class="menu" name="menu"><summary>\(Icon.language.html)\
+            <span>\(c.t("English", "Deutsch", "中文"))</span></summary>\
+            <div>\(HTML(joining: languages))</div></details>
+            <details class="menu" name="menu" id="user-menu"><summary>\(Icon.account.html)<span>\(user)</span></summary>
+            <div><p><strong>\(user)</strong><br><span class="small">\(c.name(of: c.holder.role))</span></p>
+            <a href="\(call.accountPath)?ui_locales=\(c.language.rawValue)">\(c.t("My account", "Mein Konto", "我的账户"))</a>
+            <form method="post" action="\(c.url("sign-out"))">\
+            <input type="hidden" name="csrf" value="\(c.formToken)">\
+            <button>\(c.t("Sign out", "Abmelden", "退出登录"))</button></form></div></details>
+            <details class="menu compact" name="menu"><summary>\(Icon.menu.html)<span>\(menu)</span></summary>\
+            <div>\(navigation("pages", menu))</div></details>
+            </aside>
+            """
+    }
+}

@@ -1,0 +1,162 @@
+package import Accounts
+package import AdminAPI
+import GatewayCore
+package import HTTPService
+import Homeserver
+import MatrixModel
+package import NodeRuntime
+import Platform
+import Primitives
+import Synchronization
+import WebUI
+
+/// The HTTP endpoint of the admin console.
+///
+/// It authenticates each request and then renders the response on a thread of its own, because
+/// admin commands block. `AdminDispatcher` authorizes and audits the commands.
+package final class ConsoleServer: Sendable {
+    /// The maximum number of requests that run on this node, including abandoned ones.
+    private static let requestsMax = 64
+    private static let requestsPerUserMax = 12
+    private static let formBytesMax = 16 << 10
+    /// The time after which the browser learns that an action continues in the background. It is
+    /// shorter than the timeouts of common reverse proxies.
+    private static let actionWaitMilliseconds = 25_000
+    private static let templates = ["/console", "/console/{page...}"]
+
+    private static let busy = MatrixError(
+        .limitExceeded,
+        "Too many console requests are running on this node. Try again when one has finished."
+    )
+
+    private let accounts: AccountService
+    private let dispatcher: AdminDispatcher
+    private let health: Health
+    private var gateway: Gateway { accounts.gateway }
+    /// The user of each running request.
+    private let inFlight = Mutex<[UserID]>([])
+
+    package init(_ accounts: AccountService, _ dispatcher: AdminDispatcher, _ health: Health) {
+        self.accounts = accounts
+        self.dispatcher = dispatcher
+        self.health = health
+    }
+
+    /// Adds the routes. They need only a login, because each command has its own permission.
+    package func add(to router: inout Router<HTTPRoute>) {
+        let route = HTTPRoute(
+            bodyBytesMax: Self.formBytesMax,
+            handle: { [self] request, responder in handle(request, responder) }
+        )
+        for template in Self.templates {
+            router.add(.get, template, for: .login, route)
+            router.add(.post, template, for: .login, route)
+        }
+    }
+
+    /// Adds the page that a node serves until it is ready, which it never becomes without a quorum.
+    package static func addStartupPage(to router: inout Router<HTTPRoute>, _ health: Health) {
+        let route = HTTPRoute(handle: { request, responder in
+            let outage: Outage = health.lacksQuorum ? .noQuorum : .starting
+            responder.respond(outage.response(in: PageLanguage(request), branding: nil))
+        })
+        for template in templates { router.add(.get, template, for: .discover, route) }
+    }
+
+    private func handle(_ request: HTTPRequest, _ responder: Responder) {
+        let call = AccountCall(Call(anonymous: request, gateway), accounts)
+        let network = ByteString(request.remoteAddress.network.description)
+        gateway.run(
+            request.template,
+            responder,
+            for: network,
+            formattingErrorsWith: { [self] error in response(to: error, of: call) }
+        ) { [self] in
+            try call.admit(nil, at: .admin)
+            try gateway.limit(.other, network)
+            return try await respond(to: call, responder)
+        }
+    }
+
+    /// Returns the response, or nil if a thread has taken over the request.
+    private func respond(to call: AccountCall, _ responder: Responder) async throws -> HTTPResponse?
+    {
+        guard call.settings.oauth != nil else { return call.response(.disabled) }
+        // Sessions cannot be verified now, so every visitor receives the same text.
+        guard !health.lacksQuorum else { return call.response(.noQuorum) }
+        let request = call.request
+        let form = request.method == .post ? (try? request.formItems) ?? [] : nil
+        if let form, !call.isConsoleForm(token: form.first { $0.name == "csrf" }?.value ?? "") {
+            return call.response(.staleForm)
+        }
+        let update = request.header("x-console-update").flatMap(ConsoleContext.Update.init)
+        guard let holder = try await call.consoleUser() else {
+            return update == nil
+                ? call.consoleLoginRedirect
+                : HTTPResponse(status: 401, headers: Page.headers, body: [])
+        }
+        responder.setAccount(holder.userID.raw)
+        let path = request.path.split(separator: "/").dropFirst().joined(separator: "/")
+        if path == "session" { return HTTPResponse(status: 204, headers: Page.headers, body: []) }
+        if path == "sign-out", form != nil { return try await call.signOutOfConsole() }
+        let context = ConsoleContext(
+            holder: holder,
+            language: call.consoleLanguage,
+            now: call.time,
+            serverName: call.settings.serverName,
+            root: call.consolePath,
+            path: path,
+            // A link must not fill in the text that the user has to type as a confirmation.
+            query: request.queryItems.filter { !["lang", "confirmation"].contains($0.name) },
+            form: form,
+            formToken: call.consoleFormToken,
+            update: update,
+            clientAddress: request.remoteAddress.description,
+            dispatcher: dispatcher
+        )
+        try start(RequestHandler(context: context, call: call), responder)
+        return nil
+    }
+
+    private func start(_ handler: RequestHandler, _ responder: Responder) throws {
+        let user = handler.context.holder.userID
+        try inFlight.withLock { users in
+            guard users.count < Self.requestsMax,
+                users.count(where: { $0 == user }) < Self.requestsPerUserMax
+            else { throw Self.busy }
+            users.append(user)
+        }
+        if handler.context.form != nil {
+            // The responder ignores the later of the two responses.
+            responder.onDeadline(afterMilliseconds: Self.actionWaitMilliseconds) {
+                responder.respond(handler.stillRunning)
+            }
+        }
+        let thread = DedicatedThread { [self] in
+            let response = handler.response()
+            inFlight.withLock { users in
+                if let index = users.firstIndex(of: user) { users.remove(at: index) }
+            }
+            responder.respond(response)
+        }
+        thread.start()
+        thread.detach()
+    }
+
+    private func response(to error: MatrixError, of call: AccountCall) -> HTTPResponse {
+        if error == .addressNotAllowed { return call.response(.addressBlocked) }
+        if error.status == 429 { return call.response(.tooManyRequests) }
+        return call.response(health.lacksQuorum ? .noQuorum : .unavailable)
+    }
+}
+
+extension AccountCall {
+    /// The language that the user chose in the console, or otherwise the browser's language.
+    var consoleLanguage: PageLanguage {
+        PageLanguage(self, requested: request.query("lang") ?? cookie("language"))
+    }
+
+    func response(_ outage: Outage) -> HTTPResponse {
+        outage.response(in: consoleLanguage, branding: settings.branding)
+    }
+}

@@ -1,0 +1,23 @@
+/// The lists of all pages and actions.
+extension ConsolePage {
+    /// Every page. The sidebar lists the pages that have an icon, in this order.
+    static let all: [ConsolePage] = [
+        overview, alerts, cluster, backups,
+        users, invitations, roles, user,
+        rooms, abuseReports, media, legalHolds, retention, room,
+        detections, ipRules, approvals, keys, serviceTokens,
+        audit, auditEntry,
+        settings,
+    ]
+}
+
+extension ConsoleAction {
+    static let all: [ConsoleAction] = [
+        silenceAlert, unsilenceAlert, drainNode, undrainNode, removeNode, runDrill,
+        inviteUser, revokeInvitation, assignRole, recoverUser, endSessions, lockUser, unlockUser,
+        suspendUser, unsuspendUser, deactivateUser,
+        closeReport, quarantineFile, releaseFile, placeHold, liftHold,
+        dismissDetection, addIPRule, removeIPRule, clearIPRules, confirmIPRules, approveRequest,
+        cancelRequest, rotateKey, createToken, revokeToken,
+    ]
+}

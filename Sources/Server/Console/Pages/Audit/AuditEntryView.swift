@@ -1,0 +1,122 @@
+import AdminDefinitions
+import AdminProtocol
+import Homeserver
+import WebUI
+
+/// The readable form of an audit entry. Specs/Reference/Formats/Audit.md defines its details.
+struct AuditEntryView {
+    let c: ConsoleContext
+    let entry: AuditEntryResponse
+    /// The source of the names of nodes.
+    let cluster: ClusterStatusResponse
+
+    /// The details that the list omits from its line of details, mostly because they have a column.
+    private static let omittedFromSummary = [
+        "actor", "subject", "address", "device", "role", "node", "target_node",
+    ]
+
+    private subscript(name: String) -> String? { entry.details[name]?.string }
+
+    /// Whether the entry records a suspected attack, which has no outcome of its own.
+    private var isDetection: Bool {
+        entry.action == "detection.raise" || entry.action == "detection.omit"
+    }
+
+    /// Whether attack detection wrote the entry. Its address is then the suspect's, not the actor's.
+    private var isByDetector: Bool { isDetection || entry.action == "detection.respond" }
+
+    var time: HTML {
+        let (date, time) = (
+            String(entry.time.prefix(10)), String(entry.time.dropFirst(11).prefix(8))
+        )
+        return "<span class=\"nowrap\">\(date)</span> <span class=\"nowrap\">\(time) UTC</span>"
+    }
+
+    var actor: HTML {
+        let node = self["node"].map(cluster.name(ofNode:))
+        guard !isByDetector, let actor = self["actor"] else {
+            // Only a request from the network has an address.
+            guard !isByDetector, let address = self["address"] else {
+                return c.titled("\(c.t("Server", "Server", "服务器"))", node ?? "")
+            }
+            return c.titled("\(c.t("Not signed in", "Nicht angemeldet", "未登录"))", address)
+        }
+        guard actor.hasPrefix("unix:") else { return c.titled("\(actor)", self["address"] ?? "") }
+        let place = [c.commandLineLabel, node].compactMap { $0 }.joined(separator: ", ")
+        return c.titled("\(String(actor.dropFirst("unix:".count)))", place)
+    }
+
+    var subject: String {
+        self["subject"] ?? self["target_node"].map(cluster.name(ofNode:)) ?? "–"
+    }
+
+    var outcome: HTML {
+        if isDetection { return c.badge(c.t("Recorded", "Protokolliert", "已记录")) }
+        return switch entry.outcome {
+        case "succeeded": c.badge(c.t("Succeeded", "Erfolgreich", "成功"), .good)
+        case "started": c.badge(c.t("Started", "Begonnen", "已开始"))
+        case "failed": c.badge(c.t("Failed", "Fehlgeschlagen", "失败"), .warning)
+        case "denied": c.badge(c.t("Denied", "Verweigert", "已拒绝"), .bad)
+        default: c.badge(entry.outcome)
+        }
+    }
+
+    /// One short line with the first few details.
+    var summary: String {
+        let members = (entry.details.object ?? []).filter { member in
+            if isByDetector && member.name == "address" { return true }
+            // A flag that was not set says nothing about the action.
+            return !Self.omittedFromSummary.contains(member.name)
+                && !(member.name.hasPrefix("arg_") && member.value.string == "false")
+        }
+        let line = members.prefix(3).map { "\(label(of: $0.name)): \(value(of: $0))" }
+            .joined(separator: " · ")
+        return line.count > 100 ? line.prefix(100) + "…" : line
+    }
+
+    /// The action's name and all details that have no place in the overview.
+    var details: HTML {
+        let members = (entry.details.object ?? []).filter {
+            $0.name != "actor" && $0.name != "subject"
+        }
+        let facts = members.map { member -> (String, HTML) in
+            (label(of: member.name), "<bdi>\(value(of: member))</bdi>")
+        }
+        return c.facts([(c.t("Action ID", "Aktions-ID", "操作 ID"), c.code(entry.action))] + facts)
+    }
+
+    private func value(of member: AdminValue.Member) -> String {
+        let text = member.value.string ?? ""
+        return switch member.name {
+        case "node", "target_node": cluster.name(ofNode: text)
+        case "role", "arg_role": Role(name: text).map(c.name(of:)) ?? text
+        case _ where text == "true": c.t("yes", "ja", "是")
+        case _ where text == "false": c.t("no", "nein", "否")
+        default: text
+        }
+    }
+
+    private func label(of name: String) -> String {
+        switch name {
+        case "address": return c.t("IP address", "IP-Adresse", "IP 地址")
+        case "device", "arg_device": return c.t("Device", "Gerät", "设备")
+        case "role": return c.t("Acting as", "In der Rolle", "操作者角色")
+        case "arg_role": return c.roleLabel
+        case "node": return c.t("Handled by node", "Bearbeitet von Knoten", "处理节点")
+        case "target_node": return c.t("Changed node", "Geänderter Knoten", "目标节点")
+        case "before": return c.t("Before", "Vorher", "更改前")
+        case "after": return c.t("After", "Nachher", "更改后")
+        case "change": return c.t("Change", "Änderung", "更改")
+        case "method": return c.t("Method", "Methode", "方式")
+        case "mfa": return c.t("Two-factor", "Zweiter Faktor", "双重验证")
+        case "reason": return c.t("Reason", "Grund", "原因")
+        case "code": return c.t("Error", "Fehler", "错误")
+        case "count": return c.t("Times", "Anzahl", "次数")
+        case "approver": return c.t("Approved by", "Genehmigt von", "批准人")
+        default:
+            let words = (name.hasPrefix("arg_") ? name.dropFirst(4) : name[...])
+                .split(separator: "_").joined(separator: " ")
+            return words.prefix(1).uppercased() + words.dropFirst()
+        }
+    }
+}

@@ -1,0 +1,179 @@
+import AdminDefinitions
+import AdminProtocol
+import Primitives
+import WebUI
+
+extension ConsolePage {
+    /// A summary of the cluster's health and usage.
+    static let overview = ConsolePage(
+        "overview",
+        Text("Overview", "Übersicht", "概览"),
+        icon: .overview,
+        isLive: true,
+        isAllowed: { $0.can(\.clusterStatus) },
+        render: { try OverviewPage($0).html() }
+    )
+}
+
+private struct OverviewPage {
+    private static let alertsMax = 5
+    private static let findingsMax = 3
+
+    let c: ConsoleContext
+    let cluster: ClusterStatusResponse
+    let alerts: [AlertResponse]
+
+    init(_ context: ConsoleContext) throws {
+        c = context
+        cluster = try context.run(\.clusterStatus, ClusterStatusRequest(quick: true))
+        alerts = try context.run(\.alertList).alerts
+    }
+
+    func html() throws -> HTML {
+        let backup = try c.slow("backup") { c.backupTile(try c.run(\.backupStatus)) }
+        let tiles = [c.nodesTile(cluster), c.toleranceTile(cluster), backup, alertsTile]
+        let checks = try c.slow("doctor") { doctorCard(try c.run(\.doctor)) }
+        let charts = try c.slow("charts") { chartCards(try c.run(\.historyShow)) }
+        // Both containers always exist, so that a live update finds the slow parts in their places.
+        let above: HTML = alerts.isEmpty ? "" : alertsCard
+        let below: HTML = alerts.isEmpty ? alertsCard : ""
+        return """
+            \(c.header(c.t("Overview", "Übersicht", "概览")))
+            <div id="health">\(health)</div>\(c.stats(tiles))<div>\(above)</div>\
+            \(charts)<div>\(below)</div>\(checks)
+            """
+    }
+
+    // MARK: Health
+
+    private var health: HTML {
+        if let problem = c.clusterProblem(cluster) { return problem }
+        let count = alerts.count
+        guard count == 0 else {
+            let text = c.t(
+                "All nodes are running, but \(count == 1 ? "1 alert is" : "\(count) alerts are") open.",
+                "Alle Knoten laufen, aber \(count == 1 ? "1 Alarm ist" : "\(count) Alarme sind") offen.",
+                "所有节点均在运行，但有 \(count) 条告警未解决。"
+            )
+            return c.notice(alertTone, text)
+        }
+        let text = c.t(
+            "All nodes are running, and there are no open alerts.",
+            "Alle Knoten laufen, und es gibt keine offenen Alarme.",
+            "所有节点均在运行，没有未解决的告警。"
+        )
+        return c.notice(.good, text)
+    }
+
+    private var alertTone: Tone {
+        alerts.isEmpty ? .good : alerts.contains { $0.isCritical } ? .bad : .warning
+    }
+
+    private var alertsTile: HTML {
+        let (critical, silenced) = (
+            alerts.count { $0.isCritical }, alerts.count { $0.silencedUntil != nil }
+        )
+        let note =
+            alerts.isEmpty
+            ? c.t("No alerts are open", "Keine Alarme sind offen", "没有未解决的告警")
+            : c.t(
+                "\(critical) critical, \(silenced) silenced",
+                "\(critical) kritisch, \(silenced) stummgeschaltet",
+                "\(critical) 条严重，\(silenced) 条已静默"
+            )
+        return c.stat(c.openAlertsTitle, c.number(alerts.count), note, tone: alertTone)
+    }
+
+    private var alertsCard: HTML {
+        let all = c.link(c.t("All alerts", "Alle Alarme", "全部告警"), c.url("alerts"))
+        let shown = Array(alerts.prefix(Self.alertsMax))
+        return c.card(c.openAlertsTitle, actions: [all], c.openAlerts(shown, isDetailed: false))
+    }
+
+    // MARK: Checks
+
+    private func doctorCard(_ report: DoctorResponse) -> HTML {
+        let findings = report.findings.map { finding -> HTML in
+            """
+            <li><div><p>\(c.severityBadge(isCritical: finding.severity == .critical))\
+            \(c.message(finding.evidence))</p>\
+            <p class="hint">\(c.t("Fix:", "Abhilfe:", "解决方法：")) \(c.message(finding.fix))</p></div></li>
+            """
+        }
+        let (passed, skipped) = (report.passed.count, report.skipped.count)
+        let (total, node) = (passed + skipped + findings.count, report.node ?? "")
+        var subtitle = c.t(
+            "\(passed) of \(total) checks passed on \(node).",
+            "\(passed) von \(total) Prüfungen auf \(node) bestanden.",
+            "\(node) 上的 \(total) 项检查中有 \(passed) 项通过。"
+        )
+        if skipped > 0 {
+            subtitle += c.t(
+                " \(skipped) could not run.",
+                " \(skipped) konnten nicht laufen.",
+                "\(skipped) 项无法运行。"
+            )
+        }
+        let rest = Array(findings.dropFirst(Self.findingsMax))
+        let label = c.t("\(rest.count) more", "\(rest.count) weitere", "另外 \(rest.count) 项")
+        let more: HTML = rest.isEmpty ? "" : c.disclosure(label, c.items(rest))
+        let body: HTML =
+            findings.isEmpty
+            ? c.empty(c.t("No problems found", "Keine Probleme gefunden", "未发现问题"), icon: .good)
+            : "\(c.items(Array(findings.prefix(Self.findingsMax))))\(more)\(c.englishOnlyHint)"
+        return c.card(
+            c.t("Installation checks", "Prüfung der Installation", "安装检查"),
+            subtitle,
+            body
+        )
+    }
+
+    // MARK: Charts
+
+    private func chartCards(_ history: HistoryResponse) -> HTML {
+        let (now, step) = (Int64(clamping: c.now.milliseconds), history.bucketSeconds * 1_000)
+        // A new server shows a shorter period, so that its few points are readable.
+        let age = now - (history.buckets.first?.startsAt ?? now)
+        let hours = [Int64(1), 4, 12].first { $0 * 3_600_000 >= age } ?? 24
+        // The period ends at a round time, which makes all labels of the axis round.
+        let unit = hours == 1 ? step : 1_800_000
+        let end = (now / unit + 1) * unit
+        let period = (end - hours * 3_600_000)...end
+        let subtitle = c.t(
+            hours == 1 ? "Last hour, times in UTC" : "Last \(hours) hours, times in UTC",
+            hours == 1 ? "Letzte Stunde, Zeiten in UTC" : "Letzte \(hours) Stunden, Zeiten in UTC",
+            "最近 \(hours) 小时，UTC 时间"
+        )
+        func series(_ name: String, _ value: (HistoryResponse.Bucket) -> Double?) -> Chart.Series {
+            var points: [(time: Int64, value: Double)] = []
+            for bucket in history.buckets {
+                if let number = value(bucket) { points.append((bucket.startsAt, number)) }
+            }
+            return Chart.Series(name: name, points: points)
+        }
+        func card(_ title: String, _ lines: [Chart.Series]) -> HTML {
+            guard let peak = lines.flatMap(\.points).map(\.value).max() else {
+                let text = c.t("No data yet", "Noch keine Daten", "暂无数据")
+                return c.card(title, subtitle, c.empty(text))
+            }
+            let highest = c.t("Highest value", "Höchstwert", "最高值")
+            let description = "\(title). \(subtitle). \(highest): \(c.decimal(peak))"
+            let chart = Chart(series: lines, period: period, stepMilliseconds: step)
+            return c.card(title, subtitle, chart.html(c, description: description))
+        }
+        let per = c.duration(step)
+        let messages = series(c.t("Sent per \(per)", "Gesendet pro \(per)", "每 \(per)发送量")) {
+            Double($0.messages)
+        }
+        let users = series(c.t("Users per \(per)", "Benutzer pro \(per)", "每 \(per)用户数")) {
+            Double($0.activeUsers)
+        }
+        let median = series(c.t("Median", "Median", "中位数")) { $0.latencyP50Ms }
+        let slowest = series(c.t("Slowest 1%", "Langsamste 1 %", "最慢的 1%")) { $0.latencyP99Ms }
+        return c.columns([
+            card(c.t("Messages", "Nachrichten", "消息"), [messages]),
+            card(c.t("Active users", "Aktive Benutzer", "活跃用户"), [users]),
+            card(c.t("Response time (ms)", "Antwortzeit (ms)", "响应时间（毫秒）"), [median, slowest]),
+        ])
+    }
+}

@@ -1,0 +1,209 @@
+package import Configuration
+import Detectors
+package import GatewayCore
+import HTTPService
+import Homeserver
+import Identity
+import Keyspace
+package import Logging
+import MatrixModel
+package import NodeRuntime
+import Observability
+import Partitions
+import Primitives
+import Queries
+
+/// The service that runs anomaly detection on a node.
+///
+/// Once per second, it sends the gateway's activity to the other nodes, and passes the activity of
+/// all nodes to the detectors. Every node therefore makes the same detections and can throttle
+/// without a quorum. The leader of the control partition stores detections and baselines.
+///
+/// `@unchecked Sendable`: the mutable state is accessed only on the timer's queue.
+package final class AnomalyMonitor: @unchecked Sendable {
+    /// The number of peers' reports that can wait for the detectors. Further reports are dropped.
+    private static let reportsMax = 256
+    private static let baselinesPerSecond = 50
+    /// The interval at which the leader looks for stored baselines while they are switched off. One
+    /// search does not suffice, because a deletion fails while its partition has no leader.
+    private static let deletionIntervalMilliseconds: UInt64 = 60_000
+
+    private let gateway: Gateway
+    private let cluster: ClusterLinks
+    private let maintenance: NodeMaintenance
+    private let logger: Logger
+    private let isEnabled: Bool
+    private let usesBaselines: Bool
+    private let timer = EverySecond("wbl-detection")
+    private let reports = Shared<[Activity]>([])
+    /// The users who were deactivated since the last tick.
+    private let deactivated = Shared<Set<UserID>>([])
+    private let isStoringBaselines = Shared(false)
+    private let responder: DetectionResponder
+    private var detectors: AnomalyDetectors
+    private var roles: [UserID: Role] = [:]
+    /// The encoded baselines that wait to be stored. An empty value deletes the baseline.
+    private var unsaved: [UserID: [UInt8]] = [:]
+    private var nextDeletion = WallTime.zero
+    private var hasReportedFailure = false
+
+    package init(
+        _ gateway: Gateway,
+        _ cluster: ClusterLinks,
+        _ maintenance: NodeMaintenance,
+        _ configuration: Configuration,
+        _ logger: Logger
+    ) {
+        self.gateway = gateway
+        self.cluster = cluster
+        self.maintenance = maintenance
+        self.logger = logger
+        let responses = configuration.detection.responses
+        isEnabled = !responses.isEmpty
+        usesBaselines =
+            configuration.detection.userBaselines
+            && responses.keys.contains { [.bulkReading, .spam, .privilegedAction].contains($0) }
+        responder = DetectionResponder(gateway, responses, logger)
+        var settings = AnomalyDetectors.Settings()
+        settings.usesBaselines = usesBaselines
+        settings.dayMilliseconds = UInt64(configuration.testing.detectionDaySeconds) * 1_000
+        settings.volumeScale = Double(configuration.testing.detectionVolumePercent) / 100
+        detectors = AnomalyDetectors(settings)
+    }
+
+    /// Starts the service. If every kind of detection is off, it only deletes old data.
+    package func start() {
+        if isEnabled {
+            gateway.activity.enable()
+            let hasher = NetworkHasher(key: gateway.node.tokenKey)
+            gateway.onLogin { [recorder = gateway.activity] attempt in
+                // A denied login had the right credentials, and a token is too long to guess.
+                guard attempt.outcome != .denied, attempt.outcome != .wrongToken,
+                    let name = attempt.claimedUser
+                else { return }
+                let login = Activity.Login(
+                    userID: attempt.user,
+                    nameHash: UInt32(truncatingIfNeeded: hasher.name(of: name.raw)),
+                    network: attempt.address.site,
+                    succeeded: attempt.outcome == .succeeded
+                )
+                recorder.record(login)
+            }
+            cluster.onActivity.withLock { [reports] handler in
+                handler = { report in
+                    reports.withLock {
+                        if $0.count < Self.reportsMax { $0.append(report.activity) }
+                    }
+                }
+            }
+            gateway.reading.whenDeactivated { [deactivated] user in
+                deactivated.withLock { _ = $0.insert(user) }
+            }
+        }
+        timer.start { [self] in tick() }
+    }
+
+    package func stop() { timer.stop() }
+
+    private func tick() {
+        let now = gateway.time
+        let isLeader = maintenance.partitions.contains { $0.partition == .control && $0.isLeader }
+        let found = isEnabled ? detect(at: now, isLeader: isLeader) : []
+        do {
+            try responder.readStoredDetections(at: now)
+            if isLeader, !usesBaselines, unsaved.isEmpty, now >= nextDeletion {
+                nextDeletion = now.adding(milliseconds: Self.deletionIntervalMilliseconds)
+                for user in try gateway.reading.localView().usersWithBaseline() {
+                    unsaved[user] = []
+                }
+            }
+            hasReportedFailure = false
+        } catch {
+            if !hasReportedFailure {
+                logger.log(.warning, "cannot read detections", [.reason: LogValue("\(error)")])
+            }
+            hasReportedFailure = true
+        }
+        responder.respond(to: found, at: now, isLeader: isLeader)
+        storeBaselines()
+    }
+
+    private func detect(at now: WallTime, isLeader: Bool) -> [Detection] {
+        let own = gateway.activity.take()
+        if !own.isEmpty {
+            let peers = cluster.reachable.filter(\.isUp)
+            cluster.send(peers.map { ($0.node, .activity(PeerActivity(own))) })
+        }
+        let learned = detectors.advance(to: now)
+        if isLeader { unsaved.merge(learned.mapValues { $0.withVersion() }) { $1 } }
+        noteRoleChanges(at: now)
+        var found: [Detection] = []
+        for activity in reports.withLock({ exchange(&$0, with: []) }) + [own] {
+            found += detectors.observe(activity, at: now, stored: storedBaseline)
+        }
+        detectors.forget(deactivated.withLock { exchange(&$0, with: []) })
+        return found
+    }
+
+    private func noteRoleChanges(at now: WallTime) {
+        let before = roles
+        roles = Dictionary(
+            uniqueKeysWithValues: gateway.privilegedUsers.map { ($0, gateway.role(of: $0)) }
+        )
+        // Without an earlier owner, this is a new installation or a node that has just started.
+        guard before.values.contains(.owner) else { return }
+        for (user, role) in roles where !(before[user] ?? .user).includes(role) {
+            detectors.noteRoleChange(of: user, to: role.name, at: now, stored: storedBaseline)
+        }
+    }
+
+    /// Returns a user's stored baseline. An unreadable baseline is learned again.
+    private func storedBaseline(of user: UserID) -> Baseline? {
+        let bytes = try? gateway.reading.localView().account(user)?
+            .item({ $0.baseline(user) }, boundTo: .baseline(user))
+        return bytes.flatMap { try? Baseline(versioned: $0[...]) }
+    }
+
+    /// Stores the next few baselines. A failed write is not repeated, because the next day's
+    /// baseline includes it.
+    private func storeBaselines() {
+        guard !unsaved.isEmpty, !isStoringBaselines.withLock({ exchange(&$0, with: true) }) else {
+            return
+        }
+        let commands = unsaved.prefix(Self.baselinesPerSecond).map {
+            SetBaseline(userID: $0.key, content: $0.value)
+        }
+        for command in commands { unsaved[command.userID] = nil }
+        gateway.run("baselines") { [gateway, isStoringBaselines] in
+            await withDiscardingTaskGroup { group in
+                for command in commands {
+                    let partition = gateway.node.map.partition(of: command.userID)
+                    group.addTask {
+                        _ = try? await gateway.perform(.setBaseline(command), in: partition)
+                    }
+                }
+            }
+            isStoringBaselines.withLock { $0 = false }
+        }
+    }
+}
+
+extension Configuration.Detection {
+    /// The response to each kind of detection that is not off.
+    fileprivate var responses: [DetectionKind: DetectionResponse] {
+        var responses: [DetectionKind: DetectionResponse] = [:]
+        for kind in DetectionKind.allCases {
+            let name =
+                switch kind {
+                case .passwordGuessing: passwordGuessing.rawValue
+                case .passwordSpraying: passwordSpraying.rawValue
+                case .sharedSession: sharedSession.rawValue
+                case .bulkReading: bulkReading.rawValue
+                case .spam: spam.rawValue
+                case .privilegedAction: privilegedAction.rawValue
+                }
+            responses[kind] = DetectionResponse.allCases.first { $0.name == name }
+        }
+        return responses
+    }
+}

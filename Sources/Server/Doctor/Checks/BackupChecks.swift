@@ -1,0 +1,73 @@
+import AdminDefinitions
+import Primitives
+
+extension DoctorCheck {
+    private static let recoveryKeyTestDaysMax: UInt64 = 365
+
+    /// The checks of the backups.
+    static let backups: [DoctorCheck] = [
+        DoctorCheck(
+            "backup-configured",
+            .critical,
+            "A backup is configured",
+            fix: "Run `warbler backup start TARGET`. See Specs/HowTo/BackUp.md."
+        ) { try $0.backups.get().isEmpty ? "The server has no backup target." : nil },
+        DoctorCheck(
+            "backup-running",
+            .critical,
+            "No backup is stalled",
+            fix: "Run `warbler backup status` to see the error, and repair the target."
+        ) { snapshot in
+            try snapshot.targets().filter(\.isStalled).map(\.target)
+                .listed(as: "New data does not reach these targets")
+        },
+        DoctorCheck(
+            "backup-location",
+            .warning,
+            "A backup is stored apart from the data",
+            fix: "Add a target on another machine with `warbler backup start TARGET`."
+        ) { snapshot in
+            let targets = try snapshot.targets().map(\.target)
+            guard targets.allSatisfy({ $0.hasPrefix("/") }) else { return nil }
+            let (mounts, device) = (try snapshot.mounts.get(), try snapshot.dataMount().device)
+            guard targets.allSatisfy({ mounts.mount(of: $0)?.device == device }) else { return nil }
+            return targets.listed(as: "Every target is on the same file system as the data")
+        },
+        DoctorCheck(
+            "backup-drill",
+            .critical,
+            "The last restore drills passed",
+            fix: "Run `warbler backup status` to see the error, then `warbler backup drill`."
+        ) { snapshot in
+            let targets = try snapshot.targets()
+            let failed = targets.filter(\.hasDrillProblem).map(\.target)
+            guard failed.isEmpty else {
+                return failed.listed(as: "A drill has failed or is overdue for these targets")
+            }
+            let waiting = targets.filter { !$0.hasBeenDrilled }.map(\.target)
+            if let reason = waiting.listed(as: "The first drill has not finished for") {
+                throw NotRun.skipped(reason)
+            }
+            return nil
+        },
+        DoctorCheck(
+            "backup-recovery-key",
+            .warning,
+            "The recovery key was tested within the last year",
+            fix: "Run `warbler backup drill --recovery-file FILE` with the stored copy of the file."
+        ) { snapshot in
+            let limit = snapshot.now.subtracting(milliseconds: recoveryKeyTestDaysMax * 86_400_000)
+            return try snapshot.targets().filter { ($0.recoveryKeyTestedAt ?? .zero) < limit }
+                .map(\.target).listed(as: "No recent restore with the recovery key is recorded for")
+        },
+    ]
+}
+
+extension DoctorSnapshot {
+    /// Returns the backup targets, for a check that needs at least one.
+    fileprivate func targets() throws -> [Backup] {
+        let targets = try backups.get()
+        guard !targets.isEmpty else { throw NotRun.notApplicable("No backup is configured.") }
+        return targets
+    }
+}

@@ -1,0 +1,56 @@
+import AdminDefinitions
+import Configuration
+
+extension DoctorCheck {
+    /// The checks of the node's process and its configuration.
+    static let node: [DoctorCheck] = [
+        DoctorCheck(
+            "node-ready",
+            .critical,
+            "The node is running and ready",
+            fix: """
+                Run `warbler status` for the next step. If the node is not running, read its log \
+                with `journalctl -u warbler`, and start it with `warbler setup`.
+                """
+        ) { try $0.nodeProblems.get().asEvidence },
+        DoctorCheck(
+            "config-valid",
+            .critical,
+            "The configuration is valid for the next start",
+            fix: "Run `warbler config check FILE`, and correct the errors before the node restarts."
+        ) { snapshot in
+            guard case .failure(let invalid) = try snapshot.nextConfiguration.get() else {
+                return nil
+            }
+            // The messages can quote a secret, so only their locations are shown.
+            return invalid.errors.prefix(5).map(\.location)
+                .listed(as: "The node cannot start because of errors at")
+        },
+        DoctorCheck(
+            "config-applied",
+            .warning,
+            "The node uses its current configuration",
+            fix: "Run `warbler cluster can-stop`, then restart the node. Or undo the change."
+        ) { snapshot in
+            _ = try snapshot.process.get()
+            guard case .success(let next) = try snapshot.nextConfiguration.get() else {
+                throw NotRun.skipped("The configuration is invalid.")
+            }
+            return next.keysRequiringRestart(since: try snapshot.configuration.get())
+                .listed(as: "These settings have changed since the node started")
+        },
+        DoctorCheck(
+            "alert-destination",
+            .warning,
+            "Alerts are sent to a webhook or a room",
+            fix: """
+                Set `alerts.webhook_url` or `alerts.room_members` on every node, then run \
+                `warbler alert test`.
+                """
+        ) { snapshot in
+            let alerts = try snapshot.configuration.get().alerts
+            guard alerts.webhookURL == nil, alerts.roomMembers.isEmpty else { return nil }
+            return "No destination is set, so the built-in alerts send no notifications."
+        },
+    ]
+}

@@ -1,0 +1,63 @@
+import AdminDefinitions
+import Encryption
+package import GatewayCore
+import Identity
+import KeyFiles
+package import MultiRaft
+package import Observability
+import Homeserver
+import Primitives
+import Queries
+
+/// Registers the metrics of a node's storage, users and audit log. Apart from the latencies, they
+/// are computed on each scrape.
+extension Metrics {
+    /// The period in which a user must have sent a request to count as active, in milliseconds.
+    private static let activeUserMilliseconds: UInt64 = 300_000
+
+    /// Makes a node that starts with `settings` record its log sync and commit latencies.
+    package func observeLatencies(in settings: inout NodeSettings) {
+        let (syncs, commits) = (histogram(.logSyncDuration), histogram(.commitDuration))
+        settings.observeLogSync = { syncs.observe(Double($0) / 1e9) }
+        settings.observeCommit = { commits.observe(Double($0) / 1e9) }
+    }
+
+    /// Registers the metrics of the Raft log, the disk, the data key and the media files.
+    package func registerStorage(
+        _ node: RocksNode,
+        _ files: NodeFiles,
+        _ disk: DiskReserve,
+        _ replicator: BlobReplicator
+    ) {
+        counter(.logSyncs) { Double(node.storageStatistics.syncs) }
+        counter(.logEntries) { Double(node.storageStatistics.entries) }
+        counter(.logAppendedBytes) { Double(node.storageStatistics.bytes) }
+        gauge(.diskFreeBytes) { Double(disk.freeBytes) }
+        gauge(.diskSizeBytes) { Double(disk.totalBytes) }
+        gauge(.diskState) { Double(disk.level.rawValue) }
+        gauge(.keyEpoch) { Double(files.nodeRing.ring.current(.data).epoch) }
+        gauge(.mediaMissingFiles) { Double(replicator.statistics.missing) }
+        gauge(.mediaLostFiles) { Double(replicator.lost) }
+    }
+
+    /// Registers the metrics of user activity, rejected requests and audit log forwarding.
+    package func registerActivity(_ gateway: Gateway, _ audit: AuditService) {
+        counter(.messagesDropped) { Double(gateway.reading.messagesDropped) }
+        gauge(.activeUsers) {
+            let start = gateway.time.subtracting(milliseconds: Self.activeUserMilliseconds)
+            return Double(gateway.lastSeen.users(since: start).count)
+        }
+        counter(.loginFailures) { Double(gateway.rejections.failedLogins) }
+        family(.rateLimitRejections) {
+            gateway.rejections.rateLimited.map { Sample(Double($0.count), $0.kind.rawValue) }
+        }
+        family(.auditSyslogHealthy) {
+            guard let syslog = try? audit.status().syslog else { return [] }
+            return [Sample(syslog.error == nil ? 1 : 0)]
+        }
+        family(.auditSyslogBacklog) {
+            guard let status = try? audit.status(), let syslog = status.syslog else { return [] }
+            return [Sample(Double(max(0, status.entries - syslog.lastDeliveredEntry)))]
+        }
+    }
+}

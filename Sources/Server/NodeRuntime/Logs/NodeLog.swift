@@ -1,0 +1,114 @@
+package import Configuration
+package import GatewayCore
+package import HTTPService
+package import Logging
+package import Observability
+import Primitives
+
+/// The server log and the access log of the process: their destinations, format and minimum level.
+package struct NodeLog: Sendable {
+    package let logger: Logger
+    private let files: [LogSink]
+    private let threshold: LogThreshold
+    private let syslog: SyslogForwarder?
+    private let access: AccessLog?
+
+    /// Sets up logging. Call this once per process.
+    ///
+    /// - Parameter isServing: False for an offline command, which uses neither syslog nor the access
+    ///   log.
+    package init(_ configuration: Configuration, isServing: Bool = true) throws {
+        let settings = configuration.logging
+        let threshold = LogThreshold(Self.level(settings))
+        let format: StructuredLogHandler.Format = settings.format == .json ? .json : .text
+        @Sendable func handler(_ label: String, _ sink: any LogDestination) -> StructuredLogHandler
+        {
+            StructuredLogHandler(label: label, format: format, threshold: threshold, sink: sink)
+        }
+        let file = try Self.open(settings.file, "logging.file") ?? .standardError
+        let accessFile = try Self.open(isServing ? settings.accessFile : nil, "logging.access_file")
+        let local = Logger(label: "warblerd") { handler($0, file) }
+        let syslog = isServing ? SyslogForwarder(settings, reportingTo: local) : nil
+        func destination(_ file: LogSink, isAccessLog: Bool) -> any LogDestination {
+            guard let syslog else { return file }
+            return SyslogForwarder.Stream(forwarder: syslog, isAccessLog: isAccessLog)
+        }
+        let server = destination(file, isAccessLog: false)
+        LoggingSystem.bootstrap { handler($0, server) }
+        let requests = handler("access", destination(accessFile ?? file, isAccessLog: true))
+        access = isServing && settings.hasAccessLog ? AccessLog(requests) : nil
+        files = [file, accessFile].compactMap { $0 }
+        self.threshold = threshold
+        self.syslog = syslog
+        logger = Logger(label: "warblerd")
+    }
+
+    private static func open(_ path: String?, _ setting: String) throws -> LogSink? {
+        guard let path else { return nil }
+        guard let opened = LogSink(file: path) else {
+            throw StartFailure(
+                "E-DISK-IO",
+                "Cannot open the log file \(path) for writing. Check `\(setting)` "
+                    + "and the permissions of its directory.",
+                exitStatus: 74
+            )
+        }
+        return opened
+    }
+
+    /// Returns the observer of HTTP responses, which updates the metrics and the access log. It
+    /// does not block.
+    package func requestObserver(_ metrics: Metrics) -> @Sendable (AccessRecord) -> Void {
+        metrics.counter(.droppedLogLines) { [access, syslog] in
+            Double((access?.backlog.dropped ?? 0) + (syslog?.backlog.dropped ?? 0))
+        }
+        let meter = RequestMeter(metrics)
+        return { [access] record in
+            meter.observe(record)
+            access?.add(record)
+        }
+    }
+
+    /// Logs every failed login. The line contains no text from the client, and the fail2ban filter
+    /// depends on its format. See `Specs/Reference/Formats/Logs.md`.
+    package func logFailedLogins(of gateway: Gateway) {
+        gateway.onLogin { [logger] attempt in
+            guard attempt.outcome != .succeeded else { return }
+            logger.log(
+                .warning,
+                "login failed",
+                [
+                    .address: LogValue(attempt.address),
+                    .reason: LogValue(attempt.outcome.rawValue), .route: LogValue(attempt.route),
+                ]
+            )
+        }
+    }
+
+    /// Applies the level of a reloaded configuration.
+    package func reload(_ configuration: Configuration) {
+        threshold.level = Self.level(configuration.logging)
+    }
+
+    /// Reopens the log files in case they were rotated.
+    package func reopen() {
+        for file in files {
+            guard !file.reopen(), let path = file.path else { continue }
+            logger.log(
+                .error,
+                "cannot reopen the log file; check its permissions and those of its directory",
+                [.file: LogValue(path)]
+            )
+        }
+    }
+
+    /// Writes the lines that are still queued. Call it just before the process exits.
+    package func close() {
+        access?.stop()
+        syslog?.stop()
+    }
+
+    private static func level(_ settings: Configuration.Logging) -> Logger.Level {
+        Logger.Level(rawValue: settings.level.rawValue) ?? .info
+    }
+}

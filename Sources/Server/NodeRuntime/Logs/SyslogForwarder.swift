@@ -1,0 +1,95 @@
+import AuditTrail
+import Configuration
+import Egress
+import Glibc
+import Logging
+import Observability
+import Platform
+import Primitives
+import Synchronization
+
+/// A log destination that sends lines to a syslog receiver over TLS (RFC 5425) once per second. The
+/// lines wait in memory while the receiver is unreachable.
+///
+/// Syslog has no acknowledgements, so lines that were sent just before a connection failed can be
+/// lost or repeated.
+final class SyslogForwarder: Sendable {
+    private static let backlogBytesMax = 4 << 20
+    /// The access log may fill only part of the backlog, so that it cannot displace the server log.
+    private static let accessBytesMax = 3 << 20
+
+    /// The destination of one of the two logs.
+    struct Stream: LogDestination {
+        let forwarder: SyslogForwarder
+        let isAccessLog: Bool
+
+        func write(line: String, level: Logger.Level) {
+            // The process often exits right after a critical message.
+            if level == .critical { LogSink.standardError.write(line: line, level: level) }
+            let frame = forwarder.format.frame(
+                logLine: line,
+                as: isAccessLog ? "access" : "server",
+                severity: LogSink.priority(of: level),
+                process: getpid(),
+                at: WallTime.now
+            )
+            let limit = isAccessLog ? accessBytesMax : backlogBytesMax
+            forwarder.backlog.add(frame, size: frame.count, limit: limit)
+        }
+    }
+
+    private struct Connection {
+        var sender: TLSSender?
+        var isFailing = false
+    }
+
+    let backlog = Backlog<[UInt8]>()
+    private let settings: TLSSender.Settings
+    private let format: SyslogFormat
+    /// The logger for this type's own failures, which writes to standard error.
+    private let logger: Logger
+    private let connection = Mutex(Connection())
+    private let timer = EverySecond("wbl-log-syslog")
+
+    /// Starts the forwarder. Returns nil if no receiver is configured.
+    init?(_ logging: Configuration.Logging, reportingTo logger: Logger) {
+        guard let host = logging.syslogHost else { return nil }
+        var settings = TLSSender.Settings(host: host, port: logging.syslogPort)
+        settings.authorityFile = logging.syslogAuthorityFile
+        settings.identityFile = logging.syslogIdentityFile
+        self.settings = settings
+        self.logger = logger
+        var name = [CChar](repeating: 0, count: 256)
+        gethostname(&name, name.count - 1)
+        let bytes = name.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }
+        format = SyslogFormat(host: String(decoding: bytes, as: UTF8.self))
+        timer.start { [self] in connection.withLock { send(on: &$0) } }
+    }
+
+    /// Sends the remaining lines if the receiver is reachable.
+    func stop() { timer.stop { [self] in connection.withLock { send(on: &$0) } } }
+
+    private func send(on connection: inout Connection) {
+        do {
+            guard let sender = connection.sender else {
+                // A receiver that rejects the client certificate reports this only after the
+                // handshake, so a new connection must survive until the next call.
+                connection.sender = try TLSSender(settings)
+                if timer.isStopped { send(on: &connection) }
+                return
+            }
+            try backlog.drain { try sender.send(Array($0.joined())) }
+            if connection.isFailing { logger.log(.notice, "log forwarding resumed") }
+            connection.isFailing = false
+        } catch {
+            if !connection.isFailing {
+                logger.log(
+                    .error,
+                    "log forwarding failed; retrying",
+                    [.code: "E-LOG-SYSLOG", .reason: LogValue("\(error)")]
+                )
+            }
+            connection = Connection(sender: nil, isFailing: true)
+        }
+    }
+}

@@ -1,0 +1,96 @@
+package import AdminDefinitions
+package import AdminProtocol
+package import Configuration
+import Homeserver
+import Partitions
+import Primitives
+import Synchronization
+
+/// The parts of administrative queries that come from the reports of the nodes.
+extension ClusterView {
+    /// Adds the values from a node's latest report to its line in the cluster status.
+    func addReport(of node: NodeID, to line: inout NodeResponse) {
+        guard let report = links.reports.latest[node] else { return }
+        line.version = report.version
+        line.diskFreeBytes = Int64(clamping: report.diskFreeBytes)
+        line.diskTotalBytes = Int64(clamping: report.diskTotalBytes)
+        line.certificateExpiresAt = report.certificateExpiresAt.map {
+            Int64(clamping: $0.milliseconds)
+        }
+        line.clockOffsetMs = line.up ? report.clockOffsetMilliseconds : nil
+    }
+
+    /// Returns whether a node's disk is nearly full.
+    ///
+    /// The heartbeats alone do not show this. A node with a skewed clock or a stalled disk also
+    /// claims a lack of space, so that it receives no leaderships.
+    func isDiskLow(_ node: ClusterStatus.Node) -> Bool {
+        guard node.space != .enough, let report = links.reports.latest[node.id] else {
+            return false
+        }
+        return report.diskFreeBytes < links.diskReserveBytes
+    }
+
+    /// Returns the round-trip times between the given nodes, as each of them has reported.
+    func latency(between nodes: [KnownNode]) -> [ClusterStatusResponse.Link] {
+        let reports = links.reports.latest
+        return nodes.flatMap { from in
+            nodes.compactMap { to -> ClusterStatusResponse.Link? in
+                guard let milliseconds = reports[from.id]?.roundTripMilliseconds[to.id] else {
+                    return nil
+                }
+                return .init(from: from.name, to: to.name, roundTripMs: Int64(max(1, milliseconds)))
+            }
+        }
+    }
+
+    /// Returns the usage of the cluster in the last 24 hours.
+    package func history() -> HistoryResponse {
+        let buckets = links.reports.history.buckets(at: links.reports.time).map { bucket in
+            let hasRequests = bucket.requests > 0
+            return HistoryResponse.Bucket(
+                startsAt: Int64(bucket.number) * Int64(UsageHistory.bucketMilliseconds),
+                messages: Int64(bucket.messages),
+                activeUsers: Int64(bucket.activeUsers),
+                latencyP50Ms: hasRequests ? Double(bucket.latencyP50Tenths) / 10 : nil,
+                latencyP99Ms: hasRequests ? Double(bucket.latencyP99Tenths) / 10 : nil
+            )
+        }
+        return HistoryResponse(
+            bucketSeconds: Int64(UsageHistory.bucketMilliseconds / 1_000),
+            buckets: buckets
+        )
+    }
+
+    /// Returns the settings of this node, and the values that differ on other nodes.
+    package func settings(of configuration: Configuration) throws(AdminFailure) -> SettingsResponse
+    {
+        let status = try clusterStatus()
+        let members = try nodes(status).filter { $0.row?.state != .removed }
+        let peers = members.filter { $0.id != status.own }
+        let received = links.state.withLock { $0.settings }
+        let (own, shared) = (configuration.displayedSettings, configuration.shared)
+        // Another node may have more entries in a list, or another release.
+        let others = peers.flatMap { received[$0.id]?.values.keys.map(\.raw) ?? [] }
+        let settings = Set(own.keys).union(others).sorted().map { name in
+            let value = own[name] ?? SharedSettings.missingValue
+            let differences = peers.compactMap { peer -> SettingsResponse.Difference? in
+                guard let values = received[peer.id]?.values else { return nil }
+                let other = values[ByteString(name)] ?? SharedSettings.missingValue
+                return other == value ? nil : .init(node: peer.name, value: other)
+            }
+            return SettingsResponse.Setting(
+                name: name,
+                value: value,
+                origin: configuration.origin(of: name).rawValue,
+                shared: shared[name] != nil,
+                differences: differences
+            )
+        }
+        return SettingsResponse(
+            reportedBy: members.first { $0.id == status.own }?.name ?? "node-\(status.own)",
+            unreportedNodes: peers.filter { received[$0.id] == nil }.map(\.name),
+            settings: settings
+        )
+    }
+}

@@ -1,0 +1,114 @@
+package import GatewayCore
+package import HTTPService
+import Identity
+import MatrixModel
+package import Observability
+import Partitions
+import Platform
+import Primitives
+import Synchronization
+
+/// The latest report of every node, including this one, and the usage history that the reports add
+/// up to. Reports bypass Raft, so they are available without a quorum.
+package final class NodeReports: Sendable {
+    private static let reportSeconds = 2
+    /// Finding the active users takes time in proportion to the number of devices.
+    private static let activeUsersSeconds = 10
+    private static let saveSeconds = 60
+
+    private let directory: String
+    private let startedAt = WallTime.now
+    private let reports = Mutex<[NodeID: NodeReport]>([:])
+    private let usage: Mutex<UsageRecorder>
+    /// The difference between the cluster's time and the system clock.
+    private let clockCorrectionMilliseconds = Atomic<Int64>(0)
+    private let seconds = Atomic(0)
+    private let timer = EverySecond("wbl-reports")
+    /// The work that remains when the node stops.
+    private let finish = Mutex<@Sendable () -> Void>({})
+
+    init(directory: String) {
+        self.directory = directory
+        usage = Mutex(UsageRecorder(directory: directory))
+    }
+
+    /// The latest report of each node. The report of a node that is down remains.
+    var latest: [NodeID: NodeReport] { reports.withLock { $0 } }
+
+    var history: UsageHistory { usage.withLock { $0.history } }
+
+    /// The cluster's time, so that a node with a wrong clock uses the same buckets as its peers.
+    var time: WallTime {
+        let correction = clockCorrectionMilliseconds.load(ordering: .relaxed)
+        let milliseconds = Int64(clamping: WallTime.now.milliseconds) + correction
+        return WallTime(milliseconds: UInt64(clamping: milliseconds))
+    }
+
+    func receive(_ report: NodeReport, from node: NodeID) {
+        reports.withLock { $0[node] = report }
+        usage.withLock { $0.record(report.usage, of: node, at: time) }
+    }
+
+    func receive(_ history: UsageHistory) { usage.withLock { $0.merge(history, at: time) } }
+
+    /// Creates this node's first report, and starts sending reports.
+    package func start(
+        _ links: ClusterLinks,
+        _ gateway: Gateway,
+        _ maintenance: NodeMaintenance,
+        _ disk: DiskReserve,
+        _ server: HTTPServer,
+        _ metrics: Metrics
+    ) {
+        let send: @Sendable () -> Void = { [self] in
+            var report = NodeReport(version: BuildInfo.version, startedAt: startedAt, sentAt: .now)
+            (report.diskFreeBytes, report.diskTotalBytes) = (disk.freeBytes, disk.totalBytes)
+            report.certificateExpiresAt = server.certificateDates.map {
+                WallTime(milliseconds: UInt64(clamping: $0.end) * 1_000)
+            }
+            let cluster = maintenance.cluster
+            report.clockOffsetMilliseconds = cluster?.clockSkewMilliseconds ?? 0
+            for peer in cluster?.nodes ?? [] where cluster?.isUp(peer.id) == true {
+                report.roundTripMilliseconds[peer.id] = peer.roundTripMilliseconds
+            }
+            report.usage = sampleUsage(gateway, metrics)
+            receive(report, from: gateway.node.number())
+            links.send(links.reachable.map { ($0.node, .nodeReport(report)) })
+        }
+        let save: @Sendable () -> Void = { [self] in usage.withLock { $0 }.save(in: directory) }
+        send()
+        finish.withLock {
+            $0 = {
+                send()
+                save()
+            }
+        }
+        timer.start { [self] in
+            let age = seconds.add(1, ordering: .relaxed).oldValue
+            if age.isMultiple(of: Self.activeUsersSeconds) {
+                let since = gateway.time.subtracting(milliseconds: UsageHistory.bucketMilliseconds)
+                var sketch = NodeUsage(bucket: 0)
+                sketch.setActiveUsers(gateway.lastSeen.users(since: since))
+                usage.withLock { $0.own.userSketch = sketch.userSketch }
+            }
+            if age.isMultiple(of: Self.reportSeconds) { send() }
+            if age.isMultiple(of: Self.saveSeconds) { save() }
+        }
+    }
+
+    /// Sends a last report and saves the history.
+    func stop() { timer.stop(after: finish.withLock { $0 }) }
+
+    private func sampleUsage(_ gateway: Gateway, _ metrics: Metrics) -> NodeUsage {
+        let now = gateway.time
+        let correction =
+            Int64(clamping: now.milliseconds) - Int64(clamping: WallTime.now.milliseconds)
+        clockCorrectionMilliseconds.store(correction, ordering: .relaxed)
+        let messages = metrics.counter(.messagesSent).count
+        let latency = metrics.total(of: .httpRequestDuration).counts
+        return usage.withLock {
+            $0.sample(messages: messages, latency: latency, at: now)
+            return $0.own
+        }
+    }
+}

@@ -1,0 +1,46 @@
+import Accounts
+package import GatewayCore
+import HTTPService
+
+/// `GET /_matrix/client/unstable/warbler/logo`, the organisation's logo.
+extension Endpoint {
+    static let logo = Endpoint(
+        .get,
+        "/warbler/logo",
+        prefixes: ["/_matrix/client/unstable"],
+        by: .anyone,
+        work: .anyPage { call in
+            let branding = call.settings.branding
+            // While nodes have different logos, a browser must not keep one under another's URL.
+            let version = call.request.queryItems.first { $0.name == "v" }?.value ?? ""
+            let isCurrent = branding.logoPath.hasSuffix("?v=" + version)
+            return HTTPResponse(
+                status: 200,
+                headers: [
+                    HTTPHeader("Content-Type", branding.logo.mediaType),
+                    HTTPHeader(
+                        "Cache-Control",
+                        isCurrent ? "public, max-age=31536000, immutable" : "no-store"
+                    ),
+                    // An SVG file can contain scripts, which must not run in this origin.
+                    HTTPHeader(
+                        "Content-Security-Policy",
+                        "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:"
+                    ),
+                    HTTPHeader("X-Content-Type-Options", "nosniff"),
+                ],
+                body: branding.logo.bytes
+            )
+        }
+    )
+}
+
+extension Branding {
+    /// The branding of the page that is being rendered. `EndpointWork.anyPage` sets it.
+    @TaskLocal package static var current: Branding?
+
+    /// The logo and the name, for the header of a page.
+    package var html: HTML {
+        "<span class=\"brand\"><img src=\"\(logoPath)\" alt=\"\"><span>\(name)</span></span>"
+    }
+}

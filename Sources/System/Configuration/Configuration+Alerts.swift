@@ -1,0 +1,48 @@
+/// The settings of the built-in alerts and their schema.
+extension Configuration {
+    /// The channels to which the cluster sends notifications about alerts.
+    package struct Alerts: Sendable, Equatable {
+        package var webhookURL: Secret?
+        /// The localparts of the members of the alerts room.
+        package var roomMembers: [String] = []
+    }
+}
+
+extension ConfigurationSchema {
+    static let alerts = Section(
+        name: "alerts",
+        documentation: """
+            Notifications about the built-in alerts, which `warbler alert list` shows. Use the same
+            values on all nodes, and check them with `warbler alert test`.
+            """,
+        settings: [
+            .secret(
+                "alerts.webhook_url",
+                \.alerts.webhookURL,
+                """
+                The HTTP or HTTPS URL that receives a JSON POST request when an alert fires or
+                resolves. It may have a private address. The webhook works without a quorum. With
+                null, no requests are sent.
+                """
+            ),
+            Setting<Configuration>(
+                path: "alerts.room_members",
+                documentation: """
+                    The user names, such as alice, of the users who receive alerts in a Matrix
+                    room. The server creates the room and manages its members. With an empty list,
+                    no messages are sent.
+                    """
+            ) { root, raw throws(SettingProblem) in
+                let names = try scalars(raw)
+                if let wrong = names.first(where: { $0.contains("@") || $0.contains(":") }) {
+                    throw SettingProblem(
+                        message: "contains \"\(wrong)\". Write only the user name, such as alice"
+                    )
+                }
+                root.alerts.roomMembers = names.map { $0.lowercased() }
+            } show: {
+                "[" + $0.alerts.roomMembers.map(quoted).joined(separator: ", ") + "]"
+            },
+        ]
+    )
+}

@@ -1,0 +1,87 @@
+extension Configuration {
+    /// The organisation's name and logo, which all web pages show.
+    package struct Branding: Sendable, Equatable {
+        package var name: String?
+        package var logoFile: String?
+        /// The content of `logoFile`. It is present after `load` if that setting is not null.
+        package var logo: Logo?
+    }
+
+    /// An image in one of the formats that are allowed for a logo.
+    package struct Logo: Sendable, Equatable {
+        static let bytesMax = 256 << 10
+
+        package let bytes: [UInt8]
+        package let mediaType: String
+
+        /// Recognises the format by the content. Returns nil unless it is PNG, JPEG or SVG.
+        init?(_ bytes: [UInt8]) {
+            self.bytes = bytes
+            if bytes.starts(with: [0x89, 0x50, 0x4E, 0x47, 0x0D, 0x0A, 0x1A, 0x0A]) {
+                mediaType = "image/png"
+            } else if bytes.starts(with: [0xFF, 0xD8, 0xFF]) {
+                mediaType = "image/jpeg"
+            } else if bytes.contains("<svg".utf8), bytes.contains("http://www.w3.org/2000/svg".utf8)
+            {
+                // Browsers do not display an SVG file that lacks the namespace.
+                mediaType = "image/svg+xml"
+            } else {
+                return nil
+            }
+        }
+    }
+}
+
+extension ConfigurationSchema {
+    static let branding = Section(
+        name: "branding",
+        documentation: "The name and logo on the login pages, My account and the console.",
+        settings: [
+            .optionalText(
+                "branding.name",
+                \.branding.name,
+                """
+                The name of your organisation, with at most 64 characters. With null, the pages
+                show `server.name`.
+                """,
+                check: checkOrganisationName
+            ),
+            .optionalText(
+                "branding.logo_file",
+                \.branding.logoFile,
+                """
+                A PNG, JPEG or SVG file of at most 256 KiB. The pages show it next to the name, on a
+                white background. The server reads the file at startup. With null, the pages show
+                the Warbler logo.
+                """
+            ),
+        ]
+    )
+}
+
+private func checkOrganisationName(_ text: String) throws(SettingProblem) {
+    guard (1...64).contains(text.unicodeScalars.count), !text.contains(where: \.isNewline) else {
+        throw SettingProblem(message: "must be one line of 1 to 64 characters")
+    }
+}
+
+extension ConfigurationLoader {
+    /// Reads and validates the file that `branding.logo_file` names.
+    mutating func loadLogo() {
+        guard let file = configuration.branding.logoFile else { return }
+        let location = whereSet("branding.logo_file")
+        switch readBytes(file) {
+        case .failure(let problem): addError(location, problem.message)
+        case .success(let bytes) where bytes.count > Configuration.Logo.bytesMax:
+            addError(location, "the logo \(file) is larger than 256 KiB. Use a smaller image.")
+        case .success(let bytes):
+            configuration.branding.logo = Configuration.Logo(bytes)
+            if configuration.branding.logo == nil {
+                addError(
+                    location,
+                    "the logo \(file) is not a PNG, JPEG or SVG image. Convert it to one of these formats."
+                )
+            }
+        }
+    }
+}
