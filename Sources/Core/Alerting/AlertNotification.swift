@@ -98,7 +98,8 @@ extension AlertKind {
         case .backupStale: "Run `warbler backup status`, and repair the target that it reports."
         case .drillFailed:
             "Run `warbler backup status`, correct the problem, and repeat the drill with "
-                + "`warbler backup drill`."
+                + "`warbler backup drill`. If the failed drill used the recovery file, add "
+                + "`--recovery-file FILE`."
         case .certificateExpiring:
             "Renew the certificate and replace its files. The node loads them without a restart."
         case .clockSkew: "Check the time synchronisation (NTP) of the node."

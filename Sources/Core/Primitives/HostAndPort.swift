@@ -24,6 +24,20 @@ package enum HostAndPort {
         return (String(host), port)
     }
 
+    /// Returns whether `host` is an IP address or has the syntax of a DNS name. It is stricter than
+    /// `isHost`, and accepts underscores because container names can contain them.
+    package static func isWellFormed(_ host: String) -> Bool {
+        guard IPAddress(host) == nil else { return true }
+        let name = host.hasSuffix(".") ? host.dropLast() : host[...]
+        let labels = name.split(separator: ".", omittingEmptySubsequences: false)
+        // A name that ends in a number is a mistyped IPv4 address.
+        guard isHost(host), labels.last?.allSatisfy({ $0.isNumber }) == false else { return false }
+        return labels.allSatisfy { label in
+            !label.isEmpty && label.first != "-"
+                && label.allSatisfy { $0.isLetter || $0.isNumber || $0 == "-" || $0 == "_" }
+        }
+    }
+
     /// Returns whether `text` can be a host name or address. Spaces are rejected because they
     /// separate fields, including in files.
     package static func isHost(_ text: some StringProtocol) -> Bool {

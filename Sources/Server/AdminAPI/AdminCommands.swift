@@ -137,10 +137,13 @@ package struct AdminCommands: Sendable {
 }
 
 extension RoomRequest {
-    /// Returns the argument `room_id`. A malformed ID fails in the same way as an unknown room.
+    /// Returns the argument `room_id`. A malformed ID has the same error code as an unknown room.
     func room() throws(AdminFailure) -> RoomID {
         guard let room = RoomID(roomID) else {
-            throw AdminFailure(code: "M_NOT_FOUND", message: "Room \(roomID) does not exist.")
+            throw AdminFailure(
+                code: "M_NOT_FOUND",
+                message: "Room \(roomID) does not exist: the room ID is invalid."
+            )
         }
         return room
     }

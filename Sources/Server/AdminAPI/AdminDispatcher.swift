@@ -107,6 +107,11 @@ package struct AdminDispatcher: Sendable {
         return value
     }
 
+    /// Checks that the caller may run a command, without running it. A denial is audited.
+    package func authorize(_ request: AdminRequest) throws(AdminFailure) {
+        _ = try permit(request, CommandRule.matching(request), commands.withLock { $0 })
+    }
+
     /// Authorizes a request, and audits the denial of a remote one. A local request reads no state,
     /// because the local socket must work without a quorum.
     private func permit(

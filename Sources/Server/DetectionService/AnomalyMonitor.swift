@@ -41,7 +41,6 @@ package final class AnomalyMonitor: @unchecked Sendable {
     private let isStoringBaselines = Shared(false)
     private let responder: DetectionResponder
     private var detectors: AnomalyDetectors
-    private var roles: [UserID: Role] = [:]
     /// The encoded baselines that wait to be stored. An empty value deletes the baseline.
     private var unsaved: [UserID: [UInt8]] = [:]
     private var nextDeletion = WallTime.zero
@@ -75,6 +74,8 @@ package final class AnomalyMonitor: @unchecked Sendable {
     package func start() {
         if isEnabled {
             gateway.activity.enable()
+            // The role changes that the node applied while it started may be old.
+            _ = gateway.takePromotions()
             let hasher = NetworkHasher(key: gateway.node.tokenKey)
             gateway.onLogin { [recorder = gateway.activity] attempt in
                 // A denied login had the right credentials, and a token is too long to guess.
@@ -136,25 +137,17 @@ package final class AnomalyMonitor: @unchecked Sendable {
         }
         let learned = detectors.advance(to: now)
         if isLeader { unsaved.merge(learned.mapValues { $0.withVersion() }) { $1 } }
-        noteRoleChanges(at: now)
+        let activities = reports.withLock { exchange(&$0, with: []) } + [own]
+        // The promotions are taken last, so that they include those that preceded the activity.
+        for (user, role) in gateway.takePromotions() {
+            detectors.noteRoleChange(of: user, to: role.name, at: now, stored: storedBaseline)
+        }
         var found: [Detection] = []
-        for activity in reports.withLock({ exchange(&$0, with: []) }) + [own] {
+        for activity in activities {
             found += detectors.observe(activity, at: now, stored: storedBaseline)
         }
         detectors.forget(deactivated.withLock { exchange(&$0, with: []) })
         return found
-    }
-
-    private func noteRoleChanges(at now: WallTime) {
-        let before = roles
-        roles = Dictionary(
-            uniqueKeysWithValues: gateway.privilegedUsers.map { ($0, gateway.role(of: $0)) }
-        )
-        // Without an earlier owner, this is a new installation or a node that has just started.
-        guard before.values.contains(.owner) else { return }
-        for (user, role) in roles where !(before[user] ?? .user).includes(role) {
-            detectors.noteRoleChange(of: user, to: role.name, at: now, stored: storedBaseline)
-        }
     }
 
     /// Returns a user's stored baseline. An unreadable baseline is learned again.

@@ -22,6 +22,9 @@ final class DetectionResponder {
     /// The maximum number of unstored or recent detections of each kind.
     private static let casesPerKindMax = 1_000
     private static let writesMax = 16
+    /// The number of detections of one kind within an hour from which attacking networks are only
+    /// counted. It bounds the growth of the audit log during an attack by a botnet.
+    private static let perHourMax = 100
     private static let expiryIntervalMilliseconds: UInt64 = 60_000
 
     /// A detection that this node has made.
@@ -177,15 +180,33 @@ final class DetectionResponder {
         cases[subject.kind]?[subject]?.isWriting = true
         writes += 1
         let isNew = (latestRows[pending.subjectHash]?.endsAt ?? .zero) <= pending.detectedAt
+        let isOmitted =
+            isNew && subject.origin.network != nil && hasReachedHourlyLimit(subject.kind, at: now)
         gateway.run("detections") { [gateway, finished, pending] in
             var one = pending
             defer { finished.withLock { [one] in $0.append(one) } }
             // The response comes first, so that it does not depend on the list of detections.
             if !one.isAnswered { try await Self.answer(&one, through: gateway) }
             one.isAnswered = true
-            try await Self.store(one, isNew: isNew, through: gateway)
+            if isOmitted {
+                // Without the account and the network, all of these share one counter.
+                gateway.count(Self.omission(of: subject.kind), of: nil, from: .none)
+            } else {
+                try await Self.store(one, isNew: isNew, through: gateway)
+            }
             one.isStored = true
         }
+    }
+
+    /// Counts the stored rows, so that the limit survives a restart or a change of the leader.
+    private func hasReachedHourlyLimit(_ kind: DetectionKind, at now: WallTime) -> Bool {
+        let since = now.subtracting(milliseconds: 3_600_000)
+        let recent = rows.count(where: { $0.kind == kind && $0.detectedAt > since })
+        return recent >= Self.perHourMax
+    }
+
+    private static func omission(of kind: DetectionKind) -> AuditEvent {
+        AuditEvent("detection.omit", details: [AuditDetail("kind", kind.name)])
     }
 
     /// Signs out or locks the account, if the response asks for it. If the server refuses, as it
@@ -241,8 +262,7 @@ final class DetectionResponder {
             }
         } catch let error as MatrixError where error.isFinal {
             // The origin has reached its limit. The audit log aggregates such detections.
-            let kind = AuditDetail("kind", subject.kind.name)
-            let omitted = AuditEvent("detection.omit", details: [kind])
+            let omitted = omission(of: subject.kind)
             gateway.count(omitted, of: subject.userID, from: subject.network ?? .none)
         }
     }

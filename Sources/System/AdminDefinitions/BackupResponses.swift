@@ -35,6 +35,8 @@ package struct BackupStatusResponse: Codable, Sendable {
         @Nullable package var sizeBytes: Int64?
         package let healthy: Bool
         @Nullable package var error: String?
+        /// Present if `error` is the failure of a restore drill.
+        package var failedDrill: FailedDrill?
         package init(
             target: String, restorableUntil: Int64?, lagSeconds: Int64, pendingEntries: Int64,
             pendingFiles: Int64, lostFiles: Int64, sizeBytes: Int64?, healthy: Bool, error: String?
@@ -43,6 +45,16 @@ package struct BackupStatusResponse: Codable, Sendable {
             (self.lagSeconds, self.pendingEntries) = (lagSeconds, pendingEntries)
             (self.pendingFiles, self.lostFiles) = (pendingFiles, lostFiles)
             (self.sizeBytes, self.healthy, self.error) = (sizeBytes, healthy, error)
+        }
+    }
+
+    /// The failed restore drill that makes a target unhealthy.
+    package struct FailedDrill: Codable, Sendable {
+        package let withRecoveryKey: Bool
+        /// Whether the target is up to date and would be healthy without this failure.
+        package let isOnlyProblem: Bool
+        package init(withRecoveryKey: Bool, isOnlyProblem: Bool) {
+            (self.withRecoveryKey, self.isOnlyProblem) = (withRecoveryKey, isOnlyProblem)
         }
     }
 

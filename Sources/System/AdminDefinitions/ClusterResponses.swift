@@ -18,6 +18,18 @@ package struct ClusterStatusResponse: Codable, Sendable {
     package var hasQuorum: Bool?
     /// The round-trip time of each pair of running nodes, in both directions.
     package var latency: [Link]?
+    /// The values that `auditLog` describes, or nil if the copies have not been compared yet.
+    package var auditVerification: AuditVerification?
+
+    /// The result of comparing the nodes' copies of the audit log.
+    package struct AuditVerification: Codable, Sendable {
+        package let diverged: Bool
+        package let matchingNodes, totalNodes: Int64
+        package init(diverged: Bool, matchingNodes: Int64, totalNodes: Int64) {
+            self.diverged = diverged
+            (self.matchingNodes, self.totalNodes) = (matchingNodes, totalNodes)
+        }
+    }
 
     /// The round-trip time between two nodes, as the node `from` measures it.
     package struct Link: Codable, Sendable {

@@ -228,7 +228,7 @@ struct PeerMessageTests {
         (.shippedEnds(ShippedEnds([PartitionID(3): LogIndex(300)])), "1b01010003ac02"),
         (
             .nodeReport(nodeReport),
-            "1d01" + "03312e32" + "01ac02" + "050607" + "fffffffffffffffe" + "010000000200000009"
+            "1d01" + "03312e32" + "01ac02" + "05060207" + "fffffffffffffffe" + "010000000200000009"
                 + "0000000a0000000b" + "010000000c" + "00"
         ),
         (
@@ -260,6 +260,7 @@ struct PeerMessageTests {
             sentAt: WallTime(milliseconds: 300)
         )
         (report.diskFreeBytes, report.diskTotalBytes) = (5, 6)
+        report.diskLevel = .critical
         report.certificateExpiresAt = WallTime(milliseconds: 7)
         report.clockOffsetMilliseconds = -2
         report.roundTripMilliseconds = [NodeID(2): 9]

@@ -29,7 +29,7 @@ class Page:
         self.status, self.headers, self.html = response.status, response.headers, response.body.decode()
         main = self.html.partition("<main")[2].partition(">")[2].partition("</main>")[0]
         main = main.partition('<div id="content">')[2] or main
-        self.text = " ".join(html.unescape(re.sub(r"<[^>]*>", " ", main)).split())
+        self.text = " ".join(html.unescape(re.sub(r"<[^>]*>", " ", main.replace("<wbr>", ""))).split())
         self.links = [html.unescape(link) for link in re.findall(r'href="([^"]*)"', main)]
 
     @property

@@ -43,6 +43,8 @@ def test_ipv4_only_nodes_reconnect_after_their_addresses_change(context):
         status = cluster.status(a)
         assert status["nodes_up"] == "2 of 3" and status["failure_tolerance"] == 0, status
         assert a.cli("cluster", "can-stop", "b", check=False).returncode == 1
+        for malformed in ("a=", "=10.0.0.1", "a=b=c", "a=10.0.0.256", "a=host/path", "a=x:y:z", "a=one..two"):
+            assert "Invalid address" in c.cli("cluster", "address", malformed, check=False).stderr, malformed
         c.cli("cluster", "address", address)
         c.wait_ready()
         status = cluster.wait_until(

@@ -119,7 +119,7 @@ def test_default_response_throttles_a_guessing_network_but_not_its_known_users(c
     site.guess("victim")
     found = site.detected("password_guessing", "victim")
     assert (found["network"], found["state"]) == (ATTACKER, "open")
-    assert "18 failed logins" in found["evidence"]
+    assert "18 failed or rate-limited logins" in found["evidence"]
     site.assert_answered(found, "throttle", victim, lambda node: site.log_in("victim", "wrong", ATTACKER, node))
     for node in site.nodes:
         assert site.log_in("colleague", PASSWORD, ATTACKER, node) == 200
@@ -402,6 +402,18 @@ def test_flood_hides_no_alert_of_another_kind_and_dismissing_it_lifts_the_thrott
         site.nodes[0].cli("detection", "dismiss", found["id"])
     for node in site.nodes:
         eventually(lambda: {site.log_in("unknown", "wrong", ATTACKER, node) for _ in range(2)} == {403}, "the throttle ends")
+
+
+@pytest.mark.timeout(300)
+def test_botnet_is_throttled_but_its_stored_detections_are_bounded(context):
+    site = Site(context, None)
+    networks = [f"198.51.100.{number}" for number in range(1, 151)]
+    for network, number in itertools.product(networks, range(10)):
+        site.log_in(f"name{number}-{network}", FAST_PASSWORD, network)
+    eventually(lambda: audit_log.lines(site.nodes[0], "detection.omit"), "further networks are only counted")
+    # Writes that are in progress can exceed the limit of 100.
+    assert 100 <= len(site.detections(kind="password_spraying")) < 140
+    eventually(lambda: site.log_in("anna", FAST_PASSWORD, networks[-1]) == 429, "an omitted network is throttled")
 
 
 @pytest.mark.timeout(300)

@@ -36,6 +36,7 @@ def _offline(*arguments):
 def _wait_until_identical(cluster):
     for node in cluster.running():
         cluster.wait_until(lambda status: status["audit_log"] == "identical on 3 of 3 nodes" and status["next_step"] == "none", node)
+        assert cluster.status(node)["audit_verification"] == {"diverged": False, "matching_nodes": 3, "total_nodes": 3}
 
 
 @pytest.mark.timeout(600)

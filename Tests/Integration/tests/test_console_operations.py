@@ -103,7 +103,7 @@ def test_operator_drains_resumes_and_removes_a_node(context):
     assert "Node c is drained" in window.text
     assert (node_c()["state"], node_c()["leader_count"]) == ("draining", 0)
     assert window.address == f"{CONSOLE}/cluster", "a reload would repeat the action"
-    press(window, "Continue")
+    press(window, "Done")
     assert "Drained" in window.text
     _follow(window, "cluster/undrain?name=c")
     _confirm(window)
@@ -149,7 +149,7 @@ def test_drills_are_listed_and_a_failed_drill_is_prominent(context):
     assert f"“{name}”" in window.text
     _confirm(window)
     assert [each["kind"] for each in data.json("alert", "list")["silences"]] == ["drill_failed"]
-    press(window, "Continue")
+    press(window, "Done")
     _follow(window, "alerts/unsilence")
     _confirm(window)
     assert not data.json("alert", "list")["silences"]

@@ -240,7 +240,7 @@ def test_rooms_reports_files_and_legal_holds(context):
     owner.submit(name="mallory")
     owner.act("Quarantine", row=file)
     assert refusal(media.download, anna, file).status == 404
-    owner.follow("Continue")
+    owner.follow("Done")
     owner.check("files")
     owner.act("Release", row=file)
     assert media.download(anna, file) == b"content"
@@ -265,7 +265,7 @@ def test_detections_ip_rules_keys_and_service_tokens(context):
     owner.check("detections")
     owner.act("Dismiss")
     assert show(console, "detection", "list")["detections"] == []
-    owner.follow("Continue")
+    owner.follow("Done")
     assert "Dismissed" in owner.text
 
     def rules():
@@ -273,11 +273,11 @@ def test_detections_ip_rules_keys_and_service_tokens(context):
 
     owner.open("security/ip-rules")
     owner.act("Add IP rule", networks="203.0.113.0/24, 198.51.100.7", listener="client", role="bot")
-    owner.follow("Continue")
+    owner.follow("Done")
     owner.check("ip-rules")
     owner.act("Remove", row="198.51.100.7")
     assert rules() == [("role=bot listener=client", "deny", "203.0.113.0/24")]
-    owner.follow("Continue")
+    owner.follow("Done")
     owner.act("Clear rules", listener="client", role="bot")
     assert rules() == []
 
@@ -324,11 +324,11 @@ def test_second_administrator_approves_and_rejects_requests(context):
     second.open("security/approvals")
     second.check("approvals")
     second.act("Reject", row="@second:")
-    second.follow("Continue")
+    second.follow("Done")
     second.act("Approve", row="@anna:")
     first.open("users/role?name=anna")
     assert "now has the role Support" in first.submit(role="support")
-    second.follow("Continue")
+    second.follow("Done")
     assert "has been erased" in second.act("Approve", row=mallory.user, confirmation=mallory.user)
     assert show(console, "user", "show", "mallory")["deactivated"]
     assert show(console, "approval", "list")["approvals"] == []

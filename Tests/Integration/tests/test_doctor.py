@@ -265,7 +265,7 @@ def _(site):
     restart_as(SERVICE_UID, unprivileged)
 
 
-@seed("host-open-files", "allows 768 of 1000")
+@seed("host-open-files", "only 768 connections, but `limits.connections` is 1000")
 def _(site):
     with site.restarted(wrapper=["prlimit", "--nofile=1024", *site.node.wrapper]):
         yield

@@ -1,3 +1,4 @@
+package import Homeserver
 package import Primitives
 
 /// The state of a node that heartbeats do not carry. Each node sends it to all peers every two seconds.
@@ -14,6 +15,8 @@ package struct NodeReport: PeerPayload {
     /// The available and the total space of the file system that holds the data directory.
     package var diskFreeBytes: UInt64 = 0
     package var diskTotalBytes: UInt64 = 0
+    /// The level of the free space, measured against the sender's own reserve.
+    package var diskLevel = StorageSpace.enough
     /// The end of the validity of the sender's TLS certificate, or nil if it does not serve TLS.
     package var certificateExpiresAt: WallTime?
     /// How far the sender's clock is ahead of the median of all clocks, negative if it is behind.
@@ -33,6 +36,7 @@ package struct NodeReport: PeerPayload {
         writer.varint(sentAt.milliseconds)
         writer.varint(diskFreeBytes)
         writer.varint(diskTotalBytes)
+        writer.u8(UInt8(diskLevel.rawValue))
         writer.varint(certificateExpiresAt?.milliseconds ?? 0)
         writer.u64(UInt64(bitPattern: clockOffsetMilliseconds))
         writer.varint(roundTripMilliseconds.count)
@@ -52,6 +56,11 @@ package struct NodeReport: PeerPayload {
         sentAt = WallTime(milliseconds: try reader.varint())
         diskFreeBytes = try reader.varint()
         diskTotalBytes = try reader.varint()
+        let level = try reader.u8()
+        guard let space = StorageSpace(rawValue: Int(level)) else {
+            throw .unknownKind(UInt64(level))
+        }
+        diskLevel = space
         let expiry = try reader.varint()
         certificateExpiresAt = expiry == 0 ? nil : WallTime(milliseconds: expiry)
         clockOffsetMilliseconds = Int64(bitPattern: try reader.u64())

@@ -73,6 +73,9 @@ extension AdminCommands {
             guard !command.subject.raw.isEmpty else {
                 throw .badArgument("The command does not name its target.")
             }
+            if rule.action == .exportHolds {
+                _ = try request.arguments.decode(RoomRequest.self).room()
+            }
             let pending = try waiting {
                 try await roles.request(command.purpose, of: command.subject)
             }

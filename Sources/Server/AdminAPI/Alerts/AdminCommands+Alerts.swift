@@ -77,7 +77,7 @@ extension AdminCommands {
                     .drillFailed,
                     target,
                     isCritical: true,
-                    "The backup is unverified: \(drill)"
+                    "The backup is unverified. \(drill)"
                 )
             }
             let status = row(target, plan, check(), DrillStatus())

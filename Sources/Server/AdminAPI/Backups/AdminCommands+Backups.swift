@@ -268,10 +268,10 @@ extension AdminCommands {
         let damage = found.newest?.damagedObjects.first.map {
             "\($0.name) is missing or corrupt; the server is writing a replacement"
         }
-        let errorMessage =
+        let copyError: String? =
             shipper.failure(of: target) ?? found.errorMessage
             ?? found.newest.flatMap(source.stallDescription) ?? damage
-            ?? (drills.errorMessage.isEmpty ? nil : drills.errorMessage)
+        let errorMessage = copyError ?? (drills.errorMessage.isEmpty ? nil : drills.errorMessage)
         let ends = found.newest?.ends ?? [:]
         let waiting = source.shippedEnds.reduce(0 as UInt64) { sum, end in
             sum + end.value.raw - min(end.value.raw, ends[end.key]?.raw ?? 0)
@@ -285,10 +285,9 @@ extension AdminCommands {
         let files = found.newest?.files ?? .init()
         let areFilesCurrent =
             files.waiting == 0 || now < files.since.adding(milliseconds: Self.lagSecondsMax * 1_000)
-        let isHealthy =
-            errorMessage == nil && restorableUntil > .zero && lagSeconds < Self.lagSecondsMax
-            && areFilesCurrent
-        return .init(
+        let isCurrent =
+            restorableUntil > .zero && lagSeconds < Self.lagSecondsMax && areFilesCurrent
+        var status = BackupStatusResponse.Target(
             target: target,
             restorableUntil: restorableUntil > .zero
                 ? Int64(restorableUntil.milliseconds) : nil,
@@ -297,8 +296,15 @@ extension AdminCommands {
             pendingFiles: Int64(clamping: files.waiting),
             lostFiles: Int64(source.replicator?.lost ?? 0),
             sizeBytes: plan.access.isEmpty ? Int64(found.bytes) : nil,
-            healthy: isHealthy,
+            healthy: errorMessage == nil && isCurrent,
             error: errorMessage
         )
+        if copyError == nil, drills.hasFailed {
+            status.failedDrill = BackupStatusResponse.FailedDrill(
+                withRecoveryKey: drills.hasFailedWithKey,
+                isOnlyProblem: isCurrent
+            )
+        }
+        return status
     }
 }

@@ -107,6 +107,9 @@ extension AdminCommands {
         var withRecoveryKey: BackupDrill?
         /// The reason why the drills make the target unhealthy, or an empty string.
         var errorMessage = ""
+
+        var hasFailedWithKey: Bool { withRecoveryKey?.succeeded == false }
+        var hasFailed: Bool { hasFailedWithKey || last?.succeeded == false }
     }
 
     func drills(of target: String, _ plan: BackupPlan) throws -> DrillStatus {
@@ -118,15 +121,15 @@ extension AdminCommands {
         let now = WallTime.now
         if let last = found.withRecoveryKey, !last.succeeded {
             found.errorMessage =
-                "the restore drill with the recovery key failed: \(last.errorMessage)"
+                "The restore drill with the recovery file failed: \(last.errorMessage)"
         } else if let last = found.last, !last.succeeded {
-            found.errorMessage = "the last restore drill failed: \(last.errorMessage)"
+            found.errorMessage = "The last restore drill failed: \(last.errorMessage)"
         } else if max(found.last?.beganAt ?? .zero, plan.startedAt).adding(
             milliseconds: DrillSchedule.lateAfter
         ) < now {
             found.errorMessage =
-                "no restore drill has run for more than two weeks; run `warbler backup "
-                + "drill`"
+                "No restore drill has run for more than two weeks. Run `warbler backup "
+                + "drill`."
         }
         return found
     }

@@ -129,12 +129,31 @@ extension ConsoleContext {
     }
 
     /// Returns a line of secondary text, or nothing if the text is empty.
-    func hint(_ text: String) -> HTML { text.isEmpty ? "" : "<p class=\"hint\">\(text)</p>" }
+    func hint(_ text: String) -> HTML {
+        text.isEmpty ? "" : "<p class=\"hint\">\(breakable(text))</p>"
+    }
 
-    func link(_ text: String, _ url: String) -> HTML { "<a href=\"\(url)\">\(text)</a>" }
+    func link(_ text: String, _ url: String) -> HTML { "<a href=\"\(url)\">\(breakable(text))</a>" }
 
     /// Returns an identifier in a fixed-width font.
-    func code(_ text: String) -> HTML { "<code>\(text)</code>" }
+    func code(_ text: String) -> HTML { "<code>\(breakable(text))</code>" }
+
+    /// Returns an identifier that can wrap after its separators. A text with spaces is unchanged.
+    func breakable(_ text: String) -> HTML {
+        guard !text.contains(where: { $0.isWhitespace }) else { return "\(text)" }
+        let separators: Set<Character> = [".", "_", ":", "-"]
+        var parts: [HTML] = []
+        var part = ""
+        for character in text {
+            if let last = part.last, separators.contains(last), !separators.contains(character) {
+                parts.append("\(part)")
+                part = ""
+            }
+            part.append(character)
+        }
+        parts.append("\(part)")
+        return HTML(joining: parts, separator: "<wbr>")
+    }
 
     /// Returns a command for the user to run on a node.
     func command(_ text: String) -> HTML { .command(text) }

@@ -1,5 +1,6 @@
 import AdminDefinitions
 import Homeserver
+import MatrixModel
 import WebUI
 
 /// The paging, cells and labels that the lists of users, rooms and security objects share.
@@ -68,13 +69,15 @@ extension ConsoleContext {
     /// Returns a user ID, as a link if the role may see the account.
     func userLink(_ id: String) -> HTML {
         // No command accepts the reserved name of the server notices user.
-        guard can(\.userShow), !id.hasPrefix("@Notices:") else { return "\(id)" }
+        guard can(\.userShow), !UserID(trusted: id).isServerNoticesUser else {
+            return breakable(id)
+        }
         return link(id, url("users/show", ["name": id]))
     }
 
     /// Returns a room's name or ID, as a link if the role may see the room.
     func roomLink(_ id: String, name: String? = nil) -> HTML {
-        can(\.roomShow) ? link(name ?? id, url("rooms/show", ["room": id])) : "\(name ?? id)"
+        can(\.roomShow) ? link(name ?? id, url("rooms/show", ["room": id])) : breakable(name ?? id)
     }
 
     func roleName(_ role: String) -> HTML { "\(Role(name: role).map(name(of:)) ?? role)" }

@@ -111,6 +111,15 @@ struct ConsoleContext: Sendable {
         return try dispatcher.dispatch(request) { _ in }.decode(Response.self, isReply: true)
     }
 
+    /// Checks that the user may run a command on the object that the query names. A denial is
+    /// audited.
+    func authorize(_ rule: CommandRule) throws(AdminFailure) {
+        let arguments = query.map { AdminValue.Member($0.name, .string($0.value)) }
+        var request = AdminRequest(command: rule.name, arguments: .object(arguments))
+        request.caller = .remote(userID: holder.userID.raw, address: clientAddress)
+        try dispatcher.authorize(request)
+    }
+
     @discardableResult
     func run<Response>(_ key: CommandKey<NoArguments, Response>) throws -> Response {
         try run(key, NoArguments())

@@ -85,7 +85,7 @@ struct ConsoleLayout {
         }
         let live: HTML =
             isLive
-            ? "<span class=\"live\">\(c.t("Updates automatically", "Wird automatisch aktualisiert", "自动更新"))</span>"
+            ? "<span class=\"live\">\(c.t("Page refreshes automatically", "Live-Ansicht", "页面自动刷新"))</span>"
             : ""
         let (user, menu) = (c.holder.userID.raw, c.t("Menu", "Menü", "菜单"))
         return """

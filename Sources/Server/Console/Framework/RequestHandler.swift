@@ -54,10 +54,10 @@ struct RequestHandler: Sendable {
     private func respond(to action: ConsoleAction) throws -> HTTPResponse {
         guard context.form != nil else { return try formPage(of: action) }
         do {
-            // A user without the permission goes straight to the dispatcher, which audits the
-            // attempt.
-            if context.can(action.rule.action),
-                let expected = try action.form(context).typedConfirmation,
+            // An action may read before it runs its command. Without this step, the audit log would
+            // name the refused read instead of the attempted command.
+            if !context.can(action.rule.action) { try context.authorize(action.rule) }
+            if let expected = try action.form(context).typedConfirmation,
                 context["confirmation"] != expected
             {
                 let text = context.t(
@@ -131,8 +131,7 @@ struct RequestHandler: Sendable {
                 \(c.notice(.good, text))<h2>\(label)</h2><pre class="command" id="secret">\(value)</pre>\
                 \(c.hint(note))
                 """
-            let done = c.t("Done", "Fertig", "完成")
-            return resultPage(of: action, content: content, buttonLabel: done)
+            return resultPage(of: action, content: content)
         case .pending(let approval):
             return resultPage(of: action, content: waiting(for: approval), status: 202)
         }
@@ -196,11 +195,10 @@ struct RequestHandler: Sendable {
     private func resultPage(
         of action: ConsoleAction,
         content: HTML,
-        buttonLabel: String? = nil,
         status: Int = 200
     ) -> HTTPResponse {
         let (c, title) = (context, action.title[context.language])
-        let label = buttonLabel ?? c.t("Continue", "Weiter", "继续")
+        let label = c.t("Done", "Fertig", "完成")
         let page: HTML = """
             <div class="dialog">\(c.header(title))<div class="card">\(content)
             <div class="buttons submit"><a class="button primary" id="done" href="\(action.back(c))">\

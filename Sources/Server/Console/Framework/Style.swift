@@ -96,6 +96,7 @@ private enum Style {
         .list tr+tr td{border-top:1px solid var(--rule)}
         .list td>div>a:not(.button){font-weight:500}
         .list td code,.list td a:not(.button),.facts dd,.long,h1{overflow-wrap:anywhere}
+        .settings .list td:first-child code{overflow-wrap:break-word}
         .list p{margin:0}
         .row-actions .buttons{flex-wrap:nowrap;justify-content:flex-end}
         .list .button,.items .button{padding:.25rem .625rem;font-size:.8125rem}

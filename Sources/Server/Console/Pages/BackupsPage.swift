@@ -55,23 +55,8 @@ extension ConsoleAction {
 }
 
 extension BackupStatusResponse.Target {
-    /// The delay from which `backup.status` reports a target as unhealthy.
-    private static let lagSecondsMax: Int64 = 30
-
-    /// Whether the error is the failure of a drill with the recovery key.
-    fileprivate var hasFailedKeyDrill: Bool {
-        error?.hasPrefix("the restore drill with the recovery key failed") == true
-    }
-
-    /// Whether the error is a failed drill. `backup.status` reports every other error first.
-    fileprivate var hasFailedDrill: Bool {
-        hasFailedKeyDrill || error?.hasPrefix("the last restore drill failed") == true
-    }
-
     /// Whether the copy is up to date, and a failed drill is the only problem.
-    fileprivate var hasOnlyFailedDrill: Bool {
-        hasFailedDrill && restorableUntil != nil && lagSeconds < Self.lagSecondsMax
-    }
+    fileprivate var hasOnlyFailedDrill: Bool { failedDrill?.isOnlyProblem == true }
 }
 
 extension ConsoleContext {
@@ -136,8 +121,8 @@ private struct BackupsPage {
                 "Das Backup unter \(name) hat ein Problem.",
                 "\(name) 的备份需要处理。"
             )
-            let label = c.t("The server reports:", "Der Server meldet:", "服务器报告：")
-            let body: HTML = "<p>\(label) \(c.message(error))</p>\(drillAdvice(for: target))"
+            let body: HTML =
+                "<p>\(c.message(error))</p>\(c.englishOnlyHint)\(drillAdvice(for: target))"
             return c.notice(.bad, title, body)
         }
         return """
@@ -148,8 +133,8 @@ private struct BackupsPage {
 
     /// Returns the next step after a failed drill, or nothing if the target has another error.
     private func drillAdvice(for target: BackupStatusResponse.Target) -> HTML {
-        guard target.hasFailedDrill else { return "" }
-        guard target.hasFailedKeyDrill else {
+        guard let drill = target.failedDrill else { return "" }
+        guard drill.withRecoveryKey else {
             let text = c.t(
                 "Fix the cause, and then run the restore drill again.",
                 "Beheben Sie die Ursache, und wiederholen Sie dann den Test.",
@@ -236,7 +221,7 @@ private struct BackupsPage {
             c.t("Started", "Beginn", "开始时间"), c.t("Result", "Ergebnis", "结果"),
             c.t("Target", "Ziel", "目标"), c.t("Duration", "Dauer", "耗时"), c.messagesCheckedLabel,
         ]
-        let key = c.t("With the recovery key", "Mit Wiederherstellungsschlüssel", "使用恢复密钥")
+        let key = c.t("With the recovery file", "Mit Wiederherstellungsdatei", "使用恢复文件")
         let rows = drills.map { drill -> [HTML] in
             let (text, tone) = result(of: drill)
             let error: HTML =
@@ -259,9 +244,9 @@ private struct BackupsPage {
         return c.card(
             c.t("Restore drills", "Wiederherstellungstests", "恢复演练"),
             c.t(
-                "A drill is a trial restore that proves that the backup works. Drills also run automatically.",
-                "Ein Test stellt das Backup probeweise wieder her. Tests laufen auch automatisch.",
-                "演练即试恢复，用于验证备份可用。演练也会自动运行。"
+                "A drill is a trial restore that proves that the backup works. Drills also run automatically. Ordinary drills do not test the recovery file. To test the file, run the drill on a node with --recovery-file.",
+                "Ein Test stellt das Backup probeweise wieder her. Tests laufen auch automatisch. Gewöhnliche Tests prüfen die Wiederherstellungsdatei nicht. Um die Datei zu prüfen, starten Sie den Test auf einem Knoten mit --recovery-file.",
+                "演练即试恢复，用于验证备份可用。演练也会自动运行。常规演练不会检验恢复文件。如需检验该文件，请在节点上使用 --recovery-file 运行演练。"
             ),
             c.table(headings, rows, empty: none)
         )

@@ -96,7 +96,13 @@ extension ConsoleContext {
         let rows: [(String, String?)] = [
             (t("Node", "Knoten", "节点"), node.name), (t("Address", "Adresse", "地址"), node.address),
             (t("Region", "Region", "区域"), node.region),
-            (t("Partitions led", "Geführte Partitionen", "主导分区数"), number(node.leaderCount)),
+            (
+                t(
+                    "Partitions led (including internal)",
+                    "Geführte Partitionen (inkl. interner)",
+                    "主导分区数（含内部分区）"
+                ), number(node.leaderCount)
+            ),
         ]
         return facts(
             rows.compactMap { label, value -> (String, HTML)? in

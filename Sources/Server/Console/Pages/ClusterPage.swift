@@ -107,9 +107,9 @@ private struct ClusterPage {
                 "<p>\(c.message(status.nextStep))</p>"
             )
         let legend = c.t(
-            "Rooms and accounts are divided into partitions, and one node leads the writes of each. Lag is the number of changes that a node has not yet received.",
-            "Räume und Konten sind auf Partitionen verteilt, und je ein Knoten führt die Schreibvorgänge einer Partition. Der Rückstand ist die Zahl der Änderungen, die ein Knoten noch nicht erhalten hat.",
-            "房间和账户分布在多个分区中，每个分区由一个节点主导写入。滞后是节点尚未收到的变更数量。"
+            "Rooms and accounts are divided into partitions, and one node leads the writes of each. The counts include the server’s internal partitions. Lag is the number of changes that a node has not yet received.",
+            "Räume und Konten sind auf Partitionen verteilt, und je ein Knoten führt die Schreibvorgänge einer Partition. Die Zahlen enthalten auch die internen Partitionen des Servers. Der Rückstand ist die Zahl der Änderungen, die ein Knoten noch nicht erhalten hat.",
+            "房间和账户分布在多个分区中，每个分区由一个节点主导写入。分区数包含服务器的内部分区。滞后是节点尚未收到的变更数量。"
         )
         let tables = regions.map { nodeTable(of: $0, isNamed: regions != [nil]) }
         let nodes = c.card(c.t("Nodes", "Knoten", "节点"), legend, HTML(joining: tables))

@@ -34,7 +34,10 @@ extension DoctorCheck {
             // The node keeps a quarter of its descriptors for files and peers.
             let allowed = limit / 4 * 3
             guard allowed < UInt64(wanted) else { return nil }
-            return "The limit of \(limit) open files allows \(allowed) of \(wanted) connections."
+            return """
+                The node can accept only \(allowed) connections, but `limits.connections` is \
+                \(wanted). The operating system limits the node to \(limit) open files.
+                """
         },
         DoctorCheck(
             "host-swap",

@@ -102,6 +102,9 @@ extension Gateway {
     /// The users who have a privileged role, according to the in-memory cache.
     package var privilegedUsers: [UserID] { roles.users { $0.isPrivileged } }
 
+    /// Returns the users who have gained permissions since the previous call, with their new roles.
+    package func takePromotions() -> [UserID: Role] { roles.takePromotions() }
+
     /// Returns the additional cost of a password guess from `address`. It is empty unless a
     /// detection throttles the network.
     package func throttleCosts(ofGuessFrom address: IPAddress) -> [Cost] {

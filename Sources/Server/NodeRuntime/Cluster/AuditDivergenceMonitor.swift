@@ -1,3 +1,4 @@
+import AdminDefinitions
 import Dispatch
 package import Logging
 package import MessageLog
@@ -147,6 +148,18 @@ package final class AuditDivergenceMonitor: Sendable {
 }
 
 extension ClusterView {
+    /// Returns the result of comparing the audit logs, or nil if there is no result yet.
+    func auditVerification(_ nodes: [KnownNode]) -> ClusterStatusResponse.AuditVerification? {
+        let result = links.auditMonitor.result
+        let diverged = nodes.contains { result.findings[$0.id] != nil }
+        guard diverged || result.matchingCount > 0 else { return nil }
+        return ClusterStatusResponse.AuditVerification(
+            diverged: diverged,
+            matchingNodes: Int64(result.matchingCount),
+            totalNodes: Int64(nodes.count)
+        )
+    }
+
     /// Returns the audit log status for `warbler cluster status`, with advice if there is a
     /// divergence.
     func auditLogStatus(_ nodes: [KnownNode]) -> (text: String, advice: String?) {

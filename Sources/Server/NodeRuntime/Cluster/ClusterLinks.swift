@@ -90,13 +90,9 @@ package final class ClusterLinks: Sendable {
     /// Whether `SeedConflictMonitor` has found a competing cluster.
     let hasSeedConflict = Shared(false)
 
-    /// The free space below which a disk counts as nearly full.
-    let diskReserveBytes: UInt64
-
     package init(_ files: NodeFiles, _ configuration: Configuration, _ logger: Logger) throws {
         directory = files.directory
         serverName = configuration.server.name
-        diskReserveBytes = UInt64(configuration.storage.reserveLowBytes)
         settings = SharedSettings(configuration)
         sharedNames = configuration.shared.keys.sorted().map { ByteString($0) }
         reports = NodeReports(directory: files.directory)

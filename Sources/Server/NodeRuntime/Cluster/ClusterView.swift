@@ -128,6 +128,7 @@ package struct ClusterView: Sendable {
             }
         )
         response.hasQuorum = clusterStatus.awaited == 0 ? lost == 0 : nil
+        response.auditVerification = auditVerification(members)
         response.latency = latency(between: members.filter { clusterStatus.isUp($0.id) })
         return response
     }
@@ -143,8 +144,11 @@ package struct ClusterView: Sendable {
     package func move(_ request: NodeAddressRequest) throws(AdminFailure) -> NodeChangeResponse {
         var changes: [ClusterLinks.AddressChange] = []
         for text in request.addresses {
-            let words = text.split(separator: "=", maxSplits: 1).map(String.init)
-            guard let last = words.last, let (host, port) = PeerAddress.parts(of: last) else {
+            let words = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+                .map { String($0) }
+            guard !words.contains(""), let last = words.last,
+                let (host, port) = PeerAddress.parts(of: last), HostAndPort.isWellFormed(host)
+            else {
                 throw .badArgument("Invalid address \(text). Use the form [NAME=]HOST[:PORT].")
             }
             changes.append(

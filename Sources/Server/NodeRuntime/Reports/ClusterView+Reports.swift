@@ -25,10 +25,8 @@ extension ClusterView {
     /// The heartbeats alone do not show this. A node with a skewed clock or a stalled disk also
     /// claims a lack of space, so that it receives no leaderships.
     func isDiskLow(_ node: ClusterStatus.Node) -> Bool {
-        guard node.space != .enough, let report = links.reports.latest[node.id] else {
-            return false
-        }
-        return report.diskFreeBytes < links.diskReserveBytes
+        guard let report = links.reports.latest[node.id] else { return false }
+        return report.diskLevel != .enough
     }
 
     /// Returns the round-trip times between the given nodes, as each of them has reported.

@@ -63,6 +63,7 @@ package final class NodeReports: Sendable {
         let send: @Sendable () -> Void = { [self] in
             var report = NodeReport(version: BuildInfo.version, startedAt: startedAt, sentAt: .now)
             (report.diskFreeBytes, report.diskTotalBytes) = (disk.freeBytes, disk.totalBytes)
+            report.diskLevel = disk.level
             report.certificateExpiresAt = server.certificateDates.map {
                 WallTime(milliseconds: UInt64(clamping: $0.end) * 1_000)
             }

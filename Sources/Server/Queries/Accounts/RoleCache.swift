@@ -11,9 +11,21 @@ package final class RoleCache: Sendable {
     private struct Known {
         var given: [UserID: Role] = [:]
         var founders: Set<UserID> = []
+        /// The latest role of each user who has gained permissions since `takePromotions`.
+        var promotions: [UserID: Role] = [:]
 
         func role(of user: UserID) -> Role {
             Role(assigned: given[user], isInitialOwner: founders.contains(user))
+        }
+
+        /// Changes a user's role, and records a promotion. The first owner of an installation does
+        /// not count as promoted.
+        mutating func changeRole(of user: UserID, _ change: (inout Known) -> Void) {
+            let before = role(of: user)
+            let hadOwner = !founders.isEmpty || given.values.contains(.owner)
+            change(&self)
+            let after = role(of: user)
+            if hadOwner, after.isPrivileged, !before.includes(after) { promotions[user] = after }
         }
     }
 
@@ -26,8 +38,10 @@ package final class RoleCache: Sendable {
         service.feed.observe { [weak self] change in
             guard let self else { return }
             switch change {
-            case .role(let user, let role): known.withLock { $0.given[user] = role }
-            case .initialOwner(let user): known.withLock { _ = $0.founders.insert(user) }
+            case .role(let user, let role):
+                known.withLock { $0.changeRole(of: user) { $0.given[user] = role } }
+            case .initialOwner(let user):
+                known.withLock { $0.changeRole(of: user) { $0.founders.insert(user) } }
             default: break
             }
         }
@@ -43,6 +57,12 @@ package final class RoleCache: Sendable {
     }
 
     package func role(of user: UserID) -> Role { known.withLock { $0.role(of: user) } }
+
+    /// Returns the users who have gained permissions since the previous call, with their new roles.
+    /// It includes a user who has already lost the role again.
+    package func takePromotions() -> [UserID: Role] {
+        known.withLock { exchange(&$0.promotions, with: [:]) }
+    }
 
     /// Returns the sorted users whose role matches, including deactivated accounts. Ordinary users
     /// are not cached and are not returned.

@@ -78,7 +78,7 @@ struct BackupStart: ParsableCommand {
         request.recipient = hexadecimal(recipient.bytes)
         let response = try node.call(\.backupStart, request)
         try recovery.recordTarget(response.target, section: section)
-        node.show(response)
+        node.showBackupStatus(response)
     }
 }
 
@@ -115,7 +115,7 @@ struct BackupStatus: ParsableCommand {
 
     func run() throws {
         let response = try node.call(\.backupStatus)
-        node.show(response)
+        node.showBackupStatus(response)
         guard !response.healthy else { return }
         if response.targets.isEmpty {
             Terminal.note("No backup is configured. Run `warbler backup start TARGET`.\n")
@@ -260,5 +260,13 @@ struct BackupStop: ParsableCommand {
     func run() throws {
         let location = RecoveryFile.remote(of: target) == nil ? fullPath(target) : target
         node.show(try node.call(\.backupStop, .init(target: location)))
+    }
+}
+
+extension NodeOptions {
+    /// Prints a backup status. The text omits `failed_drill`, which repeats the error.
+    fileprivate func showBackupStatus(_ response: some Encodable) {
+        let status = AdminValue(encoding: response)
+        show(json ? status : status.omitting(fields: ["failed_drill"]))
     }
 }

@@ -58,7 +58,7 @@ struct ClusterStatusCommand: ParsableCommand {
     /// The fields that would repeat another field or make the table too wide.
     private static let onlyInJSON = [
         "has_quorum", "latency", "up", "disk_total_bytes", "certificate_expires_at",
-        "clock_offset_ms",
+        "clock_offset_ms", "audit_verification",
     ]
 
     func run() throws {

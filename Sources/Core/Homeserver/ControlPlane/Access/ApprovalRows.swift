@@ -127,7 +127,7 @@ extension StateReader {
 }
 
 /// A fact that records that an approval request was created, approved or removed.
-package struct ApprovalSet: FactPayload {
+package struct ApprovalSet: RowReplacement {
     package static var kind: UInt8 { 141 }
     package var id: String
     /// The new state of the request, or nil to delete it.
@@ -138,22 +138,5 @@ package struct ApprovalSet: FactPayload {
         self.row = row
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(id)
-        writer.bool(row != nil)
-        row?.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        id = try reader.string()
-        row = try reader.bool() ? try ApprovalRow(from: &reader) : nil
-    }
-
-    package func apply(into rows: inout Projector, at position: FactPosition) throws {
-        if let row {
-            rows.put(rows.keys.approval(id), row)
-        } else {
-            rows.delete(rows.keys.approval(id))
-        }
-    }
+    package func key(in keys: StateKeys) -> RowKey<ApprovalRow> { keys.approval(id) }
 }

@@ -96,7 +96,7 @@ extension StateReader {
 }
 
 /// A fact that creates or deletes a service token.
-package struct ServiceTokenSet: FactPayload {
+package struct ServiceTokenSet: RowReplacement {
     package static var kind: UInt8 { 180 }
     package var id: String
     /// Nil deletes the token.
@@ -107,24 +107,7 @@ package struct ServiceTokenSet: FactPayload {
         self.row = row
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(id)
-        writer.bool(row != nil)
-        row?.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        id = try reader.string()
-        row = try reader.bool() ? try ServiceTokenRow(from: &reader) : nil
-    }
-
-    package func apply(into rows: inout Projector, at position: FactPosition) throws {
-        if let row {
-            rows.put(rows.keys.serviceToken(id), row)
-        } else {
-            rows.delete(rows.keys.serviceToken(id))
-        }
-    }
+    package func key(in keys: StateKeys) -> RowKey<ServiceTokenRow> { keys.serviceToken(id) }
 }
 
 /// A command that creates or revokes a service token. A creation also deletes ended tokens.

@@ -41,7 +41,9 @@ struct AuditEntryView {
             }
             return c.titled("\(c.t("Not signed in", "Nicht angemeldet", "未登录"))", address)
         }
-        guard actor.hasPrefix("unix:") else { return c.titled("\(actor)", self["address"] ?? "") }
+        guard actor.hasPrefix("unix:") else {
+            return c.titled(c.breakable(actor), self["address"] ?? "")
+        }
         let place = [c.commandLineLabel, node].compactMap { $0 }.joined(separator: ", ")
         return c.titled("\(String(actor.dropFirst("unix:".count)))", place)
     }
@@ -90,10 +92,41 @@ struct AuditEntryView {
         return switch member.name {
         case "node", "target_node": cluster.name(ofNode: text)
         case "role", "arg_role": Role(name: text).map(c.name(of:)) ?? text
+        case "arg_listener": c.traffic(text)
+        case "arg_edit": ipRuleEdit(text)
+        case "arg_survive": failureDomain(text)
+        // The value is a JSON array, which a long list splits into several details.
+        case _ where member.name.hasPrefix("arg_networks"): networks(text)
         case _ where text == "true": c.t("yes", "ja", "是")
         case _ where text == "false": c.t("no", "nein", "否")
         default: text
         }
+    }
+
+    private func ipRuleEdit(_ edit: String) -> String {
+        switch edit {
+        case "allow": c.t("Allow networks", "Netze erlauben", "允许网络")
+        case "deny": c.t("Deny networks", "Netze sperren", "拒绝网络")
+        case "remove": c.t("Remove rule", "Regel entfernen", "移除规则")
+        case "clear": c.t("Clear rules", "Regeln leeren", "清空规则")
+        default: edit
+        }
+    }
+
+    private func failureDomain(_ goal: String) -> String {
+        switch goal {
+        case "region":
+            c.t("Survive the loss of one region", "Ausfall einer Region verkraften", "可承受一个区域故障")
+        case "zone":
+            c.t("Survive the loss of one zone", "Ausfall einer Zone verkraften", "可承受一个可用区故障")
+        default: goal
+        }
+    }
+
+    private func networks(_ json: String) -> String {
+        let separators: Set<Character> = ["[", "]", "\"", ",", " "]
+        let parts = json.split(whereSeparator: { separators.contains($0) })
+        return parts.isEmpty ? "–" : parts.joined(separator: ", ")
     }
 
     private func label(of name: String) -> String {
@@ -102,11 +135,15 @@ struct AuditEntryView {
         case "device", "arg_device": return c.t("Device", "Gerät", "设备")
         case "role": return c.t("Acting as", "In der Rolle", "操作者角色")
         case "arg_role": return c.roleLabel
+        case "arg_listener": return c.trafficLabel
+        case "arg_networks": return c.t("Networks", "Netze", "网络")
+        case "arg_survive": return c.t("Goal", "Ziel", "目标")
+        case "arg_home_region": return c.t("Home region", "Heimatregion", "主区域")
         case "node": return c.t("Handled by node", "Bearbeitet von Knoten", "处理节点")
         case "target_node": return c.t("Changed node", "Geänderter Knoten", "目标节点")
         case "before": return c.t("Before", "Vorher", "更改前")
         case "after": return c.t("After", "Nachher", "更改后")
-        case "change": return c.t("Change", "Änderung", "更改")
+        case "change", "arg_edit": return c.t("Change", "Änderung", "更改")
         case "method": return c.t("Method", "Methode", "方式")
         case "mfa": return c.t("Two-factor", "Zweiter Faktor", "双重验证")
         case "reason": return c.t("Reason", "Grund", "原因")

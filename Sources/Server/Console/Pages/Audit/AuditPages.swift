@@ -17,7 +17,7 @@ extension ConsolePage {
             return [
                 entry.time,
                 c.titled(c.link(c.label(ofAction: response.action), address), entry.summary),
-                entry.actor, c.titled("\(entry.subject)"), entry.outcome,
+                entry.actor, c.titled(c.breakable(entry.subject)), entry.outcome,
             ]
         }
         let table = c.table(
@@ -149,22 +149,23 @@ extension ConsoleContext {
                 "服务器每分钟为新记录签名"
             )
         )
-        return stats([copies(cluster.auditLog), signatures, forwarding(status.syslog)])
+        return stats([copies(cluster), signatures, forwarding(status.syslog)])
     }
 
-    /// Returns the tile for the `auditLog` text of `cluster.status`.
-    private func copies(_ state: String) -> HTML {
+    /// Returns the tile that shows whether the nodes' copies of the log are identical.
+    private func copies(_ cluster: ClusterStatusResponse) -> HTML {
         let label = t("Verification", "Prüfung", "校验")
-        let counts = state.split(separator: " ").compactMap { Int($0) }
-        if state.hasPrefix("identical"), counts.count == 2 {
+        if let result = cluster.auditVerification, !result.diverged {
+            let (matching, total) = (result.matchingNodes, result.totalNodes)
             let note = t(
-                "Identical on \(counts[0]) of \(counts[1]) nodes",
-                "Identisch auf \(counts[0]) von \(counts[1]) Knoten",
-                "\(counts[1]) 个节点中有 \(counts[0]) 个一致"
+                "Identical on \(matching) of \(total) nodes",
+                "Identisch auf \(matching) von \(total) Knoten",
+                "\(total) 个节点中有 \(matching) 个一致"
             )
             return stat(label, t("Verified", "Geprüft", "已通过"), note, tone: .good)
         }
-        guard state == "not verified yet" else {
+        guard cluster.auditVerification == nil else {
+            let state = cluster.auditLog
             return stat(label, t("Copies differ", "Kopien weichen ab", "副本不一致"), state, tone: .bad)
         }
         return stat(

@@ -24,8 +24,8 @@ extension ConsolePage {
             )
             return [
                 c.purpose(of: request),
-                request.isAboutRoom ? rooms(request.target) : c.titled("\(request.target)"),
-                c.titled("\(request.requestedBy)", c.time(request.requestedAt)),
+                request.isAboutRoom ? rooms(request.target) : c.titled(c.breakable(request.target)),
+                c.titled(c.breakable(request.requestedBy), c.time(request.requestedAt)),
                 c.state(of: request),
                 "\(request.isApproved ? "" : approve)\(request.isApproved && request.isErasure ? "" : cancel)",
             ]
@@ -63,11 +63,7 @@ extension ConsoleAction {
         let (target, requester) = (request.target, request.requestedBy)
         return ActionForm(
             summary: request.isErasure
-                ? c.t(
-                    "The messages and files of \(target) will be erased permanently. This cannot be undone.",
-                    "Die Nachrichten und Dateien von \(target) werden endgültig gelöscht. Das lässt sich nicht rückgängig machen.",
-                    "\(target) 的消息和文件将被永久清除。此操作无法撤销。"
-                )
+                ? c.erasureSummary(of: request)
                 : c.t(
                     "The action on \(target) will be allowed once. \(requester) must then repeat it.",
                     "Die Aktion für \(target) wird einmal erlaubt. \(requester) muss sie danach wiederholen.",
@@ -151,9 +147,35 @@ extension ConsoleContext {
             return titled("\(label(ofAction: String(name)))", note ?? arguments)
         }
         let origin = t("Requested by the user", "Vom Benutzer beantragt", "由用户本人申请")
-        return titled(
-            "\(t("Erase messages and files", "Nachrichten und Dateien löschen", "清除消息和文件"))",
-            request.action == "erasure" ? "" : origin
+        let name =
+            request.isAboutRoom
+            ? t(
+                "Erase the room’s messages and files",
+                "Nachrichten und Dateien des Raums löschen",
+                "清除房间的消息和文件"
+            )
+            : t(
+                "Deactivate account and erase its messages and files",
+                "Konto deaktivieren und seine Nachrichten und Dateien löschen",
+                "停用账户并清除其消息和文件"
+            )
+        return titled("\(name)", request.action == "erasure" ? "" : origin)
+    }
+
+    /// Returns the consequences of approving the erasure of a room or an account.
+    fileprivate func erasureSummary(of request: ApprovalResponse) -> String {
+        let target = request.target
+        guard request.isAboutRoom else {
+            return t(
+                "The account \(target) will be deactivated, and its messages and files will be erased permanently. This cannot be undone.",
+                "Das Konto \(target) wird deaktiviert, und seine Nachrichten und Dateien werden endgültig gelöscht. Das lässt sich nicht rückgängig machen.",
+                "账户 \(target) 将被停用，其消息和文件将被永久清除。此操作无法撤销。"
+            )
+        }
+        return t(
+            "The messages and files of \(target) will be erased permanently. This cannot be undone.",
+            "Die Nachrichten und Dateien von \(target) werden endgültig gelöscht. Das lässt sich nicht rückgängig machen.",
+            "\(target) 的消息和文件将被永久清除。此操作无法撤销。"
         )
     }
 

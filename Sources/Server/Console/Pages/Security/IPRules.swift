@@ -151,12 +151,12 @@ extension ConsoleAction {
 
 extension ConsoleContext {
     fileprivate var ruleLabel: String { t("Rule", "Regel", "规则") }
-    fileprivate var trafficLabel: String { t("Traffic", "Verkehr", "流量类型") }
+    var trafficLabel: String { t("Traffic", "Verkehr", "流量类型") }
     private var everyone: String { t("Everyone", "Alle", "所有人") }
 
     fileprivate func ruleRole(_ role: String?) -> HTML { role.map(roleName) ?? "\(everyone)" }
 
-    fileprivate func traffic(_ listener: String?) -> String {
+    func traffic(_ listener: String?) -> String {
         switch listener {
         case "client": t("Chat and login pages", "Chat und Anmeldeseiten", "聊天和登录页面")
         case "admin":

@@ -55,7 +55,7 @@ extension ConsolePage {
         }
         let headings = [
             c.t("Key", "Schlüssel", "密钥"), c.statusLabel, c.createdLabel,
-            c.t("Files", "Dateien", "文件数"), c.t("Size", "Größe", "大小"),
+            c.t("Files", "Dateien", "文件数"), c.t("Data encrypted", "Verschlüsselte Daten", "已加密数据量"),
         ]
         let card = c.card(
             c.t("Data keys of \(node)", "Datenschlüssel von \(node)", "\(node) 的数据密钥"),

@@ -28,7 +28,7 @@ private struct LandingPage {
             "<p><a href=\"\($0.issuer)account\">\(strings.manageAccount)</a></p>"
         }
         return Page(
-            title: settings.serverName,
+            title: settings.branding.name,
             language: language,
             content: """
                 <h1>\(settings.serverName)</h1>

@@ -1,5 +1,3 @@
-package import MatrixModel
-
 /// The server notices user, which is the account that sends server notices.
 extension UserID {
     /// Returns the ID of the server notices user. It cannot be registered or logged in to, because
