@@ -412,8 +412,10 @@ def test_botnet_is_throttled_but_its_stored_detections_are_bounded(context):
         site.log_in(f"name{number}-{network}", FAST_PASSWORD, network)
     eventually(lambda: audit_log.lines(site.nodes[0], "detection.omit"), "further networks are only counted")
     # Writes that are in progress can exceed the limit of 100.
-    assert 100 <= len(site.detections(kind="password_spraying")) < 140
-    eventually(lambda: site.log_in("anna", FAST_PASSWORD, networks[-1]) == 429, "an omitted network is throttled")
+    stored = site.detections(kind="password_spraying")
+    assert 100 <= len(stored) < 140
+    omitted = max(set(networks) - {each.get("network") for each in stored})
+    eventually(lambda: site.log_in("anna", "wrong", omitted) == 429, "an omitted network is throttled")
 
 
 @pytest.mark.timeout(300)

@@ -55,6 +55,8 @@ def test_killed_node_and_lost_quorum_appear_without_a_reload(context):
     assert seconds < 5
     assert cluster.run("window.wasLoaded && document.activeElement.search") == "?name=b", "the update moved the focus"
     assert "Installation checks" in overview.text, "a quick update removed the parts that it omits"
+    assert "On c, run:" in overview.text
+    _shows(cluster, "cannot tolerate another node failure")
     assert before and audited() == before, "the updates added audit entries"
     console.look(cluster, "node-down")
 
@@ -137,6 +139,7 @@ def test_drills_are_listed_and_a_failed_drill_is_prominent(context):
     data.failed_drill("the recovery key does not match")
     window.open(f"{CONSOLE}/backups")
     assert "Last restore drill\n\nFailed" in window.text and "needs attention" in window.text
+    assert "Unverified" in window.text and f"backup drill {data.target} --recovery-file" in window.text
     assert window.run("[...document.querySelectorAll('.list .badge')].map(each => each.innerText)") == [
         "Drill failed", "Failed", "Passed", "Passed",
     ]  # fmt: skip

@@ -318,6 +318,10 @@ def test_second_administrator_approves_and_rejects_requests(context):
     first.open("users/role?name=second")
     first.submit(role="user")
     first.open("users/deactivate?name=mallory")
+    assert "only requests approval" not in first.text
+    first.window.click("[name=erase]")
+    assert "only requests approval" in first.text and "will be signed out" not in first.text
+    first.check("erasure-warning")
     assert "Waiting for approval" in first.submit(erase=True, confirmation=mallory.user)
     assert not show(console, "user", "show", "mallory")["deactivated"]
 

@@ -138,10 +138,11 @@ extension ConsoleContext {
     /// Returns an identifier in a fixed-width font.
     func code(_ text: String) -> HTML { "<code>\(breakable(text))</code>" }
 
-    /// Returns an identifier that can wrap after its separators. A text with spaces is unchanged.
+    /// Returns an identifier that can wrap after its separators. In a text with spaces, only the
+    /// underscore is a separator.
     func breakable(_ text: String) -> HTML {
-        guard !text.contains(where: { $0.isWhitespace }) else { return "\(text)" }
-        let separators: Set<Character> = [".", "_", ":", "-"]
+        let hasSpaces = text.contains(where: { $0.isWhitespace })
+        let separators: Set<Character> = hasSpaces ? ["_"] : [".", "_", ":", "-"]
         var parts: [HTML] = []
         var part = ""
         for character in text {

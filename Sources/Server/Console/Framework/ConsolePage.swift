@@ -70,6 +70,8 @@ struct ActionForm {
     var fields: [HTML] = []
     /// A text that the user must type before an irreversible action runs.
     var typedConfirmation: String?
+    /// The label of the submit button, if it differs from the action's title.
+    var buttonLabel: HTML?
 }
 
 /// The outcome of an action, which the console shows on a result page.

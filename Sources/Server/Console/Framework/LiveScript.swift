@@ -47,6 +47,11 @@ enum LiveScript {
         }
         poll('quick', isLive ? 1000 : 3000);
         if (isLive && document.querySelector('.slow')) poll('full', 30000);
+        if ($('copy') && navigator.clipboard) {
+          $('copy').hidden = false;
+          $('copy').onclick = () => navigator.clipboard.writeText($('secret').textContent).then(
+            () => $('copy').textContent = $('copy').dataset.done, () => getSelection().selectAllChildren($('secret')));
+        }
         // Reloading a result page must not repeat the action.
         if ($('done')) history.replaceState(null, '', $('done').href);
         for (const type of ['click', 'keydown']) addEventListener(type, event => {

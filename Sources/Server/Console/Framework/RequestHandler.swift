@@ -103,13 +103,14 @@ struct RequestHandler: Sendable {
         }
         let alert: HTML = problem.map { "<p role=\"alert\">\($0)</p>" } ?? ""
         let style = action.isDestructive ? "destructive" : "primary"
+        let label: HTML = form.buttonLabel ?? "\(title)"
         let content: HTML = """
             <div class="dialog">\(c.header(title))
             <form class="card" method="post" action="\(c.url(changing: [:]))">\(alert)
             <p class="summary">\(form.summary)</p>\(form.details)
             \(HTML(joining: form.fields))\(confirmation ?? "")
             <input type="hidden" name="csrf" value="\(c.formToken)">
-            <div class="buttons submit"><button class="\(style)">\(title)</button>
+            <div class="buttons submit"><button class="\(style)">\(label)</button>
             \(c.linkButton(c.t("Cancel", "Abbrechen", "取消"), action.back(c)))</div>
             </form></div>
             """
@@ -129,6 +130,8 @@ struct RequestHandler: Sendable {
             )
             let content: HTML = """
                 \(c.notice(.good, text))<h2>\(label)</h2><pre class="command" id="secret">\(value)</pre>\
+                <button class="quiet" id="copy" aria-live="polite" \
+                data-done="\(c.t("Copied", "Kopiert", "已复制"))" hidden>\(c.t("Copy", "Kopieren", "复制"))</button>\
                 \(c.hint(note))
                 """
             return resultPage(of: action, content: content)

@@ -96,6 +96,7 @@ private enum Style {
         .list tr+tr td{border-top:1px solid var(--rule)}
         .list td>div>a:not(.button){font-weight:500}
         .list td code,.list td a:not(.button),.facts dd,.long,h1{overflow-wrap:anywhere}
+        @media(min-width:72rem){.audit th:nth-child(4){width:16.5rem}}
         .settings .list td:first-child code{overflow-wrap:break-word}
         .list p{margin:0}
         .row-actions .buttons{flex-wrap:nowrap;justify-content:flex-end}
@@ -142,6 +143,7 @@ private enum Style {
         .items>li>div:first-child{flex:1 1 15rem;min-width:0;overflow-wrap:anywhere}
         .items .facts>div{padding:.1875rem 0;border:0}
         .items p{margin:0 0 .25rem}
+        .items .title{margin-bottom:.25rem;font-weight:600}
         .items .badge{margin-right:.375rem}
         .more{margin-top:.75rem}
         .more>summary{padding:.25rem 0;font-weight:500;color:var(--link)}
@@ -154,6 +156,9 @@ private enum Style {
         .field label{margin-top:0}
         .field .hint{margin-top:.375rem}
         .check{margin:0}
+        .if-erase,form:has([name=erase]:checked) :is(.summary,.unless-erase){display:none}
+        form:has([name=erase]:checked) .if-erase{display:block}
+        .buttons+.hint,#copy+.hint{margin-top:.5rem}
         .filters{display:flex;flex-wrap:wrap;gap:.75rem;align-items:flex-end;margin-bottom:1rem}
         .filters .field{flex:1 1 9rem;max-width:26rem;margin:0}
         .filters button{min-height:2.375rem}
@@ -227,9 +232,9 @@ private enum Style {
         .list thead{display:none}
         .list tr{padding:.75rem 0;border-top:1px solid var(--rule)}
         .list tr:last-child{padding-bottom:0}
-        .list td,.list tr+tr td{display:grid;grid-template-columns:7.25rem minmax(0,1fr);gap:.75rem;\
+        .list td,.list tr+tr td{display:grid;grid-template-columns:5.5rem minmax(0,1fr);gap:.5rem;\
         padding:.1875rem 0;border:0;overflow-wrap:anywhere}
-        .list td::before{content:attr(data-label);color:var(--soft)}
+        .list td::before{content:attr(data-label);color:var(--soft);hyphens:auto}
         .list td:first-child,.list tr+tr td:first-child{display:block;font-weight:600}
         .list td:first-child::before,.list .row-actions::before{content:none}
         .list td.row-actions,.list tr+tr td.row-actions{display:block;padding-top:.5rem}

@@ -117,7 +117,7 @@ extension ConsoleContext {
             }
             // The evidence of a detection names its kind, so the heading needs no ID.
             let target = AlertKind(rawValue: alert.kind) == .detection ? nil : alert.target
-            let remedy: HTML = "<p>\(t("Fix:", "Abhilfe:", "解决方法：")) \(message(alert.remedy))</p>"
+            let remedy: HTML = "<p>\(t("Fix:", "Abhilfe:", "解决方法：")) \(fix(for: alert))</p>"
             return """
                 <li><div><p>\(severityBadge(isCritical: alert.isCritical))\
                 <strong>\(alertName(alert.kind, target))</strong></p>\
@@ -126,6 +126,34 @@ extension ConsoleContext {
                 """
         }
         return "\(items(rows))\(englishOnlyHint)"
+    }
+
+    /// Returns the remedy of an alert. It refers to a page of the console if one offers more than
+    /// the general command.
+    private func fix(for alert: AlertResponse) -> HTML {
+        let text: String
+        switch AlertKind(rawValue: alert.kind) {
+        case .detection where can(\.detectionList):
+            text = t(
+                "Select Review to see the account and the evidence.",
+                "Wählen Sie „Prüfen“, um das Konto und die Belege zu sehen.",
+                "选择“查看”以了解相关账户和证据。"
+            )
+        case .nodeDown where can(\.clusterRemove):
+            text = t(
+                "Start the node or repair its network. If it is permanently lost, remove it on the Cluster page.",
+                "Starten Sie den Knoten oder reparieren Sie sein Netzwerk. Ist er dauerhaft verloren, entfernen Sie ihn auf der Seite „Cluster“.",
+                "请启动该节点或修复其网络。如果该节点已永久丢失，请在“集群”页面将其移除。"
+            )
+        case .drillFailed where can(\.backupStatus):
+            text = t(
+                "Follow the steps at the top of the Backups page.",
+                "Folgen Sie den Schritten oben auf der Seite „Backups“.",
+                "请按照“备份”页面顶部的步骤操作。"
+            )
+        default: return message(alert.remedy)
+        }
+        return "\(text)"
     }
 
     private func maySilence(_ kind: String) -> Bool {

@@ -57,6 +57,15 @@ extension ConsoleAction {
 extension BackupStatusResponse.Target {
     /// Whether the copy is up to date, and a failed drill is the only problem.
     fileprivate var hasOnlyFailedDrill: Bool { failedDrill?.isOnlyProblem == true }
+
+    /// The location of the target, quoted if a shell would split or expand it.
+    fileprivate var shellArgument: String {
+        let punctuation: Set<Character> = ["/", ".", "_", ":", "-"]
+        let isPlain = target.allSatisfy { $0.isLetter || $0.isNumber || punctuation.contains($0) }
+        let parts = target.split(separator: "'" as Character, omittingEmptySubsequences: false)
+        let escaped: String = parts.joined(separator: "'\\''")
+        return isPlain ? target : "'\(escaped)'"
+    }
 }
 
 extension ConsoleContext {
@@ -81,7 +90,9 @@ extension ConsoleContext {
             return stat(label, t("None", "Keines", "无"), note, tone: .bad)
         }
         let note = status.healthy ? t("Up to date", "Aktuell", "已是最新") : problem
-        return stat(label, ago(newest), note, tone: status.healthy ? .good : .bad)
+        let hasFailedDrill = status.targets.contains { $0.failedDrill != nil }
+        let value = hasFailedDrill ? t("Unverified", "Unbestätigt", "未验证") : ago(newest)
+        return stat(label, value, note, tone: status.healthy ? .good : .bad)
     }
 
     fileprivate var messagesCheckedLabel: String {
@@ -143,14 +154,20 @@ private struct BackupsPage {
             return "<p>\(text)</p>"
         }
         let text = c.t(
-            "Check that the recovery file belongs to this backup. Then run the drill again on a node:",
-            "Prüfen Sie, ob die Wiederherstellungsdatei zu diesem Backup gehört. Wiederholen Sie dann den Test auf einem Knoten:",
-            "请检查恢复文件是否属于此备份，然后在节点上重新运行演练："
+            "Check that the recovery file belongs to this backup. The “Run restore drill” button does not test the recovery file, so repeat the drill on a node:",
+            "Prüfen Sie, ob die Wiederherstellungsdatei zu diesem Backup gehört. Die Schaltfläche „Wiederherstellung testen“ prüft diese Datei nicht. Wiederholen Sie den Test daher auf einem Knoten:",
+            "请检查恢复文件是否属于此备份。“运行恢复演练”按钮不会检验恢复文件，因此请在节点上重新运行演练："
         )
         let command = c.command(
-            "sudo warbler backup drill TARGET --recovery-file warbler-recovery.txt"
+            "sudo warbler backup drill \(target.shellArgument) --recovery-file warbler-recovery.txt"
         )
-        return "<p>\(text)</p>\(command)"
+        let lost = c.t(
+            "Without a matching file, this backup cannot be restored. In that case, add an empty target with a new recovery file name (see “Add a target”), and test the new file. Then stop the old backup:",
+            "Ohne passende Datei lässt sich dieses Backup nicht wiederherstellen. Fügen Sie in diesem Fall ein leeres Ziel mit einem neuen Namen für die Wiederherstellungsdatei hinzu (siehe „Ziel hinzufügen“), und testen Sie die neue Datei. Beenden Sie dann das alte Backup:",
+            "如果没有匹配的文件，此备份将无法恢复。此时请使用新的恢复文件名添加一个空目标（见“添加备份目标”），并检验新文件，然后停止旧备份："
+        )
+        let stop = c.command("sudo warbler backup stop \(target.shellArgument)")
+        return "<p>\(text)</p>\(command)<p>\(lost)</p>\(stop)"
     }
 
     private var periodTile: HTML {
@@ -158,6 +175,14 @@ private struct BackupsPage {
         guard let start = status.historyStartsAt,
             let end = status.targets.compactMap(\.restorableUntil).max()
         else { return c.stat(label, "–") }
+        guard status.targets.contains(where: { $0.failedDrill == nil }) else {
+            let note = c.t(
+                "Known after a drill passes",
+                "Erst nach bestandenem Test bekannt",
+                "演练通过后方可确定"
+            )
+            return c.stat(label, c.t("Unknown", "Unbekannt", "未知"), note, tone: .warning)
+        }
         let (since, days) = (c.time(start), status.windowDays)
         let note = c.t(
             "Since \(since); limit: \(days) days",
@@ -191,7 +216,7 @@ private struct BackupsPage {
     private var targetsCard: HTML {
         let headings = [
             c.t("Target", "Ziel", "目标"), c.t("Status", "Status", "状态"),
-            c.t("Restorable up to", "Stand", "可恢复至"), c.t("Delay", "Rückstand", "延迟"),
+            c.t("Copied up to", "Kopiert bis", "已复制至"), c.t("Delay", "Rückstand", "延迟"),
             c.t("Size", "Größe", "大小"),
         ]
         let rows = status.targets.map { target -> [HTML] in

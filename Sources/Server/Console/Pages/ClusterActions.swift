@@ -16,7 +16,7 @@ extension ConsoleAction {
                 "Knoten \(node.name) übergibt seine Arbeit an die anderen Knoten, damit Sie ihn zur Wartung anhalten können. Die Benutzer bleiben verbunden, und Sie können den Knoten jederzeit wieder einsetzen.",
                 "节点 \(node.name) 会将工作移交给其他节点，以便停机维护。用户连接不受影响，您可以随时恢复该节点。"
             ),
-            details: c.facts(of: node)
+            details: try c.warningAndFacts(of: node)
         )
     } perform: { c in
         let name = try c.required("name")
@@ -71,7 +71,7 @@ extension ConsoleAction {
                 "Knoten \(node.name) verlässt den Cluster dauerhaft und vernichtet seine Schlüssel. Dies lässt sich nicht rückgängig machen. Um den Rechner wieder zu verwenden, müssen Sie ihn als neuen Knoten hinzufügen.",
                 "节点 \(node.name) 将永久退出集群并销毁其加密密钥。此操作无法撤销。如需再次使用该机器，必须将其作为新节点添加。"
             ),
-            details: c.facts(of: node),
+            details: try c.warningAndFacts(of: node),
             typedConfirmation: node.name
         )
     } perform: { c in
@@ -90,6 +90,13 @@ extension ConsoleAction {
 extension ConsoleContext {
     fileprivate func selectedNode() throws -> NodeResponse {
         try run(\.clusterShow, NameRequest(name: try required("name")))
+    }
+
+    /// Returns the facts of a node, after a warning if the cluster needs that node.
+    fileprivate func warningAndFacts(of node: NodeResponse) throws -> HTML {
+        guard node.up else { return facts(of: node) }
+        let status = try run(\.clusterStatus, ClusterStatusRequest(quick: true))
+        return "\(toleranceWarning(status))\(facts(of: node))"
     }
 
     fileprivate func facts(of node: NodeResponse) -> HTML {

@@ -75,7 +75,31 @@ extension ConsoleContext {
                 "Knoten \(names) \(down.count == 1 ? "ist" : "sind") ausgefallen, aber der Chat ist weiter verfügbar.",
                 "节点 \(names) 已离线，但聊天服务仍然可用。"
             )
-        return notice(.bad, text, "<p>\(message(status.nextStep))</p>")
+        let place = t(
+            "On \(names), run:",
+            "Führen Sie auf \(names) aus:",
+            "请在 \(names) 上执行："
+        )
+        let start: HTML = "<p>\(place)</p>\(command("sudo systemctl start warbler"))"
+        // Other advice concerns nodes that may still be running.
+        let steps: HTML = status.nextStep.hasPrefix("Start node") ? start : ""
+        return notice(.bad, text, "<p>\(message(status.nextStep))</p>\(steps)")
+    }
+
+    /// Returns a warning if a cluster of several nodes needs every node that is running.
+    func toleranceWarning(_ status: ClusterStatusResponse) -> HTML {
+        guard status.members.count > 1, status.failureTolerance.integer == 0 else { return "" }
+        let title = t(
+            "The cluster cannot tolerate another node failure.",
+            "Der Cluster verkraftet keinen weiteren Knotenausfall.",
+            "集群无法再承受节点故障。"
+        )
+        let text = t(
+            "Stopping a running node can stop the chat. Before you drain or remove a running node, start the nodes that are down or add a node.",
+            "Das Anhalten eines laufenden Knotens kann den Chat stoppen. Starten Sie die ausgefallenen Knoten oder fügen Sie einen Knoten hinzu, bevor Sie einen laufenden Knoten entlasten oder entfernen.",
+            "停止运行中的节点可能导致聊天服务中断。排空或移除运行中的节点之前，请先启动离线节点或添加节点。"
+        )
+        return notice(.warning, title, "<p>\(text)</p>")
     }
 }
 
@@ -112,7 +136,9 @@ private struct ClusterPage {
             "房间和账户分布在多个分区中，每个分区由一个节点主导写入。分区数包含服务器的内部分区。滞后是节点尚未收到的变更数量。"
         )
         let tables = regions.map { nodeTable(of: $0, isNamed: regions != [nil]) }
-        let nodes = c.card(c.t("Nodes", "Knoten", "节点"), legend, HTML(joining: tables))
+        // The container always exists, so that a live update keeps the focus in the tables.
+        let body: HTML = "<div>\(c.toleranceWarning(status))</div>\(HTML(joining: tables))"
+        let nodes = c.card(c.t("Nodes", "Knoten", "节点"), legend, body)
         return """
             \(c.header(c.t("Cluster", "Cluster", "集群"), subtitle))
             <div id="health">\(c.clusterProblem(status) ?? advice)</div>\(c.stats(tiles))
@@ -132,23 +158,18 @@ private struct ClusterPage {
     }
 
     private var placementTile: HTML {
-        let label = c.t("Goal: survive the loss of", "Ziel: Ausfall verkraften", "目标：可承受的故障范围")
+        let label = c.t("Survival goal", "Ausfallschutz", "容灾目标")
         guard let placement = status.placement, let goal = placement.survive else {
             let note = c.t("No goal for regions is set", "Kein Ziel für Regionen", "未设置区域目标")
-            return c.stat(label, c.t("One node", "Ein Knoten", "一个节点"), note)
+            return c.stat(label, "–", note)
         }
-        let value =
-            switch goal {
-            case "region": c.t("One region", "Eine Region", "一个区域")
-            case "zone": c.t("One zone", "Eine Zone", "一个可用区")
-            default: c.t("One node", "Ein Knoten", "一个节点")
-            }
-        let isMet = placement.goalMet == true
         let note =
-            isMet
-            ? c.t("Can fail without an outage", "Darf ohne Störung ausfallen", "故障时不影响服务")
-            : c.t("The goal is not met", "Das Ziel ist nicht erreicht", "未达到目标")
-        return c.stat(label, value, note, tone: isMet ? .good : .warning)
+            goal == "zone"
+            ? c.t("Survive the loss of one zone", "Ausfall einer Zone überstehen", "承受一个可用区故障")
+            : c.t("Survive the loss of one region", "Ausfall einer Region überstehen", "承受一个区域故障")
+        return placement.goalMet == true
+            ? c.stat(label, c.t("Met", "Erreicht", "已达到"), note, tone: .good)
+            : c.stat(label, c.t("Not met", "Verfehlt", "未达到"), note, tone: .warning)
     }
 
     // MARK: Nodes

@@ -32,15 +32,22 @@ private struct OverviewPage {
     func html() throws -> HTML {
         let backup = try c.slow("backup") { c.backupTile(try c.run(\.backupStatus)) }
         let tiles = [c.nodesTile(cluster), c.toleranceTile(cluster), backup, alertsTile]
-        let checks = try c.slow("doctor") { doctorCard(try c.run(\.doctor)) }
+        // Two slow parts share one run of the checks.
+        var report: DoctorResponse?
+        let checks = try c.slow("doctor") {
+            let result = try c.run(\.doctor)
+            report = result
+            return doctorCard(result)
+        }
+        let attention = c.slow("attention") { checksNotice(report?.findings ?? []) }
         let charts = try c.slow("charts") { chartCards(try c.run(\.historyShow)) }
         // Both containers always exist, so that a live update finds the slow parts in their places.
         let above: HTML = alerts.isEmpty ? "" : alertsCard
         let below: HTML = alerts.isEmpty ? alertsCard : ""
         return """
             \(c.header(c.t("Overview", "Übersicht", "概览")))
-            <div id="health">\(health)</div>\(c.stats(tiles))<div>\(above)</div>\
-            \(charts)<div>\(below)</div>\(checks)
+            <div id="health">\(health)</div>\(attention)\(c.stats(tiles))<div>\(above)</div>\
+            \(charts)<div>\(below)</div><div id="checks">\(checks)</div>
             """
     }
 
@@ -91,6 +98,27 @@ private struct OverviewPage {
     }
 
     // MARK: Checks
+
+    /// Returns a link to the checks that have not passed, or nothing if there are none.
+    private func checksNotice(_ findings: [DoctorResponse.Finding]) -> HTML {
+        let count = findings.count
+        guard count > 0 else { return "" }
+        let text = c.t(
+            count == 1
+                ? "1 installation check needs attention"
+                : "\(count) installation checks need attention",
+            count == 1
+                ? "1 Prüfung der Installation meldet ein Problem"
+                : "\(count) Prüfungen der Installation melden Probleme",
+            "\(count) 项安装检查需要处理"
+        )
+        let isCritical = findings.contains { $0.severity == .critical }
+        let tone: Tone = isCritical ? .bad : .warning
+        return """
+            <div class="notice \(tone.rawValue)">\(tone.icon.html)\
+            <div><p><strong>\(c.link(text, "#checks"))</strong></p></div></div>
+            """
+    }
 
     private func doctorCard(_ report: DoctorResponse) -> HTML {
         let findings = report.findings.map { finding -> HTML in

@@ -19,9 +19,9 @@ private struct SettingsPage {
     var html: HTML {
         let node = report.reportedBy
         let subtitle = c.t(
-            "The values in effect on node \(node). To change one, edit the configuration file and restart the node. The configuration reference describes each setting. Secrets are hidden.",
-            "Die Werte, die auf dem Knoten \(node) gelten. Bearbeiten Sie zum Ändern die Konfigurationsdatei und starten Sie den Knoten neu. Die Konfigurationsreferenz beschreibt jede Einstellung. Geheimnisse sind ausgeblendet.",
-            "节点 \(node) 上当前生效的值。如需更改，请编辑配置文件并重启节点。配置参考文档介绍了每项设置。机密内容已隐藏。"
+            "The values in effect on node \(node). To change one, edit the configuration file (usually /etc/warbler/warbler.yaml) and restart the node. Repeat this on every node, one at a time, unless the setting is specific to one node. The command “warbler config default” describes each setting. Secrets are hidden.",
+            "Die Werte, die auf dem Knoten \(node) gelten. Bearbeiten Sie zum Ändern die Konfigurationsdatei (meist /etc/warbler/warbler.yaml) und starten Sie den Knoten neu. Wiederholen Sie das nacheinander auf jedem Knoten, sofern die Einstellung nicht nur einen Knoten betrifft. Der Befehl „warbler config default“ beschreibt jede Einstellung. Geheimnisse sind ausgeblendet.",
+            "节点 \(node) 上当前生效的值。如需更改，请编辑配置文件（通常为 /etc/warbler/warbler.yaml）并重启节点。除非该设置仅针对单个节点，否则请在每个节点上逐一重复此操作。命令“warbler config default”会列出并说明每项设置。机密内容已隐藏。"
         )
         let header = c.header(c.t("Settings", "Einstellungen", "设置"), subtitle)
         return "\(header)\(comparison)<div class=\"card settings\">\(filter)\(list)</div>"

@@ -37,7 +37,11 @@ extension DoctorCheck {
             "backup-drill",
             .critical,
             "The last restore drills passed",
-            fix: "Run `warbler backup status` to see the error, then `warbler backup drill`."
+            fix: """
+                Run `warbler backup status` to see the error, then `warbler backup drill TARGET`. \
+                If the failed drill used the recovery file, add `--recovery-file FILE`, because \
+                ordinary drills do not test that file.
+                """
         ) { snapshot in
             let targets = try snapshot.targets()
             let failed = targets.filter(\.hasDrillProblem).map(\.target)

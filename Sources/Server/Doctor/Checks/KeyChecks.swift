@@ -27,7 +27,7 @@ extension DoctorCheck {
             "The root key is stored apart from the data",
             fix: """
                 Move the key to another disk and set `keys.path`, or set `keys.provider` to exec. \
-                See Specs/HowTo/HardenServer.md.
+                See Specs/HowTo/HardenServer.md in the Warbler source directory.
                 """
         ) { snapshot in
             guard let key = try snapshot.keyFiles.get().first(where: \.isRootKey) else {

@@ -48,8 +48,30 @@ struct AuditEntryView {
         return c.titled("\(String(actor.dropFirst("unix:".count)))", place)
     }
 
-    var subject: String {
-        self["subject"] ?? self["target_node"].map(cluster.name(ofNode:)) ?? "–"
+    var subject: HTML {
+        let name = self["subject"] ?? self["target_node"].map(cluster.name(ofNode:)) ?? "–"
+        return name.hasPrefix("!") ? c.roomLink(name) : c.breakable(name)
+    }
+
+    /// The action that an approval request asks for, or the step of a command that writes several
+    /// entries.
+    var qualifier: String? {
+        if entry.action == "approval.request" {
+            if let command = self["command"] {
+                return c.label(ofAction: String(command.prefix { $0 != " " }))
+            }
+            return entry.outcome == "succeeded" ? c.t("Erase data", "Daten löschen", "清除数据") : nil
+        }
+        if entry.outcome == "started", self["actor"] == nil, self["address"] != nil {
+            return c.t("first step", "erster Schritt", "第一步")
+        }
+        guard CommandRule.all[entry.action]?.audit == .write, self["actor"] != nil,
+            entry.outcome != "denied"
+        else { return nil }
+        if entry.outcome == "started" { return c.t("command received", "Befehl erhalten", "已收到命令") }
+        return self["before"] == nil && self["after"] == nil
+            ? c.t("command finished", "Befehl beendet", "命令已结束")
+            : c.t("change saved", "Änderung gespeichert", "更改已保存")
     }
 
     var outcome: HTML {
@@ -73,7 +95,9 @@ struct AuditEntryView {
         }
         let line = members.prefix(3).map { "\(label(of: $0.name)): \(value(of: $0))" }
             .joined(separator: " · ")
-        return line.count > 100 ? line.prefix(100) + "…" : line
+        guard line.count > 100 else { return line }
+        let start = line.prefix(100)
+        return start[..<(start.lastIndex(of: " ") ?? start.endIndex)] + " …"
     }
 
     /// The action's name and all details that have no place in the overview.
@@ -93,6 +117,7 @@ struct AuditEntryView {
         case "node", "target_node": cluster.name(ofNode: text)
         case "role", "arg_role": Role(name: text).map(c.name(of:)) ?? text
         case "arg_listener": c.traffic(text)
+        case "scope": ipRuleScope(text)
         case "arg_edit": ipRuleEdit(text)
         case "arg_survive": failureDomain(text)
         // The value is a JSON array, which a long list splits into several details.
@@ -101,6 +126,14 @@ struct AuditEntryView {
         case _ where text == "false": c.t("no", "nein", "否")
         default: text
         }
+    }
+
+    /// Returns the readable form of a scope such as `role=any listener=admin`.
+    private func ipRuleScope(_ scope: String) -> String {
+        let parts = scope.split(whereSeparator: { $0 == " " || $0 == "=" }).map { String($0) }
+        guard parts.count == 4 else { return scope }
+        let role = Role(name: parts[1]).map(c.name(of:)) ?? c.everyone
+        return "\(c.traffic(parts[3] == "any" ? nil : parts[3])) (\(role))"
     }
 
     private func ipRuleEdit(_ edit: String) -> String {
@@ -137,6 +170,7 @@ struct AuditEntryView {
         case "arg_role": return c.roleLabel
         case "arg_listener": return c.trafficLabel
         case "arg_networks": return c.t("Networks", "Netze", "网络")
+        case "scope": return c.t("Applies to", "Gilt für", "适用范围")
         case "arg_survive": return c.t("Goal", "Ziel", "目标")
         case "arg_home_region": return c.t("Home region", "Heimatregion", "主区域")
         case "node": return c.t("Handled by node", "Bearbeitet von Knoten", "处理节点")

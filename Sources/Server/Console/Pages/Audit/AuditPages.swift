@@ -14,10 +14,11 @@ extension ConsolePage {
         let rows = page.entries.map { response -> [HTML] in
             let entry = AuditEntryView(c: c, entry: response, cluster: cluster)
             let address = c.url("audit/show", ["entry": String(response.number)])
+            let link = c.link(c.label(ofAction: response.action), address)
+            let qualifier: String = entry.qualifier.map { " (\($0))" } ?? ""
             return [
-                entry.time,
-                c.titled(c.link(c.label(ofAction: response.action), address), entry.summary),
-                entry.actor, c.titled(c.breakable(entry.subject)), entry.outcome,
+                entry.time, c.titled("\(link)\(qualifier)", entry.summary),
+                entry.actor, c.titled(entry.subject), entry.outcome,
             ]
         }
         let table = c.table(
@@ -39,7 +40,7 @@ extension ConsolePage {
         )
         let list = c.card(
             c.t("Entries", "Einträge", "记录"),
-            "\(c.auditFilters)\(table)\(c.cursorPager(next: page.next.map { String($0) }))"
+            "\(c.auditFilters)<div class=\"audit\">\(table)</div>\(c.cursorPager(next: page.next.map { String($0) }))"
         )
         return "\(header)\(c.verification(try c.run(\.auditStatus), cluster))\(list)"
     }
@@ -68,7 +69,7 @@ extension ConsolePage {
         let overview = c.facts([
             (c.t("Time", "Zeit", "时间"), entry.time),
             (c.t("By", "Von", "操作者"), entry.actor),
-            (c.t("Affects", "Betrifft", "对象"), "\(entry.subject)"),
+            (c.t("Affects", "Betrifft", "对象"), entry.subject),
             (c.t("Result", "Ergebnis", "结果"), entry.outcome),
             (c.t("Signature", "Signatur", "签名"), signature),
         ])
@@ -124,7 +125,10 @@ extension ConsoleContext {
         ]
         return filterForm(
             [
-                textField("user", userLabel),
+                textField(
+                    "user",
+                    t("By or affecting user", "Von oder betrifft Benutzer", "操作者或相关用户")
+                ),
                 selectField("action", t("Action", "Aktion", "操作"), groups),
                 textField("since", t("From (UTC)", "Ab (UTC)", "起始日期（UTC）"), type: "date"),
                 textField("until", t("Before (UTC)", "Vor (UTC)", "早于（UTC）"), type: "date"),

@@ -28,7 +28,11 @@ extension ConsolePage {
             actions: [
                 c.button(
                     .quarantineFile,
-                    label: c.t("Quarantine by address", "Quarantäne per Adresse", "按地址隔离")
+                    label: c.t(
+                        "Quarantine by file address",
+                        "Quarantäne per Dateiadresse",
+                        "按文件地址隔离"
+                    )
                 )
             ],
             "\(search)\(try c.fileTable())"

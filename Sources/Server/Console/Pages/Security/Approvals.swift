@@ -11,7 +11,7 @@ extension ConsolePage {
     ) { c in
         let page = c.page(of: try c.run(\.approvalList).approvals)
         let rooms = c.roomNames(page.items.filter(\.isAboutRoom).map(\.target))
-        let rows = page.items.map { request -> [HTML] in
+        let items = page.items.map { request -> HTML in
             let approve = c.button(
                 .approveRequest,
                 ["id": request.id, "target": request.target],
@@ -22,22 +22,24 @@ extension ConsolePage {
                 ["id": request.id],
                 label: c.t("Reject", "Ablehnen", "拒绝")
             )
-            return [
-                c.purpose(of: request),
-                request.isAboutRoom ? rooms(request.target) : c.titled(c.breakable(request.target)),
-                c.titled(c.breakable(request.requestedBy), c.time(request.requestedAt)),
-                c.state(of: request),
-                "\(request.isApproved ? "" : approve)\(request.isApproved && request.isErasure ? "" : cancel)",
-            ]
+            let target = request.isAboutRoom ? rooms(request.target) : c.breakable(request.target)
+            let requester = c.titled(c.breakable(request.requestedBy), c.time(request.requestedAt))
+            let facts = c.facts([
+                (c.targetLabel, target), (c.requesterLabel, requester),
+                (c.statusLabel, c.state(of: request)),
+            ])
+            let buttons = c.buttons([
+                request.isApproved ? "" : approve,
+                request.isApproved && request.isErasure ? "" : cancel,
+            ])
+            return
+                "<li><div><div class=\"title\">\(c.purpose(of: request))</div>\(facts)</div>\(buttons)</li>"
         }
-        let table = c.table(
-            [c.requestLabel, c.targetLabel, c.requesterLabel, c.statusLabel, ""],
-            rows,
-            empty: c.empty(
-                c.t("Nothing waits for approval", "Keine offenen Genehmigungen", "没有待审批的请求"),
-                icon: .good
-            )
+        let none = c.empty(
+            c.t("Nothing waits for approval", "Keine offenen Genehmigungen", "没有待审批的请求"),
+            icon: .good
         )
+        let list = items.isEmpty ? none : c.items(items)
         let card = c.card(
             c.t("Pending approvals", "Offene Genehmigungen", "待审批的请求"),
             c.t(
@@ -45,7 +47,7 @@ extension ConsolePage {
                 "Heikle Aktionen wie das Löschen von Daten laufen erst, wenn ein zweiter Administrator sie genehmigt.",
                 "清除数据等敏感操作须经另一位管理员批准后才会执行。"
             ),
-            "\(table)\(page.pager)"
+            "\(list)\(page.pager)"
         )
         return "\(c.securityHeader)\(card)"
     }

@@ -25,9 +25,9 @@ extension ConsolePage {
         let openCard = c.card(
             c.t("Open detections", "Offene Erkennungen", "未处理的异常"),
             c.t(
-                "A detection ends by itself one hour after its latest evidence. An administrator can lock an account on its page, or block a network under “IP rules”.",
-                "Eine Erkennung endet eine Stunde nach dem letzten Beleg von selbst. Ein Administrator kann ein Konto auf dessen Seite und ein Netz unter „IP-Regeln“ sperren.",
-                "异常会在最后一次出现证据的一小时后自动结束。管理员可在账户页面锁定账户，或在“IP 规则”中阻止网络。"
+                "A detection ends by itself one hour after its latest evidence. To stop an attack, block its network under “IP rules”. The account is often the victim, so lock it only if it may be compromised.",
+                "Eine Erkennung endet eine Stunde nach dem letzten Beleg von selbst. Um einen Angriff zu stoppen, sperren Sie sein Netz unter „IP-Regeln“. Das Konto ist oft das Opfer. Sperren Sie es nur, wenn es kompromittiert sein könnte.",
+                "异常会在最后一次出现证据的一小时后自动结束。如需阻止攻击，请在“IP 规则”中阻止其网络。账户通常是受害者，仅在其可能已被盗用时才应锁定。"
             ),
             open.isEmpty ? none : c.items(open)
         )

@@ -152,7 +152,7 @@ extension ConsoleAction {
 extension ConsoleContext {
     fileprivate var ruleLabel: String { t("Rule", "Regel", "规则") }
     var trafficLabel: String { t("Traffic", "Verkehr", "流量类型") }
-    private var everyone: String { t("Everyone", "Alle", "所有人") }
+    var everyone: String { t("Everyone", "Alle", "所有人") }
 
     fileprivate func ruleRole(_ role: String?) -> HTML { role.map(roleName) ?? "\(everyone)" }
 

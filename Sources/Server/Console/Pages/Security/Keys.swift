@@ -60,9 +60,9 @@ extension ConsolePage {
         let card = c.card(
             c.t("Data keys of \(node)", "Datenschlüssel von \(node)", "\(node) 的数据密钥"),
             c.t(
-                "Each node encrypts its database files with its own data key.",
-                "Jeder Knoten verschlüsselt seine Datenbankdateien mit einem eigenen Datenschlüssel.",
-                "每个节点都使用自己的数据密钥加密数据库文件。"
+                "Each node encrypts its database files with its own data key, and rotates it automatically. This page shows and rotates only the key of \(node). For another node, run “warbler keys status” or “warbler keys rotate” there.",
+                "Jeder Knoten verschlüsselt seine Datenbankdateien mit einem eigenen Datenschlüssel und wechselt ihn automatisch. Diese Seite zeigt und wechselt nur den Schlüssel von \(node). Führen Sie für einen anderen Knoten dort „warbler keys status“ oder „warbler keys rotate“ aus.",
+                "每个节点都使用自己的数据密钥加密数据库文件，并自动轮换。此页面仅显示和轮换 \(node) 的密钥。对于其他节点，请在该节点上运行“warbler keys status”或“warbler keys rotate”。"
             ),
             actions: [c.button(.rotateKey, ["node": node])],
             "\(c.table(headings, rows))\(page.pager)"

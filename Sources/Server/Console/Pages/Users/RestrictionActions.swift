@@ -69,6 +69,20 @@ extension ConsoleAction {
         back: toUser
     ) { c in
         let user = try c.otherUser()
+        let effect = c.t(
+            "After a second administrator approves, the user is signed out and leaves all rooms, and the user’s messages and files are erased. This cannot be undone, and the username cannot be used again. To block the account now, lock it.",
+            "Nach der Genehmigung durch einen zweiten Administrator wird der Benutzer abgemeldet und verlässt alle Räume, und seine Nachrichten und Dateien werden gelöscht. Das ist endgültig, und der Benutzername kann nicht wieder verwendet werden. Um das Konto sofort zu blockieren, sperren Sie es.",
+            "另一位管理员批准后，该用户将被退出登录并离开所有房间，其消息和文件将被清除。此操作无法撤销，且该用户名无法再次使用。如需立即阻止使用，请锁定账户。"
+        )
+        let warning = c.notice(
+            .warning,
+            c.t(
+                "This only requests approval. The account stays active until then.",
+                "Sie beantragen nur die Genehmigung. Bis dahin bleibt das Konto aktiv.",
+                "此操作仅提交审批申请。获得批准前，账户仍可使用。"
+            ),
+            "<p>\(effect)</p>"
+        )
         return ActionForm(
             summary: c.t(
                 "\(user.userID) will be signed out and leave all rooms. This cannot be undone, and the username cannot be used again.",
@@ -85,13 +99,18 @@ extension ConsoleAction {
                         "同时清除该用户的消息和文件"
                     ),
                     hint: c.t(
-                        "A second administrator must approve an erasure. Until then, the account stays active. To block it now, lock the account.",
-                        "Ein zweiter Administrator muss die Löschung genehmigen. Bis dahin bleibt das Konto aktiv. Um es sofort zu blockieren, sperren Sie das Konto.",
-                        "清除操作须经另一位管理员批准。在此之前，账户仍可使用。如需立即阻止使用，请锁定账户。"
+                        "A second administrator must approve an erasure.",
+                        "Ein zweiter Administrator muss die Löschung genehmigen.",
+                        "清除操作须经另一位管理员批准。"
                     )
-                )
+                ),
+                "<div class=\"if-erase\">\(warning)</div>",
             ],
-            typedConfirmation: user.userID
+            typedConfirmation: user.userID,
+            buttonLabel: """
+                <span class="unless-erase">\(c.label(ofAction: "user.deactivate"))</span>\
+                <span class="if-erase">\(c.label(ofAction: "approval.request"))</span>
+                """
         )
     } perform: { c in
         let request = UserDeactivateRequest(

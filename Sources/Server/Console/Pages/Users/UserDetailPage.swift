@@ -110,7 +110,7 @@ private struct UserDetails {
         let table = c.table(
             [
                 c.t("Device", "Gerät", "设备"), c.t("Signed in", "Angemeldet", "登录时间"),
-                c.t("Last used (approximate)", "Zuletzt benutzt (ungefähr)", "最近使用（大约）"), "",
+                c.t("Last used around", "Zuletzt benutzt um", "最近使用（大约）"), "",
             ],
             rows,
             empty: c.empty(
@@ -139,17 +139,22 @@ private struct UserDetails {
         let buttons = c.buttons([
             button(user.summary.locked ? .unlockUser : .lockUser),
             button(user.summary.suspended ? .unsuspendUser : .suspendUser),
-            button(.deactivateUser),
         ])
-        guard !buttons.text.isEmpty else { return "" }
+        let deactivate = c.buttons([button(.deactivateUser)])
+        guard !buttons.text.isEmpty || !deactivate.text.isEmpty else { return "" }
+        let note = c.hint(
+            c.t("Deactivation is permanent.", "Die Deaktivierung ist endgültig.", "停用后无法恢复。")
+        )
+        let permanent: HTML =
+            deactivate.text.isEmpty ? "" : "<div class=\"submit\">\(deactivate)\(note)</div>"
         return c.card(
             c.t("Restrict access", "Zugriff einschränken", "限制访问"),
             c.t(
-                "A locked user can do nothing, and a suspended user can only read. Deactivation is permanent.",
-                "Ein gesperrter Benutzer kann nichts tun, ein eingeschränkter nur lesen. Die Deaktivierung ist endgültig.",
-                "被锁定的用户无法进行任何操作，被暂停的用户只能阅读。停用后无法恢复。"
+                "A locked user can do nothing, and a suspended user can only read. Locking and suspension can be undone.",
+                "Ein gesperrter Benutzer kann nichts tun, ein eingeschränkter nur lesen. Beides lässt sich rückgängig machen.",
+                "被锁定的用户无法进行任何操作，被暂停的用户只能阅读。锁定和暂停均可撤销。"
             ),
-            buttons
+            "\(buttons)\(permanent)"
         )
     }
 }

@@ -397,6 +397,7 @@ extension AccountCall {
             language: language,
             server: settings.serverName,
             maySetPassword: try gateway.maySetOwnPassword(owner.account),
+            passwordCharactersMin: settings.passwordCharactersMin,
             allowsAppPasswords: gateway.allowsAppPasswords(of: owner.account.userID),
             hasPasskeys: relyingParty != nil,
             consoleURL: gateway.role(of: owner.account.userID).isPrivileged

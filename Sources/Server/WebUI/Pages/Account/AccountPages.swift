@@ -22,6 +22,7 @@ struct AccountPages: Sendable {
     let server: String
     /// Whether the login policy lets the user have a local password.
     let maySetPassword: Bool
+    let passwordCharactersMin: Int
     let allowsAppPasswords: Bool
     /// Whether browsers can use passkeys with this server.
     let hasPasskeys: Bool
@@ -185,7 +186,9 @@ struct AccountPages: Sendable {
         let field: HTML = """
             <input name="user" value="\(owner.authenticatedUser.userID.raw)" autocomplete="username" hidden>
             <label for="new">\(LoginStrings.of(language).newPassword)</label>
-            <input id="new" name="new" type="password" autocomplete="new-password" required>
+            <input id="new" name="new" type="password" autocomplete="new-password" required \
+            aria-describedby="rule">
+            <p class="small" id="rule">\(LoginStrings.of(language).passwordRule.filled(with: String(passwordCharactersMin)))</p>
             <label><input type="checkbox" name="keep_devices" value="yes"> \(strings.keepDevices)</label>
             """
         return """

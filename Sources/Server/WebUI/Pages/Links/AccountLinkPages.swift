@@ -174,7 +174,9 @@ extension AccountCall {
                 \(note)
                 <input name="user" value="\(link.userID.raw)" autocomplete="username" hidden>
                 <label for="password">\(LoginStrings.of(language).newPassword)</label>
-                <input id="password" name="password" type="password" autocomplete="new-password" required autofocus>
+                <input id="password" name="password" type="password" autocomplete="new-password" required autofocus \
+                aria-describedby="rule">
+                <p class="small" id="rule">\(LoginStrings.of(language).passwordRule.filled(with: String(settings.passwordCharactersMin)))</p>
                 <input type="hidden" name="token" value="\(text)">
                 <button>\(strings.continueButton)</button>
                 </form>

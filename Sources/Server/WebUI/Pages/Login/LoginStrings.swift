@@ -36,6 +36,7 @@ struct LoginStrings: Sendable {
     let register: String
     let registerOn: String
     let newPassword: String
+    let passwordRule: String
     let token: String
     let wrongToken: String
     let nameTaken: String
@@ -109,6 +110,7 @@ struct LoginStrings: Sendable {
         register: "Create account",
         registerOn: "Create an account on %",
         newPassword: "New password",
+        passwordRule: "Use at least % characters. Common passwords are not accepted.",
         token: "Registration token",
         wrongToken: "The registration token is not valid. Check it, or contact your administrator.",
         nameTaken: "This username is already taken. Choose a different one.",
@@ -179,6 +181,7 @@ struct LoginStrings: Sendable {
         register: "Konto erstellen",
         registerOn: "Konto auf % erstellen",
         newPassword: "Neues Passwort",
+        passwordRule: "Verwenden Sie mindestens % Zeichen. Häufige Passwörter werden abgelehnt.",
         token: "Registrierungstoken",
         wrongToken:
             "Das Registrierungstoken ist ungültig. Prüfen Sie Ihre Eingabe oder wenden Sie sich an Ihren Administrator.",
@@ -246,6 +249,7 @@ struct LoginStrings: Sendable {
         register: "创建账户",
         registerOn: "注册 % 账户",
         newPassword: "新密码",
+        passwordRule: "请至少使用 % 个字符，且不能使用常见密码。",
         token: "注册令牌",
         wrongToken: "注册令牌无效，请检查输入或联系管理员。",
         nameTaken: "此用户名已被使用，请换一个。",
