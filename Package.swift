@@ -128,7 +128,12 @@ let package = Package(
             path: "Sources/Core/CICU",
             linkerSettings: [.linkedLibrary("icuuc"), .linkedLibrary("icui18n")]
         ),
-        pure("UnicodeText", in: "Core", ["CICU"]),
+        .target(
+            name: "CStemmer",
+            path: "Sources/Core/CStemmer",
+            linkerSettings: [.linkedLibrary("stemmer")]
+        ),
+        pure("UnicodeText", in: "Core", ["CICU", "CStemmer"]),
 
         // MARK: System
         .target(name: "CSemaphore", path: "Sources/System/CSemaphore"),
@@ -276,6 +281,14 @@ let package = Package(
             ]
         ),
         effectful(
+            "URLPreviews",
+            in: "Server",
+            [
+                "Primitives", "CICU", "Egress", "Encryption", "MatrixModel", "Media", "Platform",
+                "Queries",
+            ]
+        ),
+        effectful(
             "GatewayCore",
             in: "Server",
             [
@@ -298,6 +311,7 @@ let package = Package(
             "ClientAPI",
             in: "Server",
             [
+                "URLPreviews",
                 "Accounts", "Blobs", "ChangeFeeds", "Egress", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "Identity", "Keyspace", "MatrixModel", "MatrixRules",
                 "Media", "MultiRaft", "Platform", "Primitives", "Queries", "Sync",
@@ -339,6 +353,7 @@ let package = Package(
             "NodeRuntime",
             in: "Server",
             [
+                "URLPreviews",
                 "RaftSnapshots", "Identity",
                 "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Backups",
                 "Blobs", "ChangeFeeds", "Configuration", "Egress", "Encryption", "GatewayCore",
@@ -408,6 +423,7 @@ let package = Package(
         .executableTarget(
             name: "warblerd",
             dependencies: [
+                "URLPreviews",
                 "AlertService",
                 "Console",
                 "Primitives", "MatrixModel", "Homeserver", "Keyspace", "KeyValue", "Encryption",
@@ -563,6 +579,11 @@ let package = Package(
                 "MatrixModel", "TestLiterals",
             ]
         ),
+        tests(
+            "URLPreviewsTests",
+            at: "Server/URLPreviewsTests",
+            ["URLPreviews", "Egress", "Encryption", "Primitives"]
+        ),
         tests("EncryptionTests", at: "Store/EncryptionTests", ["Encryption", "Primitives"]),
         tests(
             "KeyFilesTests",
@@ -595,7 +616,7 @@ let package = Package(
         tests(
             "ConfigurationTests",
             at: "System/ConfigurationTests",
-            ["Configuration", "Keyspace", "Primitives"]
+            ["Configuration", "Keyspace", "Primitives", "UnicodeText"]
         ),
         tests(
             "AuditTrailTests",
@@ -692,7 +713,7 @@ let package = Package(
                 "Partitions", "TestLiterals",
             ]
         ),
-        tests("UnicodeTextTests", at: "Core/UnicodeTextTests", ["UnicodeText"]),
+        tests("UnicodeTextTests", at: "Core/UnicodeTextTests", ["Primitives", "UnicodeText"]),
         tests("PlatformTests", at: "System/PlatformTests", ["Primitives", "Platform"]),
         tests(
             "PeerLinksTests",

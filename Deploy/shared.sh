@@ -12,10 +12,12 @@ UNIT_TESTS=warblerPackageTests.xctest
 # shellcheck disable=SC2034
 TEST_PROGRAMS=(warbler-sim micro-benchmarks audit-forger reference-data)
 
-# The packages needed to build and run the server. libvips-tools creates thumbnails.
+# The packages needed to build and run the server. libvips-tools creates thumbnails, and
+# libxml2-utils parses pages for URL previews.
 # shellcheck disable=SC2034
 BUILD_PACKAGES=(git g++ librocksdb-dev libargon2-dev libssl-dev liblz4-dev zlib1g-dev libldap-dev
-    qrencode libqrencode-dev libfido2-dev libseccomp-dev libyaml-dev libicu-dev libvips-tools)
+    qrencode libqrencode-dev libfido2-dev libseccomp-dev libyaml-dev libicu-dev libstemmer-dev
+    libvips-tools libxml2-utils)
 
 # The packages that the linters, the unit tests and the report need beyond the build.
 # shellcheck disable=SC2034

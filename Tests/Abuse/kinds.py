@@ -102,6 +102,15 @@ def directory_searches(worker):
 
 
 @kind()
+def message_searches(worker):
+    context = {"before_limit": 100, "after_limit": 100, "include_profile": True}
+    for iteration in worker.rounds():
+        # A single kana cannot use the index, and "word" is in every message.
+        criteria = {"search_term": ("の", "word")[iteration % 2], "filter": {"limit": 1_000}, "event_context": context}
+        worker.request("POST", "/search", {"search_categories": {"room_events": criteria | {"include_state": True}}})
+
+
+@kind()
 def notifications_whose_filter_matches_nothing(worker):
     for _ in worker.rounds():
         worker.request("GET", "/notifications?limit=1000&only=highlight")
@@ -142,6 +151,14 @@ def large_state_events(worker):
     path = worker.world.path(worker.world.rooms[1], "state/org.warbler.large")
     for iteration in worker.rounds():
         worker.request("PUT", path, {"x": LARGE, "n": iteration})
+
+
+@messages(each=3 * 66_000)
+def large_delayed_events(worker):
+    path = worker.world.path(worker.world.rooms[1], "state/org.warbler.delayed")
+    for iteration in worker.rounds():
+        worker.request("PUT", f"{path}?org.matrix.msc4140.delay=1", {"x": LARGE, "n": iteration})
+        worker.request("GET", "/delayed_events", api="/_matrix/client/unstable/org.matrix.msc4140")
 
 
 @messages()

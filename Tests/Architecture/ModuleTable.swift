@@ -54,7 +54,8 @@ enum ModuleTable {
         Module("Core/Detectors", .pure, ["Primitives", "MatrixModel", "Homeserver"]),
         Module("Core/Sync", .pure, ["Primitives", "MatrixModel", "MatrixRules"]),
         Module("Core/CICU", .foreign),
-        Module("Core/UnicodeText", .pure, ["CICU"]),
+        Module("Core/CStemmer", .foreign),
+        Module("Core/UnicodeText", .pure, ["CICU", "CStemmer"]),
     ]
 
     private static let system = [
@@ -188,6 +189,14 @@ enum ModuleTable {
             ]
         ),
         Module(
+            "Server/URLPreviews",
+            .effectful,
+            [
+                "Primitives", "CICU", "Egress", "Encryption", "MatrixModel", "Media", "Platform",
+                "Queries",
+            ]
+        ),
+        Module(
             "Server/GatewayCore",
             .effectful,
             [
@@ -210,6 +219,7 @@ enum ModuleTable {
             "Server/ClientAPI",
             .effectful,
             [
+                "URLPreviews",
                 "Accounts", "Blobs", "ChangeFeeds", "Egress", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "Identity", "Keyspace", "MatrixModel", "MatrixRules",
                 "Media", "MultiRaft", "Platform", "Primitives", "Queries", "Sync",
@@ -253,6 +263,7 @@ enum ModuleTable {
             "Server/NodeRuntime",
             .effectful,
             [
+                "URLPreviews",
                 "RaftSnapshots", "Identity",
                 "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Backups",
                 "Blobs", "ChangeFeeds", "Configuration", "Egress", "Encryption", "GatewayCore",
@@ -326,6 +337,7 @@ enum ModuleTable {
             "Server/WarblerServer",
             .effectful,
             [
+                "URLPreviews",
                 "AlertService",
                 "Primitives", "MatrixModel", "Homeserver", "Keyspace", "KeyValue", "Encryption",
                 "KeyFiles", "Projections", "RocksKeyValue", "Partitions", "MultiRaft",

@@ -111,6 +111,7 @@ def test_logload_appends_to_three_nodes(server_programs, load_generators, contex
         "backups ship sends",
         "storage live",
         "storage expired",
+        "search latency sends",
         "regions zone",
         "regions region failover",
     ],

@@ -338,7 +338,7 @@ extension ChangeFeed {
                 guard let id = subscriptionIDs[userID] else { break }
                 notify(subscription: id, &woken)
             case .partitionReplaced: forgetChanges(of: partition, upTo: applied, &woken)
-            case .ipRules, .pendingIPRuleChange: break
+            case .ipRules, .pendingIPRuleChange, .delayedEvent: break
             case .messagesDropped(let count): messagesDropped += count
             case .outbox, .keyBlock, .keysDestroyed, .media, .role, .initialOwner, .profile: break
             }

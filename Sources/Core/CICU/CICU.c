@@ -2,10 +2,12 @@
 #include "CICU.h"
 
 #include <string.h>
+#include <unicode/uchar.h>
 #include <unicode/unorm2.h>
 #include <unicode/ustring.h>
 #include <unicode/utf16.h>
 #include <unicode/utrans.h>
+#include <unicode/uversion.h>
 
 // ICU sorts combining marks in quadratic time, so longer runs are normalized in pieces. UAX #15
 // sets the same limit for its Stream-Safe Text Format, which no real text exceeds.
@@ -56,6 +58,18 @@ int32_t WICU_transliterate(void *transliterator, uint16_t *text, int32_t count, 
     int32_t limit = count;
     utrans_transUChars(transliterator, text, &count, capacity, 0, &limit, &status);
     return U_FAILURE(status) ? -1 : count;
+}
+
+bool WICU_is_alphanumeric(uint32_t scalar) {
+    return U_GET_GC_MASK((UChar32)scalar) & (U_GC_L_MASK | U_GC_M_MASK | U_GC_N_MASK);
+}
+
+bool WICU_is_symbol(uint32_t scalar) { return u_charType((UChar32)scalar) == U_OTHER_SYMBOL; }
+
+uint32_t WICU_version(void) {
+    UVersionInfo version;
+    u_getVersion(version);
+    return (uint32_t)version[0] << 24 | version[1] << 16 | version[2] << 8 | version[3];
 }
 
 ptrdiff_t WICU_find(const uint8_t *bytes, size_t count, const uint8_t *part, size_t partCount) {

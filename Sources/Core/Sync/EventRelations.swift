@@ -20,7 +20,7 @@ package final class EventRelations: Sendable {
     }
 
     /// The latest edit.
-    private let replacement: EventExtras?
+    package let replacement: EventExtras?
     private let references: [EventID]
     package let thread: ThreadPart?
 

@@ -1,5 +1,3 @@
-import CICU
-
 /// A text that is prepared for searching with a ``SearchQuery``.
 package struct SearchText: Sendable, Equatable {
     /// The UTF-8 bytes of the text's ``Normalization/folded(_:)`` form.
@@ -11,11 +9,6 @@ package struct SearchText: Sendable, Equatable {
             field.map { Normalization.folded(String($0.unicodeScalars.prefix(1_024))).utf8 }
         }
         bytes = Array(folded.joined(separator: [0xFF]))
-    }
-
-    fileprivate func offset(of term: [UInt8]) -> Int? {
-        let offset = WICU_find(bytes, bytes.count, term, term.count)
-        return offset < 0 ? nil : offset
     }
 }
 
@@ -32,19 +25,16 @@ package struct SearchQuery: Sendable {
 
     /// Parses the first 255 code points of `text`, and keeps the first 16 terms.
     package init(_ text: String) {
-        let folded = Normalization.folded(String(text.unicodeScalars.prefix(255))).unicodeScalars
-        let sections = folded.split(separator: "\"", omittingEmptySubsequences: false)
-        var terms: [[UInt8]] = []
-        for (number, section) in sections.enumerated() {
-            let isQuoted = number % 2 == 1 && number + 1 < sections.count
-            terms += isQuoted ? [Array(String(section).utf8)] : Self.words(in: section)
+        let query = FoldedQuery(text)
+        var terms = query.sections.flatMap {
+            $0.isQuoted ? [Array(String($0.text).utf8)] : Self.words(in: $0.text)
         }
         terms.removeAll(where: \.isEmpty)
-        let parts = folded.split(whereSeparator: \.properties.isWhitespace).map {
+        let parts = query.text.split(whereSeparator: \.properties.isWhitespace).map {
             Array(String($0).utf8)
         }
         // A name can consist of punctuation.
-        self.terms = Array((terms.isEmpty ? parts : terms).prefix(16))
+        self.terms = Array((terms.isEmpty ? parts : terms).prefix(FoldedQuery.termLimit))
         phrase = Array(parts.joined(separator: [UInt8(ascii: " ")]))
     }
 
@@ -53,14 +43,14 @@ package struct SearchQuery: Sendable {
 
     /// Returns whether `text` contains all terms.
     package func matches(_ text: SearchText) -> Bool {
-        terms.allSatisfy { text.offset(of: $0) != nil }
+        terms.allSatisfy { text.bytes.offset(of: $0) != nil }
     }
 
     /// Returns whether each term first occurs in `text` at the start of a field, or after an ASCII
     /// character that is not a letter or digit. Such a match ranks higher.
     package func matchesWordStarts(_ text: SearchText) -> Bool {
         terms.allSatisfy { term in
-            guard let offset = text.offset(of: term) else { return false }
+            guard let offset = text.bytes.offset(of: term) else { return false }
             switch offset == 0 ? 0xFF : text.bytes[offset - 1] {
             case 0x30...0x39, 0x61...0x7A, 0x80...0xFE: return false
             default: return true
@@ -76,7 +66,7 @@ package struct SearchQuery: Sendable {
                 words.append([])
                 continue
             }
-            let isUnspaced = unspacedScripts.contains { $0.contains(scalar.value) }
+            let isUnspaced = CharacterClass.isInUnspacedScript(scalar)
             if isUnspaced != wasUnspaced { words.append([]) }
             wasUnspaced = isUnspaced
             words[words.count - 1] += scalar.utf8
@@ -93,9 +83,4 @@ package struct SearchQuery: Sendable {
         default: scalar.properties.isWhitespace
         }
     }
-
-    /// The blocks of Thai, Hangul, kana and Han.
-    private static let unspacedScripts: [ClosedRange<UInt32>] = [
-        0xE00...0xE7F, 0x1100...0x11FF, 0x3005...0x9FFF, 0xAC00...0xD7FF, 0x20000...0x3FFFF,
-    ]
 }

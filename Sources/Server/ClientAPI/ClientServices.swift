@@ -5,6 +5,7 @@ package import HTTPService
 package import Media
 import Platform
 import Queries
+package import URLPreviews
 
 /// An endpoint of the Matrix Client-Server API.
 typealias Endpoint = ServiceEndpoint<ClientServices>
@@ -21,11 +22,12 @@ package final class ClientServices: Sendable {
     /// Creates the services.
     ///
     /// - Parameter media: The store of uploaded files. `stop` stops it.
-    package init(_ accounts: AccountService, media: MediaLibrary) {
+    /// - Parameter previewer: The service for URL previews, if they are enabled. `stop` stops it.
+    package init(_ accounts: AccountService, media: MediaLibrary, previewer: URLPreviewer? = nil) {
         let gateway = accounts.gateway
         let (reading, pool, timers) = (gateway.reading, gateway.pool, gateway.timers)
         self.accounts = accounts
-        files = FileTransfers(media, gateway)
+        files = FileTransfers(media, previewer, gateway)
         syncs = SyncWaiter(
             service: reading,
             limits: gateway.settings.longPolls,
@@ -54,7 +56,10 @@ package final class ClientServices: Sendable {
     package var waitingSyncs: Int { syncs.count }
 
     /// Stops the media threads. Call it from the closure of `Gateway.stop`.
-    package func stop() { files.media.stop() }
+    package func stop() {
+        files.previewer?.stop()
+        files.media.stop()
+    }
 }
 
 extension EndpointWork where Services == ClientServices {

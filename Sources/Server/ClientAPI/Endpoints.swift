@@ -5,7 +5,7 @@ extension Endpoint {
     /// Every endpoint, grouped by the permission that it requires.
     /// `Specs/Reference/MatrixCoverage.md` is generated from the endpoints' declarations.
     static let byAction: [(action: AccessAction, endpoints: [Endpoint])] = [
-        (.discover, discovery), (.login, authentication), (.login, administration),
+        (.discover, discovery), (.login, authentication), (.login, selfAuthenticating),
         (.chat, services), (.chat, sessions), (.chat, accounts), (.chat, profiles), (.chat, rooms),
         (.chat, timelines), (.chat, directory), (.chat, reading), (.chat, userData),
         (.chat, pushRules), (.chat, deviceKeys), (.chat, keyBackups), (.chat, media),
@@ -21,13 +21,14 @@ extension Endpoint {
     ]
 
     /// These endpoints authenticate and authorize their callers themselves.
-    private static let administration: [Endpoint] = [
-        getLock, setLock, getSuspension, setSuspension, whois,
+    private static let selfAuthenticating: [Endpoint] = [
+        getLock, setLock, getSuspension, setSuspension, whois, updateDelayedEvent,
+        olderUpdateDelayedEvent,
     ]
 
     private static let services: [Endpoint] = [
         capabilities, turnServer, thirdPartyIDs, thirdPartyProtocols,
-        thirdPartyRooms, thirdPartyUsers,
+        thirdPartyRooms, thirdPartyUsers, rtcTransports, getDelayedEvents,
     ]
 
     private static let sessions: [Endpoint] = [
@@ -53,7 +54,7 @@ extension Endpoint {
         sync, slidingSync, sendMessageEvent, redact, setState, setStateWithoutKey, getState,
         getStateWithoutKey, getWholeState, getEvent, getContext, getMessages, getMembers,
         getJoinedMembers, eventAtTime, reportRoom, reportEvent, reportUser, relations,
-        relationsOfKind, relationsOfType, threads,
+        relationsOfKind, relationsOfType, threads, searchMessages,
     ]
 
     private static let directory: [Endpoint] = [
@@ -82,7 +83,7 @@ extension Endpoint {
 
     private static let media: [Endpoint] = [
         mediaConfig, uploadMedia, createMedia, uploadToMedia, downloadMedia, downloadNamedMedia,
-        getThumbnail,
+        getThumbnail, previewURL,
     ]
 
     private static let keyBackups: [Endpoint] = [

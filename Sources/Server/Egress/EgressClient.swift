@@ -17,6 +17,12 @@ package final class EgressClient: Sendable {
     package struct Settings: Sendable {
         /// Returns whether a private address is allowed, including over plain HTTP.
         package var isAllowedPrivateAddress: @Sendable (IPAddress) -> Bool = { _ in false }
+        /// Returns whether a public address is treated as private.
+        package var isBlockedAddress: @Sendable (IPAddress) -> Bool = { _ in false }
+        /// Whether a public address may be contacted over plain HTTP on port 80.
+        package var allowsPublicPlainHTTP = false
+        /// The number of DNS lookups that can run concurrently.
+        package var resolverThreads = 4
         package var policy = EgressPolicy()
         /// The timeout for the entire request.
         package var timeoutMilliseconds = 8_000
@@ -33,7 +39,7 @@ package final class EgressClient: Sendable {
     private let settings: Settings
     private let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     /// The threads for DNS lookups, which block.
-    private let resolverPool = WorkerPool(threads: 4, waitingMax: 1_024)
+    private let resolverPool: WorkerPool
     /// A separate thread for names that were slow to resolve, so that they delay only each other.
     private let slowResolverPool = WorkerPool(threads: 1, waitingMax: 1_024)
     private let dnsCache = Mutex<[ByteString: DNSCacheEntry]>([:])
@@ -53,7 +59,10 @@ package final class EgressClient: Sendable {
     private let tls = Mutex<[Bool: NIOSSLContext]>([:])
     private let idle = IdleConnections()
 
-    package init(_ settings: Settings) { self.settings = settings }
+    package init(_ settings: Settings) {
+        self.settings = settings
+        resolverPool = WorkerPool(threads: settings.resolverThreads, waitingMax: 1_024)
+    }
 
     private func context(verifiesHost: Bool) throws -> NIOSSLContext {
         try tls.withLock { tls in
@@ -156,7 +165,7 @@ package final class EgressClient: Sendable {
         // Networks that require a proxy often have no DNS for public names.
         let passesChecks =
             found.isEmpty
-            ? request.allowsPrivateAddress || Self.permitsPublicAddress(url)
+            ? request.allowsPrivateAddress || permitsPublicAddress(url)
             : permitted.count == found.count
         let target: String
         if passesChecks, request.isHostConfigured || settings.policy.names(url.host) {
@@ -198,12 +207,16 @@ package final class EgressClient: Sendable {
 
     private func permits(_ address: IPAddress, _ request: EgressRequest) -> Bool {
         request.allowsPrivateAddress || settings.isAllowedPrivateAddress(address)
-            || address.isPublic && Self.permitsPublicAddress(request.url)
+            || address.isPublic && !settings.isBlockedAddress(address)
+                && permitsPublicAddress(request.url)
     }
 
-    /// A public address requires TLS and either port 443 or an unprivileged port.
-    private static func permitsPublicAddress(_ url: EgressURL) -> Bool {
-        url.isSecure && (url.port == 443 || url.port >= 1_024)
+    /// A public address requires TLS and either port 443 or an unprivileged port, unless the
+    /// settings allow plain HTTP on port 80.
+    private func permitsPublicAddress(_ url: EgressURL) -> Bool {
+        url.isSecure
+            ? url.port == 443 || url.port >= 1_024
+            : url.port == 80 && settings.allowsPublicPlainHTTP
     }
 
     /// Sends the request on an idle connection, or otherwise on a new one.

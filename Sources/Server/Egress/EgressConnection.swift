@@ -139,7 +139,11 @@ final class EgressConnection: ChannelInboundHandler {
         case .body(let part):
             received += part.readableBytes
             guard received <= attempt.responseBytesMax else {
-                return attempt.call.end(.failure(.tooLarge))
+                guard attempt.request.truncatesBody, let head else {
+                    return attempt.call.end(.failure(.tooLarge))
+                }
+                body += part.readableBytesView.prefix(attempt.responseBytesMax - body.count)
+                return attempt.call.end(.success(makeResponse(head)))
             }
             if head?.status.code == 200, let onBodyChunk = attempt.request.onBodyChunk {
                 attempt.call.hasReceivedData.store(true, ordering: .relaxed)
@@ -151,13 +155,17 @@ final class EgressConnection: ChannelInboundHandler {
         }
     }
 
-    private func finish(_ finished: EgressAttempt, on channel: any Channel) {
-        guard let head else { return }
+    private func makeResponse(_ head: HTTPResponseHead) -> EgressResponse {
         let headers = Dictionary(head.headers.map { ($0.name.lowercased(), $0.value) }) {
             first,
             _ in first
         }
-        let response = EgressResponse(status: Int(head.status.code), headers: headers, body: body)
+        return EgressResponse(status: Int(head.status.code), headers: headers, body: body)
+    }
+
+    private func finish(_ finished: EgressAttempt, on channel: any Channel) {
+        guard let head else { return }
+        let response = makeResponse(head)
         attempt = nil
         self.head = nil
         received = 0

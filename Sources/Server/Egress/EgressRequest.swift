@@ -22,6 +22,8 @@ package struct EgressRequest: Sendable {
     package var timeoutMilliseconds: Int?
     /// Replaces the client's size limit for the response body.
     package var responseBytesMax: Int?
+    /// Whether a body that exceeds the size limit is cut off at the limit, instead of failing.
+    package var truncatesBody = false
     /// Receives the body of a 200 response in chunks, instead of buffering it. The request then
     /// continues as long as data arrives within each timeout interval.
     package var onBodyChunk: (@Sendable ([UInt8]) -> Void)?

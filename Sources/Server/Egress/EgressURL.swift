@@ -56,6 +56,12 @@ package struct EgressURL: Hashable, Sendable {
     /// Returns a host as a URL contains it, with brackets around an IPv6 address.
     static func bracketed(_ host: String) -> String { host.contains(":") ? "[\(host)]" : host }
 
+    /// The URL as text, without a default port.
+    package var text: String { origin + path }
+
+    /// The scheme, the host and any port that is not the default.
+    package var origin: String { (isSecure ? "https://" : "http://") + authority }
+
     /// The value of the `Host` header.
     var authority: String {
         let name = Self.bracketed(host)

@@ -254,7 +254,7 @@ package final class Gateway: Sendable {
         }
         let caller =
             call.authenticated.map { ByteString($0.session.userID) }
-            ?? ByteString(call.request.remoteAddress.network.description)
+            ?? principal(withoutToken: call.request)
         let formatError = endpoint.work.errorFormatter(call) ?? response
         do throws(MatrixError) {
             try limit(endpoint.descriptor.rate, caller)
@@ -317,6 +317,18 @@ package final class Gateway: Sendable {
                 }
             }
         }
+    }
+
+    /// Returns the principal whose rate limit a request without an access token counts against.
+    ///
+    /// A genuine delay ID counts against its owner, so that other clients behind the same address
+    /// cannot block a call's heartbeats. The bucket is not the owner's own, because the owner may
+    /// have passed the ID to another service.
+    private func principal(withoutToken request: HTTPRequest) -> ByteString {
+        guard let id = request.parameters["delayId"], let owner = owner(ofDelayID: id) else {
+            return ByteString(request.remoteAddress.network.description)
+        }
+        return ByteString("delayed events of \(owner)")
     }
 
     /// Returns an executor that queues work behind the user's other requests and charges it to the

@@ -19,6 +19,14 @@ package enum ChildProcess {
         let description: String
     }
 
+    /// Returns the path of a program. Searches the absolute directories in `PATH`, and then the
+    /// standard ones.
+    package static func find(_ program: String) -> String? {
+        let path = getenv("PATH").map { String(cString: $0) } ?? ""
+        return (path + ":/usr/local/bin:/usr/bin").split(separator: ":")
+            .map { "\($0)/\(program)" }.first { $0.hasPrefix("/") && access($0, X_OK) == 0 }
+    }
+
     /// Runs the program and returns its output.
     ///
     /// - Parameter arguments: The absolute path of the program, and its arguments.

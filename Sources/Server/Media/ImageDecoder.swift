@@ -1,5 +1,26 @@
 import Blobs
-import Glibc
+
+/// The bytes of an image, in a file or in memory.
+protocol ImageSource {
+    var size: Int { get }
+    func read(_ range: Range<Int>) throws -> [UInt8]
+}
+
+extension BlobReader: ImageSource {}
+
+private struct ImageInMemory: ImageSource {
+    let bytes: [UInt8]
+    var size: Int { bytes.count }
+    func read(_ range: Range<Int>) -> [UInt8] { Array(bytes[range]) }
+}
+
+/// A thumbnail in memory, with its format and its size in pixels.
+package struct ScaledImage: Sendable {
+    package let bytes: [UInt8]
+    package let kind: ImageKind
+    package let width: Int
+    package let height: Int
+}
 
 /// The libvips command-line tools, run in a `Sandbox`. The server never decodes an image itself.
 package struct ImageDecoder: Sendable {
@@ -25,12 +46,22 @@ package struct ImageDecoder: Sendable {
     ///
     /// - Parameter secrets: Files and directories that the tools must not be able to read.
     /// - Throws: If the sandbox cannot be set up.
-    init?(protecting secrets: [String]) throws {
-        guard let header = Self.find("vipsheader"), let thumbnail = Self.find("vipsthumbnail")
+    package init?(protecting secrets: [String]) throws {
+        guard let header = ChildProcess.find("vipsheader"),
+            let thumbnail = ChildProcess.find("vipsthumbnail")
         else { return nil }
         headerProgram = header
         thumbnailProgram = thumbnail
         sandbox = try Sandbox(programs: [header, thumbnail], protecting: secrets)
+    }
+
+    /// Returns a still thumbnail of an image in memory. This function blocks.
+    package func scale(_ image: [UInt8], to size: ThumbnailSize) throws -> ScaledImage {
+        guard let original = ImageKind(image) else { throw Thumbnailer.Failure.invalidImage }
+        let bytes = try thumbnail(of: ImageInMemory(bytes: image), original, size, animated: false)
+        guard let kind = ImageKind(bytes) else { throw Thumbnailer.Failure.invalidImage }
+        let header = try readHeader(of: ImageInMemory(bytes: bytes), as: "stdin")
+        return ScaledImage(bytes: bytes, kind: kind, width: header.width, height: header.height)
     }
 
     /// Returns a thumbnail without metadata: WebP if it is animated, otherwise JPEG or PNG.
@@ -40,7 +71,7 @@ package struct ImageDecoder: Sendable {
     /// - Throws: `Thumbnailer.Failure.tooLarge` if the image header declares more than `pixelLimit`
     ///   pixels. No pixel has been decoded at that point.
     func thumbnail(
-        of file: BlobReader,
+        of file: some ImageSource,
         _ kind: ImageKind,
         _ size: ThumbnailSize,
         animated wantsAnimation: Bool
@@ -79,7 +110,7 @@ package struct ImageDecoder: Sendable {
     }
 
     /// Reads the header with the decoder's own parser, so that the two cannot disagree.
-    private func readHeader(of file: BlobReader, as source: String) throws -> Header {
+    private func readHeader(of file: some ImageSource, as source: String) throws -> Header {
         // The output begins with "WIDTHxHEIGHT ", and continues with one line for each field.
         let output = try run([headerProgram, "-a", source], on: file)
         let sides = output.prefix(32)
@@ -96,7 +127,7 @@ package struct ImageDecoder: Sendable {
         )
     }
 
-    private func run(_ arguments: [String], on file: BlobReader) throws -> [UInt8] {
+    private func run(_ arguments: [String], on file: some ImageSource) throws -> [UInt8] {
         var offset = 0
         return try ChildProcess.run(
             arguments,
@@ -109,12 +140,5 @@ package struct ImageDecoder: Sendable {
             defer { offset = end }
             return try file.read(offset..<end)
         }
-    }
-
-    /// Searches the absolute directories in `PATH`, and then the standard ones.
-    private static func find(_ program: String) -> String? {
-        let path = getenv("PATH").map { String(cString: $0) } ?? ""
-        return (path + ":/usr/local/bin:/usr/bin").split(separator: ":")
-            .map { "\($0)/\(program)" }.first { $0.hasPrefix("/") && access($0, X_OK) == 0 }
     }
 }

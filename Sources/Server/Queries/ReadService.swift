@@ -43,6 +43,8 @@ package final class ReadService: Sendable {
     let barrier: Barrier
     let broadcastTyping: BroadcastTyping
     let freshness: ReplicaFreshness
+    /// The search index, or nil while the node has none.
+    let searchIndex = Mutex<SearchIndex?>(nil)
     let localReads = Mutex(LocalReadPolicy())
     private let isAlwaysCurrent: @Sendable () -> Bool
     /// The presence state, or nil if presence is disabled.

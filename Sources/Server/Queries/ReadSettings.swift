@@ -34,6 +34,10 @@ package struct ReadSettings: Sendable {
     package var historyBytes = 24 << 20
     /// The size of the cache of the room sections that initial syncs share.
     package var initialSyncCacheBytes = 24 << 20
+    /// The languages whose inflected forms a message search finds.
+    package var searchLanguages = ["english"]
+    /// The work of one search request, in scanned events. `SearchWork` defines the other costs.
+    package var searchWorkMax = 100_000
     package var aliasesMax = 100
     /// The number of users whose memberships and push rules are cached.
     package var accountsMax = 4_096

@@ -28,6 +28,7 @@ import Projections
 import PushDelivery
 import RocksKeyValue
 import Platform
+import URLPreviews
 import WebUI
 
 /// A running node. It starts the HTTP server and the admin socket first, so that they respond from
@@ -184,6 +185,7 @@ final class Service: Sendable {
         _ signals: Signals,
         _ fatal: @escaping @Sendable (any Error) -> Void
     ) throws {
+        let previewer = try URLPreviewer.start(configuration, EgressPolicy(configuration.outbound))
         // The gateway's request threads, which also run woken sync requests.
         let pool = WorkerPool(
             threads: Self.requestThreads,
@@ -197,7 +199,7 @@ final class Service: Sendable {
         let replicator = try makeReplicator(node, cluster, disk)
         let gateway = makeGateway(node, feed, pool, fatal)
         let accounts = AccountService(gateway)
-        let client = ClientServices(accounts, media: replicator.library)
+        let client = ClientServices(accounts, media: replicator.library, previewer: previewer)
         let rotation = KeyRotation(configuration, files, node, logger)
         let maintenance = NodeMaintenance(
             node: node,
@@ -279,6 +281,7 @@ final class Service: Sendable {
         approvals.start()
         let expiry = ExpiryService(node, gateway, configuration.testing, logger)
         expiry.start()
+        let index = SearchIndexService(gateway, feed, files, disk, configuration, metrics, logger)
         let anomalies = AnomalyMonitor(gateway, cluster, maintenance, configuration, logger)
         anomalies.start()
         directory?.start()
@@ -318,6 +321,7 @@ final class Service: Sendable {
         conflicts?.stop()
         approvals.stop()
         expiry.stop()
+        index.stop()
         anomalies.stop()
         audit.stop()
         directory?.stop()

@@ -186,6 +186,8 @@ extension ReadSettings {
         self.init(serverName: configuration.server.name, timelineNumber: timelineNumber)
         pageEventsMax = configuration.limits.pageItems
         publicRoomsMax = min(publicRoomsMax, configuration.limits.pageItems)
+        searchLanguages = configuration.search.languages
+        searchWorkMax = configuration.testing.searchWorkLimit
     }
 }
 

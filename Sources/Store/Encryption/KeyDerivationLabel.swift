@@ -25,6 +25,8 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     case userItem = "warbler/item/1"
     /// The key that encrypts one cached thumbnail. A counter follows the label.
     case thumbnail = "warbler/thumbnail/1"
+    /// The key that hashes the tokens of one sender in one room for the search index.
+    case searchIndex = "warbler/search-index/1"
 
     // MARK: =
 
@@ -75,6 +77,11 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     case serverNoticeRoomID = "warbler/server-notice-room-id/1"
     /// The key for the IDs of sync filters.
     case filterID = "warbler/filter-id/1"
+    /// The key that authenticates the IDs of delayed events.
+    case delayID = "warbler/delay-id/1"
+    /// The keys for the media IDs of URL preview images. A number follows the label: 0 for the
+    /// encryption key, and 1 for the key that derives the nonce.
+    case previewImageID = "warbler/preview-image-id/1"
 
     // MARK: =
 

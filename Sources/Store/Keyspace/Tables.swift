@@ -52,6 +52,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case pushed = 0x2D
     case spentCodes = 0x2E
     case factors = 0x2F
+    case delayedEvent = 0x33
     // Directory
     case alias = 0x30
     case aliasOfRoom = 0x31

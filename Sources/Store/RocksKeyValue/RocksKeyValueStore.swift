@@ -4,8 +4,8 @@ package import KeyValue
 /// The on-disk `KeyValueStore`: RocksDB with every file encrypted
 /// (`Specs/Reference/Formats/EncryptedFile.md`).
 ///
-/// A node has two: the log database, with a write-ahead log and synced batches, and the state
-/// store, without one. Calls block on disk I/O and may be made from any thread.
+/// A node has three: the log database, with a write-ahead log and synced batches, and the state
+/// store and the search index, without one. Calls block on disk I/O and may be made from any thread.
 package final class RocksKeyValueStore: KeyValueStore, Sendable {
     private let database: RocksDatabase
     package var databasePointer: OpaquePointer { database.pointer }

@@ -40,8 +40,9 @@ extension ConfigurationSchema {
     static let outbound = Section(
         name: "outbound",
         documentation: """
-            HTTP requests from this node to push gateways, OIDC providers and backup storage. A
-            host in these lists is a name, an IP address, or a wildcard such as "*.example.org".
+            HTTP requests from this node to push gateways, OIDC providers, backup storage and
+            previewed websites. A host in these lists is a name, an IP address, or a wildcard such
+            as "*.example.org".
             """,
         settings: [
             .optionalText(
@@ -72,9 +73,9 @@ extension ConfigurationSchema {
                 "outbound.allowed_hosts",
                 \.outbound.allowedHosts,
                 """
-                The only push gateways and OIDC hosts that the node contacts. With an empty list,
-                users can register a push gateway on any public host. The list does not permit
-                private addresses, and it does not restrict backup targets.
+                The only push gateways, OIDC hosts and previewed websites that the node contacts.
+                With an empty list, users can register a push gateway on any public host. The list
+                does not permit private addresses, and it does not restrict backup targets.
                 """
             ),
         ]

@@ -18,7 +18,7 @@ extension Configuration {
         let sections = [
             "login.", "approvals.", "detection.", "passwords.", "limits.", "rate_limits.", "calls.",
             "media.",
-            "push.", "alerts.",
+            "push.", "alerts.", "search.",
         ]
         var shared = ConfigurationSchema.settings.filter { path, _ in
             names.contains(path) || sections.contains { path.hasPrefix($0) }

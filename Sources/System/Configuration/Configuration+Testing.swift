@@ -20,8 +20,11 @@ extension Configuration {
         package var backupCheckSeconds = 86_400
         package var expiryIntervalSeconds = 60
         package var commandResultSeconds = 86_400
+        package var searchIndex = true
+        package var searchIndexQuietSeconds = 5
         package var detectionDaySeconds = 86_400
         package var detectionVolumePercent = 100
+        package var searchWorkLimit = 100_000
     }
 
     /// A warning for the operator if a test-only setting differs from its default.
@@ -98,6 +101,17 @@ extension ConfigurationSchema {
                 1...Configuration.Testing().expiryIntervalSeconds,
                 "The interval at which a leader deletes expired messages, tokens and command results."
             ),
+            .flag(
+                "testing.search_index",
+                \.testing.searchIndex,
+                "Whether the node keeps a search index. Without one, every search scans the messages."
+            ),
+            .integer(
+                "testing.search_index_quiet_seconds",
+                \.testing.searchIndexQuietSeconds,
+                0...86_400,
+                "The time without changes after which the partial block of a room is indexed."
+            ),
             .integer(
                 "testing.detection_day_seconds",
                 \.testing.detectionDaySeconds,
@@ -115,6 +129,12 @@ extension ConfigurationSchema {
                 \.testing.commandResultSeconds,
                 1...Configuration.Testing().commandResultSeconds,
                 "The longest time for which the result of a command is kept for a retry."
+            ),
+            .integer(
+                "testing.search_work_limit",
+                \.testing.searchWorkLimit,
+                1...Configuration.Testing().searchWorkLimit,
+                "The work, in scanned events, after which a search returns `next_batch`."
             ),
         ]
     )

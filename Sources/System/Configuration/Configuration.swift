@@ -29,6 +29,7 @@ package struct Configuration: Sendable, Equatable {
     package var rateLimits = RateLimits()
     package var calls = Calls()
     package var media = Media()
+    package var search = Search()
     package var logging = Logging()
     package var metrics = Metrics()
     package var admin = Admin()
@@ -229,6 +230,8 @@ package struct Configuration: Sendable, Equatable {
         package var bytesPerUser = 10 << 30
         package var bytes = 1 << 40
         package var keepDays = 0
+        package var hasURLPreviews = false
+        package var previewBlockedNetworks: [IPNetwork] = []
     }
 
     /// The settings for the diagnostic log.

@@ -147,6 +147,25 @@ extension ConfigurationSchema {
                 deleted even if messages still refer to them, including files in encrypted rooms.
                 """
             ),
+            .flag(
+                "media.url_previews",
+                \.media.hasURLPreviews,
+                """
+                Enables previews of links. The server then fetches public web pages at the request
+                of users, so it learns those URLs, and the websites learn the server's address.
+                The node does not start without `xmllint` and a working sandbox. See
+                Specs/HowTo/EnableURLPreviews.md.
+                """
+            ),
+            .ranges(
+                "media.url_preview_blocked_networks",
+                \.media.previewBlockedNetworks,
+                """
+                Public IP addresses or CIDR ranges that URL previews never contact. List those of
+                your own networks, such as your IPv6 prefix. Private and reserved addresses are
+                always blocked.
+                """
+            ),
         ]
     )
 

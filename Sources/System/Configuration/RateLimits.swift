@@ -146,6 +146,18 @@ extension Configuration {
                 "Downloading media, including thumbnails and avatars."
             ),
             Kind(
+                "search",
+                1,
+                burst: 20,
+                "Searching messages. Each page of results is one request."
+            ),
+            Kind(
+                "url_preview",
+                2,
+                burst: 100,
+                "Requesting URL previews, and downloading preview images that are not cached."
+            ),
+            Kind(
                 "other",
                 50,
                 burst: 200,

@@ -186,6 +186,21 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
+            "E-PREVIEWS-UNAVAILABLE",
+            "URL previews cannot run on this node",
+            exit: 78,
+            """
+            `media.url_previews` is true, but the node cannot parse web pages in its sandbox. \
+            Either `xmllint` is not installed, or the kernel or the container runtime does not \
+            provide Landlock and seccomp. Warbler never parses a page outside the sandbox.
+            """,
+            """
+            Correct the cause that the message names. On Debian, `xmllint` is in the package \
+            libxml2-utils. Alternatively, set `media.url_previews` to false. See \
+            Specs/HowTo/EnableURLPreviews.md.
+            """
+        ),
+        Entry(
             "E-DISK-IO",
             "A file operation failed",
             exit: 74,

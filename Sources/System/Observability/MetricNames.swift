@@ -406,6 +406,17 @@ extension MetricName {
         "warbler_media_lost_files",
         "Number of media files of which no node has an intact copy."
     )
+    package static let searchIndexPendingRooms = MetricName(
+        .gauge,
+        "warbler_search_index_pending_rooms",
+        "The number of rooms whose part of the search index is not up to date. Searches in these "
+            + "rooms are complete, but may be slower."
+    )
+    package static let searchIndexBytes = MetricName(
+        .gauge,
+        "warbler_search_index_bytes",
+        "The size of the rows in the search index, in bytes."
+    )
     package static let keyEpoch = MetricName(
         .gauge,
         "warbler_data_key_epoch",
@@ -501,6 +512,7 @@ extension MetricName {
         partitionSnapshot, partitionCompacted,
         raftSnapshots, raftSnapshotBytes, raftSnapshotProblems,
         diskFreeBytes, diskSizeBytes, diskState, mediaMissingFiles, mediaLostFiles, keyEpoch,
+        searchIndexPendingRooms, searchIndexBytes,
         backupTargets, backupLagSeconds, backupRestorableTime,
         backupHealthy, backupCheckTime, backupDamageFound, backupLostObjects,
         backupDrillTime, backupDrillSeconds, backupDrillSuccess,

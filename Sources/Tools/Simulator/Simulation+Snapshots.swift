@@ -15,6 +15,7 @@ extension Simulation {
             let entry = try ApplyInput(observer.entry(seal))
             try references[slot].append(entry)
             try retention.observe(entry)
+            try delayed.observe(entry, at: now)
         }
     }
 

@@ -49,6 +49,8 @@ package final class Simulation {
         case read(node: Int)
         /// Messages expire, and legal holds change.
         case retention
+        /// A delayed event is scheduled, restarted or cancelled.
+        case delayedEvents
         /// Records which nodes are cut off.
         case sampleConnectivity
         case heal
@@ -74,6 +76,7 @@ package final class Simulation {
     var histories: [ReplicaHistory]
     var references: [ReferenceLog]
     var retention = RetentionChecker()
+    var delayed: DelayedEventHistory
     /// The observer of all writes to all disks.
     let observer = LogEntryObserver()
     var population: Population
@@ -119,6 +122,7 @@ package final class Simulation {
         diskRandom = RandomStreams(options.seed, .disks)
         machineRandom = RandomStreams(options.seed, .machines)
         retentionRandom = RandomStreams(options.seed, .retention)
+        delayed = DelayedEventHistory(RandomStreams(options.seed, .delayedEvents))
         let usual = FaultPlan.draw(
             options.faults,
             until: faultPhaseEnd,
@@ -216,6 +220,7 @@ package final class Simulation {
             events.add(.device(device), at: Span.seconds(3) + devices.pause())
         }
         events.add(.retention, at: Span.seconds(4))
+        if options.delaysEvents { events.add(.delayedEvents, at: Span.seconds(4)) }
         events.add(.heal, at: faultPhaseEnd)
     }
 
@@ -239,11 +244,13 @@ package final class Simulation {
         try checkRetainedEvents()
         try checkSyncClients()
         try checkDevices()
+        try checkDelayedEvents()
         report.nanoseconds = trueTime.now
         report.leaderChanges = histories.reduce(0) { $0 + $1.leaderChanges }
         report.snapshots = references.reduce(0) { $0 + $1.snapshotCount }
         report.dataEntries = slots.data.reduce(0) { $0 + references[$1].entries.count }
         report.expiredEvents = retention.expired.count
+        report.delayedEvents = delayed.sent.count
         report.fingerprint = fingerprint
         for node in nodes { node.end() }
     }
@@ -274,6 +281,7 @@ package final class Simulation {
         case .deviceResponse(let response): try handleResponse(response)
         case .read(let node): try read(node)
         case .retention: try runRetention()
+        case .delayedEvents: try runDelayedEvents()
         case .sampleConnectivity: sampleConnectivity()
         case .heal: try healFaults()
         case .checkConvergence: try checkConvergence()
@@ -318,7 +326,8 @@ package final class Simulation {
         // message.
         if population.isIdle, devices.isIdle(at: now), areMembersSettled, isEqual, areDisksHealthy,
             isAllClosed, placementProblem == nil, finalRoundsLeft > 1 || isAtRest,
-            finalRoundsLeft > 1 || snapshotProblem == nil, try areMessagesApplied
+            finalRoundsLeft > 1 || snapshotProblem == nil, delayed.pending.isEmpty,
+            try areMessagesApplied
         {
             if report.settledAfter == 0 { report.settledAfter = passed }
             finalRoundsLeft -= 1
@@ -348,6 +357,12 @@ package final class Simulation {
                 )
             }
             try checkPlacementAtDeadline()
+            guard delayed.pending.isEmpty else {
+                throw Violation(
+                    "every delayed event fires after recovery",
+                    "after 120 s without a fault, \(delayed.pending.count) events are pending"
+                )
+            }
             if isEqual, let problem = snapshotProblem {
                 throw Violation(
                     "every replica truncates its log after recovery",
@@ -449,6 +464,8 @@ package struct SimulationReport: Sendable {
     /// The number of Raft snapshots that a replica installed from another node.
     package var installations = 0
     package var expiredEvents = 0
+    /// The number of delayed events that reached their rooms.
+    package var delayedEvents = 0
     /// The time from the end of the faults until convergence, in nanoseconds.
     package var settledAfter: UInt64 = 0
     package var isSettled = false
@@ -487,6 +504,7 @@ package struct SimulationReport: Sendable {
         sum.snapshots += other.snapshots
         sum.installations += other.installations
         sum.expiredEvents += other.expiredEvents
+        sum.delayedEvents += other.delayedEvents
         sum.settledAfter = max(one.settledAfter, other.settledAfter)
         sum.fingerprint = one.fingerprint &* 31 &+ other.fingerprint
         return sum

@@ -35,6 +35,8 @@ package struct SimulationOptions: Sendable {
     var snapshots = SnapshotSettings()
     /// The time after which messages expire, or nil for a run without expiry, holds and redactions.
     var lifetimeMilliseconds: UInt64?
+    /// Whether clients schedule, restart and cancel delayed events.
+    var delaysEvents = false
 
     /// Draws all parameters from the seed.
     package init(seed: UInt64) {
@@ -76,6 +78,7 @@ package struct SimulationOptions: Sendable {
         snapshots.truncationWaitSeconds = random.one(of: [0, 0, 1, 3])
         snapshots.chunkBytes = random.one(of: [4_096, 16_384, 65_536])
         lifetimeMilliseconds = random.one(of: [nil, 3_000, 10_000])
+        delaysEvents = random.happens(.perMille(333))
     }
 
     /// Enables or disables membership changes.
@@ -119,7 +122,8 @@ extension SimulationOptions: CustomStringConvertible {
             \(network.duplicated)\(appendBytes == nil ? "" : ", one entry per append"); \
             disk \(disk); drift \(driftPerMillion) ppm; Raft snapshots every \
             \(snapshots.intervalSeconds) s in chunks of \(snapshots.chunkBytes) bytes\
-            \(lifetimeMilliseconds.map { "; expiry after \($0) ms" } ?? ""); faults: \(kinds)
+            \(lifetimeMilliseconds.map { "; expiry after \($0) ms" } ?? "")\
+            \(delaysEvents ? "; delayed events" : ""); faults: \(kinds)
             """
     }
 }

@@ -212,7 +212,8 @@ struct WarblerSim: ParsableCommand {
             \(perMinute(total.faults)) faults, \(perMinute(total.leaderChanges)) leader changes, \
             \(perMinute(total.restarts)) node starts, \(perMinute(total.iterations)) iterations
             \(total.snapshots) Raft snapshots in \(total.dataEntries) entries, \
-            \(total.installations) installations, \(total.expiredEvents) expired events
+            \(total.installations) installations, \(total.expiredEvents) expired events, \
+            \(total.delayedEvents) delayed events
             converged at most \(tenths(Double(total.settledAfter) / 1e9)) s after the last fault; \
             fingerprint \(String(total.fingerprint, radix: 16))\(regions ? regional : "")
             """

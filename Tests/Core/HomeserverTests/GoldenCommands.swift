@@ -35,6 +35,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
 
     static let all: [GoldenCommand] =
         rooms + GoldenAdminAccess.commands + accounts + directory + partitions
+        + GoldenDelayedEvents.commands
 
     private static let rooms: [GoldenCommand] = [
         GoldenCommand(

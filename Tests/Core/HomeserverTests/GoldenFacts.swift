@@ -71,6 +71,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
 
     static let all: [GoldenFact] =
         rooms + GoldenAdminAccess.facts + accounts + directory + partitions
+        + GoldenDelayedEvents.facts
 
     private static let rooms: [GoldenFact] = [
         GoldenFact(

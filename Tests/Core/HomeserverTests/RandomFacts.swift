@@ -324,7 +324,8 @@ struct RandomFacts {
         let positions = (0..<below(4)).map { _ in
             ToDevicePosition(deviceID: device(), position: position())
         }
-        switch below(13) {
+        switch below(14) {
+        case 13: return delayedEventFact(of: user)
         case 12: return pusherFact(of: user)
         case 9 where below(3) == 0:
             let last = NamedKey(name: "\(one(of: ["a", "b"])):\(below(9))", content: sealed())
@@ -420,6 +421,15 @@ struct RandomFacts {
                 )
             )
         }
+    }
+
+    private mutating func delayedEventFact(of user: UserID) -> Fact {
+        let id = DelayedEventID(userID: user, number: UInt64(below(2)))
+        if below(3) == 0 { return .delayedEventRemoved(DelayedEventRemoved(id)) }
+        if below(2) == 0 { return .delayedEventRestarted(DelayedEventRestarted(id, at: now)) }
+        let timing = DelayTiming(delayMilliseconds: 90_000, runningSince: now)
+        let row = DelayedEventRow(roomID: room(), timing: timing, ciphertext: sealed())
+        return .delayedEventScheduled(DelayedEventScheduled(id, row))
     }
 
     private mutating func pusherFact(of user: UserID) -> Fact {

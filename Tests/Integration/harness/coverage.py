@@ -29,8 +29,6 @@ RELEASES = ("/_matrix/client/r0", "/_matrix/client/v3")
 REASONS = [
     (r"/3pid/(un)?bind$", "404 by design", "Requires an identity server"),
     (r"/(email|msisdn)/requestToken$|/account/3pid", "later", "Requires email addresses or phone numbers"),
-    (r"/preview_url$", "later", "Requires URL previews"),
-    (r"/v3/search$", "later", "Requires server-side search"),
     (r"/appservice/|/thirdparty/", "later", "Requires application services"),
     (r"/matrix/policy_server$", "later", "Requires federation"),
     (r"/matrix/support$", "404 by design", "Optional; any web server can serve this file"),

@@ -181,8 +181,8 @@ def open_all(node):
     root = bytes.fromhex(node.key.read_text().strip())
     keys = data_keys(node.data / "keys" / "KEYRING", root)
     opened = {}
-    for folder in ("log", "state"):
-        for path in sorted((node.data / folder).iterdir()):
+    for folder in ("log", "state", "search-index"):
+        for path in sorted((node.data / folder).glob("*")):
             if path.is_file() and (plain := open_file(path, keys)) is not None:
                 opened[path] = plain
     return opened

@@ -162,6 +162,7 @@ _BODIES = {
         "one_time_keys": {"a:1": "a"}, "fallback_keys": {"a:2": "a"},
     }],
     "POST /org.matrix.msc3814.v1/dehydrated_device/{deviceId}/events": [{"next_batch": "a"}],
+    "POST /org.matrix.msc4140/delayed_events/{delayId}": [{"action": "restart"}],
     "POST /warbler/clients": [{
         "client_name": "a", "client_uri": "https://a.org/", "redirect_uris": ["https://a.org/"],
         "application_type": "web", "grant_types": ["authorization_code"], "response_types": ["code"],

@@ -29,7 +29,8 @@ _UNLIMITED = {
     f"{group}_{kind}": 1_000_000
     for group in (
         "message", "join", "invite", "create_room", "profile", "report", "registration",
-        "login_per_address", "login_per_account", "failed_login", "unknown_token", "device_keys", "other",
+        "login_per_address", "login_per_account", "failed_login", "unknown_token", "device_keys",
+        "url_preview", "search", "other",
     )
     for kind in ("per_second", "burst")
 }  # fmt: skip

@@ -42,6 +42,7 @@ def _reads(client, room):
         "initial sync": client.sync,
         "incremental sync": lambda: client.sync(since),
         "sliding sync": lambda: client.slide(SLIDING),
+        "search": lambda: client.post(f"{CLIENT}/search", {"search_categories": {"room_events": {"search_term": "a"}}}),
         "user directory": lambda: client.post(f"{CLIENT}/user_directory/search", {"search_term": "a"}),
         **{path: lambda path=path: client.get(path) for path in paths},
     }

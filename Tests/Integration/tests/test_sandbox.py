@@ -14,7 +14,7 @@ from harness.prerequisites import program
 _PROBE = Path(__file__).parent.parent / "harness" / "sandbox_probe.c"
 
 #: Runs a command as if the kernel had no Landlock.
-_WITHOUT_LANDLOCK = r"""
+WITHOUT_LANDLOCK = r"""
 #include <errno.h>
 #include <seccomp.h>
 #include <unistd.h>
@@ -91,7 +91,7 @@ def test_jpeg_webp_and_gif_thumbnails_work_in_the_sandbox(context):
 
 @pytest.mark.timeout(60)
 def test_node_without_a_sandbox_serves_no_thumbnails_and_reports_why(context):
-    node, anna = _start(context, [compile_c(context, "without-landlock", _WITHOUT_LANDLOCK, "-lseccomp")])
+    node, anna = _start(context, [compile_c(context, "without-landlock", WITHOUT_LANDLOCK, "-lseccomp")])
     media = upload(anna, png(64, 64))
     assert _error_status(anna, media) == 404
     assert download(anna, media) == png(64, 64)

@@ -102,6 +102,9 @@ final class SyncWorld: @unchecked Sendable {
         return (service, feed)
     }
 
+    /// The epoch of the room key with which new events are encrypted.
+    var keyEpoch: UInt32 = 1
+
     /// The partitions that are out of service.
     var withheld: Set<PartitionID> = []
 
@@ -301,7 +304,7 @@ final class SyncWorld: @unchecked Sendable {
         )
         let roomKey = RoomKey(
             id: KeyID(rooms[room]!.keyID),
-            epoch: 1,
+            epoch: keyEpoch,
             secret: secret(rooms[room]!.keyID)
         )
         func seal(_ bytes: [UInt8], _ user: UserID, _ schema: UInt16) -> [UInt8] {

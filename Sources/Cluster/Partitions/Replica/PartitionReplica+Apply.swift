@@ -151,6 +151,8 @@ extension PartitionReplica {
                 guard hasOutbox else { continue }
                 outbox.add(target, sequence, message)
                 enqueued.insert(OutboxSlot(target: target, sequence: sequence))
+            case .delayedEvent(let event, let timing):
+                delayTimers?.set(event, timing, at: reading.tick)
             case .keyBlock:
                 keyBlockApplied = true
             default: break

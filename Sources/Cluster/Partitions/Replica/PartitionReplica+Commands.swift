@@ -46,6 +46,9 @@ extension PartitionReplica {
             return
         }
         if let delivery, deferBehindEarlierDelivery(command, delivery, reading, &output) { return }
+        guard !firesEarly(command, reading) else {
+            return respond(token, .rejected(.forbidden("The delay has not passed")), &output)
+        }
         let next = raft.last.index.next
         let context = DecisionContext(
             now: reading.wallTime,
@@ -71,6 +74,9 @@ extension PartitionReplica {
             // is not lost too.
             if let delivery { refused(delivery, &output) }
         case .repeated(let known, let after):
+            if case .restartDelayedEvent(let restart) = command.action {
+                return restartTimer(restart.id, token: token, reading)
+            }
             repeats.append(
                 RepeatedCommand(token: token, delivery: delivery, result: known, after: after)
             )
@@ -272,8 +278,9 @@ extension PartitionReplica {
     /// Takes the replica out of service and responds to all waiting requests.
     consuming func retire(_ output: inout SchedulerOutput) {
         stepDown(&output)
-        let waiting = raft.abandonReads() + reads.map(\.token)
-        output.responses += waiting.map { .read(token: $0, nil) }
+        for token in raft.abandonReads() + reads.map(\.token) {
+            finishReadIndex(token, nil, &output)
+        }
     }
 
     /// Ends leadership and responds to all waiting requests. Commands in flight may or may not take

@@ -44,6 +44,10 @@ package struct PartitionReplica: Sendable {
     /// messages.
     var propagating: [PropagatingResult] = []
     var outbox = Outbox()
+    /// The timers of delayed events, or nil until this replica has loaded them as leader.
+    var delayTimers: DelayTimers?
+    /// The tokens of the restarts of delayed events that wait for a read barrier.
+    var unconfirmedRestarts: Set<UInt64> = []
     package internal(set) var applied: LogIndex
     /// The commit index at the first contact with a leader since startup.
     private var catchUpTarget = LogIndex.zero
@@ -231,6 +235,7 @@ package struct PartitionReplica: Sendable {
         decides = false
         hasOutbox = false
         outbox = Outbox()
+        delayTimers = nil
         decider.reset()
     }
 

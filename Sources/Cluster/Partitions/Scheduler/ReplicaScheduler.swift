@@ -145,12 +145,15 @@ package struct ReplicaScheduler: Sendable {
             // Commands that wait for a key may now find it.
             for id in replicas.ids { try retry(id, keysArrived: true, reading, &output) }
         }
+        let earlierTick = tick
         for input in inputs {
             try take(input, reading, &output)
             // After a pause, many inputs are ticks. The timeouts of later inputs must start from
             // the current tick.
             if reading.tick != tick { correctTime(&reading) }
         }
+        // After a pause, the restarts that arrived meanwhile take effect before any timer fires.
+        if tick != earlierTick { try fireDelayedEvents(reading, &output) }
         try writeReceipts(reading, &output)
         if !catchingUp.isEmpty {
             let next = catchingUp.removeFirst()
@@ -514,10 +517,10 @@ package struct ReplicaScheduler: Sendable {
                 }
                 let ready = replica.raft.takeReady()
                 try replica.noteRole(floor, &output)
-                for read in ready.readStates { replica.reads.append((read.token, read.index)) }
-                for token in ready.droppedReads {
-                    output.responses.append(.read(token: token, nil))
+                for read in ready.readStates {
+                    replica.finishReadIndex(read.token, read.index, &output)
                 }
+                for token in ready.droppedReads { replica.finishReadIndex(token, nil, &output) }
                 output.messages.append(contentsOf: ready.messages.map { (id, $0) })
                 for catchUp in ready.catchUps { output.logReads.append(replica.read(for: catchUp)) }
                 if let task = ready.append {

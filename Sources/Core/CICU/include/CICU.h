@@ -20,6 +20,24 @@ void WICU_close_transliterator(void *transliterator);
 /// Transliterates `text` in place. Returns the new length, or -1 if it exceeds `capacity`.
 int32_t WICU_transliterate(void *transliterator, uint16_t *text, int32_t count, int32_t capacity);
 
+/// Returns whether a code point is a letter, a mark or a number.
+bool WICU_is_alphanumeric(uint32_t scalar);
+
+/// Returns whether a code point has the general category So, which includes emoji.
+bool WICU_is_symbol(uint32_t scalar);
+
+/// Returns the version of the loaded library, with one byte for each of its four parts.
+uint32_t WICU_version(void);
+
 /// Returns the offset of the first occurrence of `part` in `bytes`, or -1. It takes linear time.
 ptrdiff_t WICU_find(const uint8_t *bytes, size_t count, const uint8_t *part, size_t partCount);
+
+/// Converts text from the named encoding to UTF-16, and replaces invalid bytes. Returns the length
+/// of the result, or -1 if ICU does not have the encoding or the result exceeds `capacity`.
+int32_t WICU_decode(
+    const char *encoding, const uint8_t *bytes, int32_t count, uint16_t *result, int32_t capacity);
+
+/// Converts an internationalized domain name from UTF-8 to its ASCII form (UTS #46). Returns the
+/// number of bytes, or -1 if the name is invalid or the result exceeds `capacity`.
+int32_t WICU_domain_to_ascii(const uint8_t *name, int32_t count, uint8_t *result, int32_t capacity);
 #endif

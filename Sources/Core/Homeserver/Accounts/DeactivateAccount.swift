@@ -54,6 +54,9 @@ package struct DeactivateAccount: UserCommand {
         for (id, _) in try decider.rows.allPushers(of: userID) {
             facts.append(.pusherSet(PusherSet(userID: userID, id: id)))
         }
+        for (id, _) in try decider.rows.delayedEvents(of: userID) {
+            facts.append(.delayedEventRemoved(DelayedEventRemoved(id)))
+        }
         for (room, row) in try decider.rows.memberships(userID)
         where ["join", "invite", "knock"].contains(row.membership) {
             let message = LeaveRequested(userID: userID, roomID: room, userKeyID: account.keyID)

@@ -9,6 +9,7 @@ package import Primitives
 ///
 /// - devices with their access tokens, refresh tokens and pushers, including the dehydrated device;
 /// - app passwords and OpenID tokens;
+/// - pending delayed events, because a delay ID can send its event without an access token;
 /// - service tokens, and invitation and recovery links, that the account created;
 /// - everything that is bound to the account's `passwordVersion`: browser sessions, CLI logins,
 ///   login tokens, authorization codes, pending confirmations and recovery links.
@@ -83,6 +84,9 @@ package struct RevokeCredentials: UserCommand {
             }
             if try !rows.openIDTokens(of: userID).isEmpty {
                 facts.append(.openIDTokensSet(OpenIDTokensSet(userID: userID, tokens: [])))
+            }
+            for (id, _) in try rows.delayedEvents(of: userID) {
+                facts.append(.delayedEventRemoved(DelayedEventRemoved(id)))
             }
             return .append(facts, .done)
         }

@@ -32,6 +32,8 @@ package enum Change: Sendable, Hashable {
     /// confirmation.
     indirect case ipRules(IPRuleSet)
     indirect case pendingIPRuleChange(PendingRuleChange)
+    /// A delayed event was scheduled or restarted, or was removed if the timing is nil.
+    case delayedEvent(DelayedEventID, DelayTiming?)
     case keyBlock
     case keysDestroyed([UInt64])
     /// An uploaded file was stored, removed or quarantined.

@@ -84,6 +84,11 @@ package struct Command: Hashable, Sendable {
         case quarantineMedia(QuarantineMedia)
         case setPusher(SetPusher)
         case recordPushProgress(RecordPushProgress)
+        // Delayed events
+        indirect case scheduleDelayedEvent(ScheduleDelayedEvent)
+        case restartDelayedEvent(RestartDelayedEvent)
+        case finishDelayedEvent(FinishDelayedEvent)
+        case fireDelayedEvent(FireDelayedEvent)
         // Legal holds
         case setLegalHold(SetLegalHold)
         case fenceDeletions(FenceDeletions)
@@ -189,6 +194,10 @@ extension Command.Action {
         case .quarantineMedia(let command): command
         case .setPusher(let command): command
         case .recordPushProgress(let command): command
+        case .scheduleDelayedEvent(let command): command
+        case .restartDelayedEvent(let command): command
+        case .finishDelayedEvent(let command): command
+        case .fireDelayedEvent(let command): command
         case .setLegalHold(let command): command
         case .fenceDeletions(let command): command
         case .deferMediaPurge(let command): command
@@ -294,6 +303,14 @@ extension Command.Action {
         case QuarantineMedia.kind: self = .quarantineMedia(try .read(version, from: &reader))
         case SetPusher.kind: self = .setPusher(try .read(version, from: &reader))
         case RecordPushProgress.kind: self = .recordPushProgress(try .read(version, from: &reader))
+        case ScheduleDelayedEvent.kind:
+            self = .scheduleDelayedEvent(try .read(version, from: &reader))
+        case RestartDelayedEvent.kind:
+            self = .restartDelayedEvent(try .read(version, from: &reader))
+        case FinishDelayedEvent.kind:
+            self = .finishDelayedEvent(try .read(version, from: &reader))
+        case FireDelayedEvent.kind:
+            self = .fireDelayedEvent(try .read(version, from: &reader))
         case SetLegalHold.kind: self = .setLegalHold(try .read(version, from: &reader))
         case FenceDeletions.kind: self = .fenceDeletions(try .read(version, from: &reader))
         case DeferMediaPurge.kind: self = .deferMediaPurge(try .read(version, from: &reader))

@@ -58,6 +58,11 @@ package enum Fact: Sendable, Hashable {
     case mediaPurgeDeferred(MediaPurgeDeferred)
     case pusherSet(PusherSet)
     case eventsPushed(EventsPushed)
+    // Delayed events
+    case delayedEventScheduled(DelayedEventScheduled)
+    case delayedEventRestarted(DelayedEventRestarted)
+    case delayedEventRemoved(DelayedEventRemoved)
+    case delayedEventDue(DelayedEventDue)
     // Room directory
     case aliasReserved(AliasReserved)
     case aliasConfirmed(AliasConfirmed)
@@ -160,6 +165,10 @@ package enum Fact: Sendable, Hashable {
         case .mediaQuarantined(let fact): fact
         case .pusherSet(let fact): fact
         case .eventsPushed(let fact): fact
+        case .delayedEventScheduled(let fact): fact
+        case .delayedEventRestarted(let fact): fact
+        case .delayedEventRemoved(let fact): fact
+        case .delayedEventDue(let fact): fact
         case .aliasReserved(let fact): fact
         case .aliasConfirmed(let fact): fact
         case .aliasRemoved(let fact): fact
@@ -268,6 +277,10 @@ package enum Fact: Sendable, Hashable {
         case MediaQuarantined.kind: self = .mediaQuarantined(try read(version, &reader))
         case PusherSet.kind: self = .pusherSet(try read(version, &reader))
         case EventsPushed.kind: self = .eventsPushed(try read(version, &reader))
+        case DelayedEventScheduled.kind: self = .delayedEventScheduled(try read(version, &reader))
+        case DelayedEventRestarted.kind: self = .delayedEventRestarted(try read(version, &reader))
+        case DelayedEventRemoved.kind: self = .delayedEventRemoved(try read(version, &reader))
+        case DelayedEventDue.kind: self = .delayedEventDue(try read(version, &reader))
         case AliasReserved.kind: self = .aliasReserved(try read(version, &reader))
         case AliasConfirmed.kind: self = .aliasConfirmed(try read(version, &reader))
         case AliasRemoved.kind: self = .aliasRemoved(try read(version, &reader))

@@ -51,6 +51,8 @@ extension Endpoint {
             "org.matrix.msc3814",
             "GET /_matrix/client/unstable/org.matrix.msc3814.v1/dehydrated_device"
         ),
+        // Delayed events, which remove a crashed client from a call.
+        ("org.matrix.msc4140", "GET /_matrix/client/unstable/org.matrix.msc4140/delayed_events"),
     ]
 
     private static let servedFeatures: [JSONValue.Member] = {

@@ -15,10 +15,8 @@ extension Endpoint {
             throw MatrixError.notFound("This server has no public base URL configured")
         }
         var response: JSONValue = ["m.homeserver": ["base_url": .string(url)]]
-        if let calls = call.settings.callsURL {
-            response["org.matrix.msc4143.rtc_foci"] = [
-                ["type": "livekit", "livekit_service_url": .string(calls)]
-            ]
+        if let transports = call.settings.rtcTransports {
+            response["org.matrix.msc4143.rtc_foci"] = transports
         }
         return Reply(response)
     }

@@ -66,6 +66,7 @@ extension Call {
         from files: FileTransfers,
         as name: String? = nil
     ) async throws -> HTTPResponse {
+        if let image = try await previewImage(from: files) { return image }
         let (id, view) = try await storedMedia(in: files)
         let tag = "\"\(id.text)\""
         var headers = MediaHeaders.all(type: view.type, name: name ?? view.name)

@@ -6,10 +6,14 @@ import Media
 import Platform
 import Primitives
 import Queries
+import URLPreviews
 
 /// The state that uploads and large downloads share.
 final class FileTransfers: Sendable {
     let media: MediaLibrary
+    /// Nil if URL previews are disabled.
+    let previewer: URLPreviewer?
+    let previewImageIDs: PreviewImageID
     let uploadWaiters: UploadWaiters
     /// The bytes that each user is uploading.
     let uploads = InFlightCounters()
@@ -18,8 +22,10 @@ final class FileTransfers: Sendable {
     /// Shares the file threads fairly between users.
     let fileQueue: FairQueue
 
-    init(_ media: MediaLibrary, _ gateway: Gateway) {
+    init(_ media: MediaLibrary, _ previewer: URLPreviewer?, _ gateway: Gateway) {
         self.media = media
+        self.previewer = previewer
+        previewImageIDs = PreviewImageID(key: gateway.node.tokenKey)
         fileQueue = FairQueue(on: { job in if !media.submit(job) { job() } })
         let waiters = UploadWaiters(gateway.timers)
         uploadWaiters = waiters

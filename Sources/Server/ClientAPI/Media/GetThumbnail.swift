@@ -33,6 +33,7 @@ extension Call {
             height: try side("height"),
             isCropped: method == "crop"
         )
+        if let image = try await previewImage(from: files) { return image }
         let (_, view) = try await storedMedia(in: files)
         let original = try await open(view, in: files)
         let thumbnailFile: BlobReader

@@ -70,6 +70,7 @@ extension Call {
         do throws(MatrixError) {
             let roomID = try roomID()
             let transactionID = try transactionID()
+            let delay = try delayMilliseconds()
             var (draft, route) = try make()
             // A suspended user may only redact their own events.
             var mustOwn: EventID?
@@ -81,19 +82,26 @@ extension Call {
                 draft = EventIntent(type: draft.type, content: content.serialized())
                 draft.redacts = target
             }
+            let event = SendEvent(
+                roomID: roomID,
+                sender: user,
+                senderKeyID: session.keyID,
+                deviceID: session.deviceID,
+                transactionID: transactionID,
+                draft: draft
+            )
+            if let delay {
+                let id = commandID("delay/" + route, roomID, transactionID)
+                gateway.run(request.template, responder, for: ByteString(user)) {
+                    let reply = try await sendLater(event, afterMilliseconds: delay, as: id)
+                    return HTTPResponse(json: reply.body)
+                }
+                return
+            }
             let command = Command(
                 id: commandID(route, roomID, transactionID),
                 resultLifetime: Command.clientLifetime,
-                action: .sendEvent(
-                    SendEvent(
-                        roomID: roomID,
-                        sender: user,
-                        senderKeyID: session.keyID,
-                        deviceID: session.deviceID,
-                        transactionID: transactionID,
-                        draft: draft
-                    )
-                )
+                action: .sendEvent(event)
             )
             guard let target = mustOwn else {
                 gateway.submit(command, to: partition(of: roomID), self, responder, \.eventReply)

@@ -60,6 +60,7 @@ extension Call {
 
     fileprivate func setState(_ type: ByteString, _ stateKey: ByteString) async throws -> Reply {
         let roomID = try roomID()
+        let delay = try delayMilliseconds()
         try MatrixError.checkKey(type.raw, "The event type")
         try MatrixError.checkKey(stateKey.raw, "The state key")
         let (view, content) = try await content(in: roomID)
@@ -73,7 +74,8 @@ extension Call {
         )
         var isDirect = false
         switch type {
-        case "m.room.member":
+        // `sendLater` rejects membership changes, so they must have no side effects here.
+        case "m.room.member" where delay == nil:
             guard let target = UserID(stateKey.raw) else {
                 throw MatrixError.invalidParam(
                     "The state key of a member event must be a valid user ID"
@@ -103,19 +105,16 @@ extension Call {
             throw MatrixError.badJSON("A redaction cannot be sent as a state event")
         default: break
         }
-        return try await perform(
-            .sendEvent(
-                SendEvent(
-                    roomID: roomID,
-                    sender: user,
-                    senderKeyID: session.keyID,
-                    deviceID: session.deviceID,
-                    draft: draft,
-                    isDirect: isDirect
-                )
-            ),
-            in: partition(of: roomID)
-        ).eventReply
+        let event = SendEvent(
+            roomID: roomID,
+            sender: user,
+            senderKeyID: session.keyID,
+            deviceID: session.deviceID,
+            draft: draft,
+            isDirect: isDirect
+        )
+        if let delay { return try await sendLater(event, afterMilliseconds: delay) }
+        return try await perform(.sendEvent(event), in: partition(of: roomID)).eventReply
     }
 
     /// Returns the other user whose profile is in a member event, so that it can be encrypted with

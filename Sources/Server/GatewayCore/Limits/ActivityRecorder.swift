@@ -169,7 +169,7 @@ extension Call {
 extension EndpointDescriptor {
     private static let historyPrefixes = [
         "/rooms/{roomId}/messages", "/rooms/{roomId}/context/", "/rooms/{roomId}/relations/",
-        "/rooms/{roomId}/event/", "/rooms/{roomId}/threads", "/notifications",
+        "/rooms/{roomId}/event/", "/rooms/{roomId}/threads", "/notifications", "/search",
     ]
 
     /// The quantity to which the endpoint's requests contribute, if any.

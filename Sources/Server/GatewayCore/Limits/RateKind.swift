@@ -4,9 +4,11 @@
 /// limits and the cases that follow them.
 package enum RateKind: String, Sendable, CaseIterable {
     case message, join, invite, profile, report, registration, typing, upload, download, other
+    case search
     case createRoom = "create_room"
     case deviceKeys = "device_keys"
     case keyClaim = "key_claim"
+    case urlPreview = "url_preview"
     case loginPerAddress = "login_per_address"
     case loginPerAccount = "login_per_account"
     case failedLogin = "failed_login"
@@ -39,7 +41,7 @@ package enum RateKind: String, Sendable, CaseIterable {
             1
         case .bytesPerDay: 1_048_576
         case .message, .join, .invite, .profile, .deviceKeys, .typing, .upload, .download,
-            .unknownToken, .other, .refused:
+            .search, .unknownToken, .urlPreview, .other, .refused:
             nil
         }
     }

@@ -42,6 +42,7 @@ package struct EndpointDescriptor: Sendable {
 
     private static let secretPaths: Set = [
         "/login/get_token", "/user/{userId}/openid/request_token", "/voip/turnServer",
+        "/delayed_events",
     ]
 
     /// Whether locked users may call the endpoint. They may only log out.
@@ -64,7 +65,7 @@ package struct EndpointDescriptor: Sendable {
     ]
     /// Clients upload their filter at every start. A filter that already exists is only read.
     private static let localPostPaths: Set = [
-        "/publicRooms", "/user_directory/search", "/user/{userId}/filter",
+        "/publicRooms", "/search", "/user_directory/search", "/user/{userId}/filter",
     ]
 
     /// The full path templates, one for each prefix.

@@ -31,7 +31,9 @@ package enum RecoveredDirectory {
     }
 
     package static func removeData(in directory: String) throws {
-        for name in names + ["media"] { try remove("\(directory)/\(name)") }
+        for name in names + ["media", SearchIndexService.directoryName] {
+            try remove("\(directory)/\(name)")
+        }
     }
 
     /// A root key that came from the environment. The variable was cleared when it was read, and

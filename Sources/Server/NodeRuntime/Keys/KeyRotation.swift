@@ -112,12 +112,16 @@ package final class KeyRotation: Sendable {
     package func status(erasure: Erasure) throws -> KeysStatusResponse {
         let ring = self.files.nodeRing.ring
         var files: [UInt32: (count: Int64, bytes: Int64)] = [:]
-        for store in [self.files.log, self.files.state] {
-            for file in try RocksKeyValueStore.storedFiles(in: store.path) {
-                guard let epoch = file.epoch else { continue }
-                files[epoch, default: (0, 0)].count += 1
-                files[epoch, default: (0, 0)].bytes += Int64(file.bytes)
-            }
+        var stored = try [self.files.log, self.files.state].flatMap {
+            try RocksKeyValueStore.storedFiles(in: $0.path)
+        }
+        // The directory of the search index may be absent at any time.
+        let index = self.files.directory + "/" + SearchIndexService.directoryName
+        stored += (try? RocksKeyValueStore.storedFiles(in: index)) ?? []
+        for file in stored {
+            guard let epoch = file.epoch else { continue }
+            files[epoch, default: (0, 0)].count += 1
+            files[epoch, default: (0, 0)].bytes += Int64(file.bytes)
         }
         let current = ring.current(.data)
         let epochs = ring.keys.filter { $0.kind == .data }.map { key in

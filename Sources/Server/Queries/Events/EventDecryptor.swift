@@ -15,17 +15,27 @@ package enum ReadFailure: Error {
     case decryptionFailed(String)
 }
 
+/// The IDs of the keys from which a content key is derived.
+struct ContentKeyID: Hashable {
+    static let none = ContentKeyID(room: .none, user: .none, epoch: 0)
+
+    let room: KeyID
+    let user: KeyID
+    let epoch: UInt32
+}
+
+extension ContentKeyID {
+    init(_ header: SealedHeader) {
+        self.init(room: header.roomKey, user: header.userKey, epoch: header.epoch)
+    }
+}
+
 /// A decryptor for the event content and account items that the leader encrypted. It caches one
 /// content key per room and user, and drops all of them when any key is destroyed.
 package final class EventDecryptor: Sendable {
-    private struct Pair: Hashable {
-        let room: UInt64
-        let user: UInt64
-        let epoch: UInt32
-    }
-
     private struct ContentKeyCache: Sendable {
-        var keys: [Pair: ContentKey] = [:]
+        var keys: [ContentKeyID: ContentKey] = [:]
+        var searchKeys: [ContentKeyID: SearchHashKey] = [:]
         var generation: UInt64 = 0
     }
 
@@ -41,6 +51,7 @@ package final class EventDecryptor: Sendable {
     package func clearKeyCache() {
         cache.withLock {
             $0.keys = [:]
+            $0.searchKeys = [:]
             $0.generation += 1
         }
     }
@@ -109,7 +120,7 @@ package final class EventDecryptor: Sendable {
     ) throws -> [UInt8]? {
         if sealed.isEmpty { return [] }
         let header = try SealedHeader(of: sealed)
-        guard let key = try contentKey(header) else { return nil }
+        guard let key = try contentKey(ContentKeyID(header)) else { return nil }
         let binding = ContentBinding(
             room: roomID.raw,
             event: row.eventID.raw,
@@ -123,19 +134,27 @@ package final class EventDecryptor: Sendable {
         }
     }
 
-    private func contentKey(_ header: SealedHeader) throws -> ContentKey? {
-        let pair = Pair(
-            room: header.roomKey.raw,
-            user: header.userKey.raw,
-            epoch: header.epoch
-        )
+    /// Returns the key for the search index's hashes, or nil if one of its keys was destroyed.
+    func searchKey(_ pair: ContentKeyID) throws -> SearchHashKey? {
+        let (known, generation) = cache.withLock { ($0.searchKeys[pair], $0.generation) }
+        if let known { return known }
+        guard let made = try contentKey(pair).map({ SearchHashKey($0) }) else { return nil }
+        cache.withLock {
+            guard $0.generation == generation else { return }
+            if $0.searchKeys.count >= Self.pairsMax { $0.searchKeys = [:] }
+            $0.searchKeys[pair] = made
+        }
+        return made
+    }
+
+    private func contentKey(_ pair: ContentKeyID) throws -> ContentKey? {
         let (known, generation) = cache.withLock { ($0.keys[pair], $0.generation) }
         if let known { return known }
-        guard let room = try secret(header.roomKey.raw), let user = try secret(header.userKey.raw)
+        guard let room = try secret(pair.room.raw), let user = try secret(pair.user.raw)
         else { return nil }
         let made = ContentKey(
-            room: RoomKey(id: header.roomKey, epoch: header.epoch, secret: room),
-            user: UserKey(id: header.userKey, secret: user)
+            room: RoomKey(id: pair.room, epoch: pair.epoch, secret: room),
+            user: UserKey(id: pair.user, secret: user)
         )
         cache.withLock {
             // A key may have been destroyed in the meantime, so the derived key is used once and
@@ -157,6 +176,17 @@ package final class EventDecryptor: Sendable {
         case .destroyed, .lost: return nil
         case .absent: throw ReadFailure.keyAbsent(id)
         }
+    }
+
+    /// Decrypts a delayed event. Returns nil if the key of its room or its sender was destroyed.
+    func decrypt(_ row: DelayedEventRow, _ id: DelayedEventID) throws -> DelayedEvent? {
+        let header = try SealedHeader(of: row.ciphertext[...])
+        guard let key = try contentKey(ContentKeyID(header)) else { return nil }
+        let binding = ContentBinding.delayedEvent(id, in: row.roomID)
+        guard let bytes = try? ContentSealer.open(row.ciphertext, for: binding, with: key) else {
+            throw ReadFailure.decryptionFailed(id.userID.raw)
+        }
+        return try DelayedEvent(versioned: bytes[...])
     }
 
     /// Decrypts an account item. Returns nil if the user's key was destroyed.

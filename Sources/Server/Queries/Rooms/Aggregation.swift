@@ -23,8 +23,9 @@ final class Aggregation {
     private var cachedIgnored: Set<UserID>?
     /// The bytes that may still be read in search of the latest valid edits. When they are spent,
     /// only the last edit of each event is examined.
-    private var editBytesLeft = 16 << 20
+    private var editBytesLeft = Aggregation.editBytesMax
 
+    private static let editBytesMax = 16 << 20
     /// The cost of scanning one relation row, in equivalent bytes.
     private static let editRowBytes = 512
     /// Only the newest references are bundled. A client gets all of them from `/relations`.
@@ -35,7 +36,7 @@ final class Aggregation {
     private static let threadRowsMax = 20_000
     /// The maximum clock skew between successive leaders. It bounds the search for the latest edit,
     /// which is chosen by timestamp and not by position.
-    private static let clockSkewMaxMilliseconds: UInt64 = 1_000
+    static let clockSkewMaxMilliseconds: UInt64 = 1_000
 
     init(
         rows: RoomRows,
@@ -116,6 +117,17 @@ final class Aggregation {
     }
 
     // MARK: Edits
+
+    /// Returns the edit that is bundled with an event, and the bytes that were read to find it. Each
+    /// call has a full budget, so the caller must limit the total.
+    func latestEdit(of event: RenderedEvent) throws -> (edit: RenderedEvent?, bytesRead: Int) {
+        guard event.position <= lastRelated.raw, !event.isState else { return (nil, 0) }
+        let key = rows.reader.keys.summary(rows.room.number, StreamPosition(event.position))
+        guard let summary = try rows.reader[key], summary.replacements > 0 else { return (nil, 0) }
+        editBytesLeft = Self.editBytesMax
+        let edit = try replacement(of: event)
+        return (edit, Self.editBytesMax - editBytesLeft)
+    }
 
     private func replacement(of event: RenderedEvent) throws -> RenderedEvent? {
         var latest: RenderedEvent?

@@ -116,6 +116,8 @@ extension ReadView {
         /// The position at which the next page starts.
         var next: StreamPosition
         var isFull = false
+        /// The number of rows that were scanned to fill the page.
+        var scannedRows = 0
         let limit: Int
 
         init(start: StreamPosition, limit: Int) {
@@ -177,6 +179,7 @@ extension ReadView {
                 }
             }
         }
+        found.scannedRows += settings.pageRowsMax - rowsLeft
         page = found
     }
 

@@ -57,7 +57,22 @@ struct RoomRows {
         fileprivate let rows: RoomRows
 
         var header: EventHeaderView? { EventHeaderView(event) }
+        var byteCount: Int { event.count }
+        /// Returns a copy of the event that is still encrypted.
+        func row() throws -> EventRow { try EventRow(Array(event)[...]) }
         func render() throws -> RenderedEvent { try rows.render(event, at: position) }
+
+        /// Renders the event without the event cache, which a long scan would flush. The result has
+        /// no thread root.
+        func renderUncached() throws -> RenderedEvent {
+            let row = try EventRow(Array(event)[...])
+            return try rows.renderer.render(
+                row,
+                at: position,
+                roomID: rows.roomID,
+                version: rows.version
+            )
+        }
     }
 
     /// Visits the events with `lower ≤ position < upper`. `body` returns false to stop.

@@ -23,6 +23,7 @@ struct SampleRequests {
                 ("refresh_token", "true"),
             ],
             "POST /refresh": [("refresh_token", #""t""#)],
+            "POST /org.matrix.msc4140/delayed_events/{delayId}": [("action", #""restart""#)],
             "POST /warbler/clients": [
                 ("client_name", #""Pigeon""#), ("client_uri", #""https://example.com""#),
                 ("redirect_uris", #"["https://example.com/a"]"#), ("application_type", #""web""#),
@@ -79,6 +80,7 @@ struct SampleRequests {
                 ("new_version", #""11""#), ("additional_creators", #"["@bob:test.example"]"#),
             ],
             "POST /users/{userId}/report": [("reason", #""why""#)],
+            "POST /search": [("search_categories", #"{"room_events":{"search_term":"a"}}"#)],
             "POST /user_directory/search": [("search_term", #""a""#), ("limit", "5")],
             "POST /createRoom": [
                 ("visibility", #""private""#), ("room_alias_name", #""x""#), ("name", #""N""#),
@@ -163,6 +165,7 @@ struct SampleRequests {
         case "filterId": ["f"]
         case "kind": ["content"]
         case "ruleId": ["tea"]
+        case "action": ["restart"]
         default: ["x"]
         }
     }

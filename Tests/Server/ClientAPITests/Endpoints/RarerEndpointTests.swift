@@ -22,6 +22,7 @@ struct RarerEndpointTests {
         let secret = TestServer.routes.filter(\.answersSecret).map(\.template)
         for path in [
             "/login", "/register", "/login/get_token", "/openid/request_token", "/voip/turnServer",
+            "/delayed_events",
         ] {
             #expect(secret.contains { $0.hasSuffix(path) }, "\(path)")
         }

@@ -59,6 +59,7 @@ struct RoutingTests {
         "uk.tcpip.msc4133.stable": "/_matrix/client/v3/profile/{userId}/{keyName}",
         "org.matrix.msc3814":
             "/_matrix/client/unstable/org.matrix.msc3814.v1/dehydrated_device",
+        "org.matrix.msc4140": "/_matrix/client/unstable/org.matrix.msc4140/delayed_events",
     ]
 
     @Test("/versions advertises a feature if and only if its endpoint is implemented")

@@ -104,6 +104,7 @@ enum ReadyRequests {
         "POST /warbler/device": "a code proves itself",
         "POST /keys/query": "it reads",
         "POST /user_directory/search": "it reads",
+        "POST /search": "it reads",
         "POST /org.matrix.msc3814.v1/dehydrated_device/{deviceId}/events": "it reads",
         "POST /org.matrix.simplified_msc3575/sync": "it reads",
     ]
@@ -391,6 +392,14 @@ enum ReadyRequests {
     ]
 
     private static let timelines: [String: Make] = [
+        "POST /org.matrix.msc4140/delayed_events/{delayId}": { scene in
+            let id = try await scene.alice.schedule("later", in: scene.room)
+            return ReadyRequest(pathParameters: ["delayId": id], body: #"{"action":"cancel"}"#)
+        },
+        "POST /org.matrix.msc4140/delayed_events/{delayId}/{action}": { scene in
+            let id = try await scene.alice.schedule("later", in: scene.room)
+            return ReadyRequest(pathParameters: ["delayId": id, "action": "send"])
+        },
         "PUT /rooms/{roomId}/send/{eventType}/{txnId}": {
             ReadyRequest(
                 pathParameters: ["roomId": $0.room, "eventType": "m.room.message", "txnId": "t"],
@@ -479,6 +488,9 @@ enum ReadyRequests {
             ReadyRequest(pathParameters: ["roomId": $0.room], body: #"{"visibility":"public"}"#)
         },
         "POST /publicRooms": { _ in ReadyRequest() },
+        "POST /search": { _ in
+            ReadyRequest(body: #"{"search_categories":{"room_events":{"search_term":"a"}}}"#)
+        },
         "POST /user_directory/search": { _ in ReadyRequest(body: #"{"search_term":"a"}"#) },
     ]
 

@@ -107,4 +107,6 @@ package enum SealedSchema {
     package static let sender: UInt16 = 1
     /// A JSON object.
     package static let subject: UInt16 = 2
+    /// A `DelayedEvent` with its version.
+    package static let delayedEvent: UInt16 = 3
 }

@@ -1,0 +1,99 @@
+package import Encryption
+package import MatrixModel
+package import Primitives
+
+/// An event that the server sends for a user after a delay, unless the user restarts or cancels the
+/// delay first. It is stored only in encrypted form.
+///
+/// - SeeAlso: MSC4140, and `Specs/Explanation/DelayedEvents.md`.
+package struct DelayedEvent: Versioned {
+    /// The longest delay, which is 24 hours.
+    package static let delayMillisecondsMax: UInt64 = 24 * 3_600 * 1_000
+    /// The maximum number of pending delayed events of one user.
+    package static let perUserMax = 100
+    /// The maximum total size of one user's pending delayed events, in bytes.
+    package static let bytesPerUserMax = 256 << 10
+
+    /// The command that the room decides when the delay has passed.
+    package var send: SendEvent
+    /// For a state event, the event that had the same type and state key at the time of scheduling.
+    package var replaces: EventID?
+
+    package init(_ send: SendEvent, replaces: EventID? = nil) {
+        self.send = send
+        self.replaces = replaces
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.u8(SendEvent.version)
+        send.encode(into: &writer)
+        writer.optional(replaces)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        let version = try reader.u8()
+        send = try SendEvent.read(version, from: &reader)
+        replaces = try reader.optionalString()
+    }
+}
+
+/// The identifier of a delayed event inside the cluster. It is not secret. The gateway adds a MAC
+/// to form the delay ID that clients receive.
+package struct DelayedEventID: Hashable, Sendable {
+    package var userID: UserID
+    /// A number that the leader chooses. All bits but the lowest are random.
+    package var number: UInt64
+
+    /// Whether restarts of the event are written to the log. The ID carries this bit so that a
+    /// gateway can apply its limits without reading the row.
+    package var recordsRestarts: Bool { number & 1 == 1 }
+
+    package init(userID: UserID, number: UInt64) {
+        self.userID = userID
+        self.number = number
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(userID)
+        writer.u64(number)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        userID = try reader.string()
+        number = try reader.u64()
+    }
+}
+
+/// The length of a delay and its last recorded start.
+package struct DelayTiming: Hashable, Sendable {
+    /// The longest delay whose restarts stay in the leader's memory.
+    package static let unrecordedMillisecondsMax: UInt64 = 60_000
+
+    package var delayMilliseconds: UInt64
+    /// The time of scheduling, or of the last restart that was written to the log.
+    package var runningSince: WallTime
+
+    package init(delayMilliseconds: UInt64, runningSince: WallTime) {
+        self.delayMilliseconds = delayMilliseconds
+        self.runningSince = runningSince
+    }
+
+    /// Whether restarts are written to the log.
+    package var recordsRestarts: Bool { delayMilliseconds > Self.unrecordedMillisecondsMax }
+
+    /// The end of the delay, ignoring restarts that were not recorded.
+    package var end: WallTime { runningSince.adding(milliseconds: delayMilliseconds) }
+}
+
+extension ContentBinding {
+    /// The binding of a delayed event. The random number takes the place of the event ID, and so
+    /// gives each delayed event its own one-time key.
+    package static func delayedEvent(_ id: DelayedEventID, in roomID: RoomID) -> ContentBinding {
+        ContentBinding(
+            room: roomID.raw,
+            event: "delayed \(id.number)",
+            type: id.userID.raw,
+            schema: SealedSchema.delayedEvent
+        )
+    }
+}

@@ -1,0 +1,116 @@
+import Keyspace
+package import MatrixModel
+package import Primitives
+import Projections
+
+/// A command that acts on one pending delayed event.
+///
+/// Its scope is the account, so it never runs while another command on the same event, or a lock or
+/// a deactivation of the account, is in flight.
+package protocol DelayedEventCommand: UserCommand {
+    var id: DelayedEventID { get }
+}
+
+extension DelayedEventCommand {
+    package var userID: UserID { id.userID }
+    package var scopes: [ByteString] { [ByteString(userID)] }
+
+    fileprivate func row(in decider: Decider) throws -> DelayedEventRow? {
+        try decider.rows[decider.rows.keys.delayedEvent(id)]
+    }
+
+    /// Returns the facts that delete the event and, if `sends` is set, pass it to its room. They
+    /// form one log entry, so the event is sent at most once.
+    fileprivate func finish(_ row: DelayedEventRow, sends: Bool, in decider: Decider) -> Decision {
+        var facts: [Fact] = [.delayedEventRemoved(DelayedEventRemoved(id))]
+        if sends {
+            let message = DelayedEventDue(id, roomID: row.roomID, ciphertext: row.ciphertext)
+            facts.append(message.queued(for: decider.map.partition(of: row.roomID)))
+        }
+        return .append(facts, .done)
+    }
+}
+
+/// A command that starts the delay of a delayed event again.
+///
+/// For a delay of up to 60 seconds the decision is `repeated`, which writes nothing to the log. The
+/// leader then restarts the timer in its memory.
+package struct RestartDelayedEvent: DelayedEventCommand {
+    package var id: DelayedEventID
+    package init(_ id: DelayedEventID) { self.id = id }
+
+    package static var kind: UInt8 { 131 }
+    /// A repetition only postpones the event further.
+    package static var storesResult: Bool { false }
+
+    package func encode(into writer: inout ByteWriter) { id.encode(into: &writer) }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        id = try DelayedEventID(from: &reader)
+    }
+
+    package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        guard let row = try row(in: decider) else { return .rejected(.delayedEventNotFound) }
+        guard row.timing.recordsRestarts else { return .repeated(.done, after: .zero) }
+        guard decider.space == .enough else { return .rejected(.storageFull) }
+        // A leader whose clock is behind must not shorten the delay.
+        let time = max(context.now, row.timing.runningSince)
+        return .append([.delayedEventRestarted(DelayedEventRestarted(id, at: time))], .done)
+    }
+}
+
+/// A command that sends a delayed event immediately, or cancels it.
+package struct FinishDelayedEvent: DelayedEventCommand {
+    package var id: DelayedEventID
+    /// Whether the event is sent. Otherwise it is cancelled.
+    package var sends: Bool
+
+    package init(_ id: DelayedEventID, sends: Bool) {
+        self.id = id
+        self.sends = sends
+    }
+
+    package static var kind: UInt8 { 132 }
+
+    package func encode(into writer: inout ByteWriter) {
+        id.encode(into: &writer)
+        writer.bool(sends)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        id = try DelayedEventID(from: &reader)
+        sends = try reader.bool()
+    }
+
+    package var isAllowedOnLowDisk: Bool { !sends }
+
+    package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        guard let row = try row(in: decider) else { return .rejected(.delayedEventNotFound) }
+        if sends, try !decider.maySendDelayedEvents(userID) { return .rejected(.senderRestricted) }
+        return finish(row, sends: sends, in: decider)
+    }
+}
+
+/// A command that sends a delayed event whose delay has passed, or discards it if its account is
+/// locked or suspended.
+///
+/// The leader issues this command to itself, and checks its timer immediately before the decision.
+package struct FireDelayedEvent: DelayedEventCommand {
+    package var id: DelayedEventID
+    package init(_ id: DelayedEventID) { self.id = id }
+
+    package static var kind: UInt8 { 133 }
+    /// A repetition finds no row.
+    package static var storesResult: Bool { false }
+
+    package func encode(into writer: inout ByteWriter) { id.encode(into: &writer) }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        id = try DelayedEventID(from: &reader)
+    }
+
+    package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        guard let row = try row(in: decider) else { return .rejected(.delayedEventNotFound) }
+        return finish(row, sends: try decider.maySendDelayedEvents(userID), in: decider)
+    }
+}

@@ -1,0 +1,105 @@
+import Encryption
+package import MatrixModel
+package import Primitives
+
+/// A command that stores a delayed event in the partition of its sender's account. The result is
+/// the number of the `DelayedEventID`, as decimal text.
+package struct ScheduleDelayedEvent: UserCommand {
+    package var event: DelayedEvent
+    package var roomKeyID: UInt64
+    package var delayMilliseconds: UInt64
+
+    package init(_ event: DelayedEvent, roomKeyID: UInt64, delayMilliseconds: UInt64) {
+        self.event = event
+        self.roomKeyID = roomKeyID
+        self.delayMilliseconds = delayMilliseconds
+    }
+
+    package static var kind: UInt8 { 130 }
+
+    package func encode(into writer: inout ByteWriter) {
+        event.encode(into: &writer)
+        writer.varint(roomKeyID)
+        writer.varint(delayMilliseconds)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        event = try DelayedEvent(from: &reader)
+        roomKeyID = try reader.varint()
+        delayMilliseconds = try reader.varint()
+    }
+
+    package var userID: UserID { event.send.sender }
+    package var scopes: [ByteString] { [ByteString(userID)] }
+    package var largestContent: Int { event.send.largestContent }
+    /// The content is written three times: in the row, in the outbox and in the room.
+    package var bytesRecorded: Int { 3 * event.send.bytesRecorded }
+
+    package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        guard delayMilliseconds <= DelayedEvent.delayMillisecondsMax else {
+            return .rejected(.delayTooLong)
+        }
+        guard try decider.maySendDelayedEvents(userID) else { return .rejected(.senderRestricted) }
+        let plaintext = event.withVersion()
+        let pending = try decider.rows.delayedEvents(of: userID)
+        let bytes = pending.reduce(plaintext.count) { $0 + $1.row.ciphertext.count }
+        guard pending.count < DelayedEvent.perUserMax, bytes <= DelayedEvent.bytesPerUserMax else {
+            return .rejected(.tooManyDelayedEvents)
+        }
+        let key: ContentKey
+        switch decider.contentKey(room: roomKeyID, user: event.send.senderKeyID) {
+        case .absent: return .parked
+        case .destroyed: return .rejected(.forbidden("This room has been erased"))
+        case .lost: return .rejected(.keyLost("this room or this account"))
+        case .found(let found): key = found
+        }
+        let timing = DelayTiming(delayMilliseconds: delayMilliseconds, runningSince: context.now)
+        let number = decider.random.number() << 1 | (timing.recordsRestarts ? 1 : 0)
+        let id = DelayedEventID(userID: userID, number: number)
+        let roomID = event.send.roomID
+        let row = DelayedEventRow(
+            roomID: roomID,
+            timing: timing,
+            ciphertext: ContentSealer.seal(plaintext, for: .delayedEvent(id, in: roomID), with: key)
+        )
+        let scheduled = DelayedEventScheduled(id, row)
+        return .append([.delayedEventScheduled(scheduled)], .text(String(id.number)))
+    }
+}
+
+extension Decider {
+    /// Returns whether an account exists and is not deactivated, locked or suspended.
+    func maySendDelayedEvents(_ userID: UserID) throws -> Bool {
+        guard let account = try rows.account(userID) else { return false }
+        return !account.isDeactivated && account.restrictions.isEmpty
+    }
+}
+
+extension MatrixError {
+    /// The delayed event was never scheduled, or has been sent or cancelled.
+    package static let delayedEventNotFound = MatrixError.notFound("Delayed event not found")
+
+    static let senderRestricted = MatrixError.forbidden(
+        "This account is locked, suspended or deactivated, and cannot send delayed events"
+    )
+
+    fileprivate static let delayTooLong = MatrixError(
+        .unknown,
+        "The delay must not be longer than 24 hours",
+        status: 400,
+        fields: [
+            JSONValue.Member("org.matrix.msc4140.errcode", "M_MAX_DELAY_EXCEEDED"),
+            JSONValue.Member(
+                "org.matrix.msc4140.max_delay",
+                .integer(Int64(DelayedEvent.delayMillisecondsMax))
+            ),
+        ]
+    )
+
+    fileprivate static let tooManyDelayedEvents = MatrixError(
+        .unknown,
+        "You have too many delayed events, or they are too large. Cancel some and try again.",
+        status: 400,
+        fields: [JSONValue.Member("org.matrix.msc4140.errcode", "M_MAX_DELAYED_EVENTS_EXCEEDED")]
+    )
+}

@@ -1,0 +1,28 @@
+package import Configuration
+package import Egress
+package import URLPreviews
+
+extension URLPreviewer {
+    /// Starts the service, or returns nil if URL previews are disabled.
+    ///
+    /// - Throws: `StartFailure` if previews are enabled but pages cannot be parsed in the sandbox.
+    package static func start(
+        _ configuration: Configuration,
+        _ policy: EgressPolicy
+    ) throws -> URLPreviewer? {
+        guard configuration.media.hasURLPreviews else { return nil }
+        do {
+            return try URLPreviewer(
+                policy,
+                blocked: configuration.media.previewBlockedNetworks,
+                protecting: configuration.secretPaths
+            )
+        } catch {
+            throw StartFailure(
+                "E-PREVIEWS-UNAVAILABLE",
+                "cannot enable `media.url_previews`: \(error)",
+                exitStatus: 78
+            )
+        }
+    }
+}

@@ -1,0 +1,148 @@
+package import ChangeFeeds
+package import Configuration
+package import GatewayCore
+import Glibc
+import Homeserver
+import KeyFiles
+import KeyValue
+package import Logging
+package import Observability
+import Platform
+import Primitives
+import Queries
+import RocksKeyValue
+import Synchronization
+
+/// The low-priority thread that keeps a node's search index, and the database that stores the index.
+///
+/// The index is a cache. After any failure the thread deletes it and builds a new one, and searches
+/// scan the messages in the meantime.
+///
+/// `@unchecked Sendable`: the mutable state is accessed only on the thread.
+package final class SearchIndexService: @unchecked Sendable {
+    /// The name of the index's directory within the data directory.
+    static let directoryName = "search-index"
+    private static let niceness: Int32 = 10
+    private static let compactionMilliseconds: UInt64 = 86_400_000
+    /// The longest pause between two attempts to build an index that keeps failing.
+    private static let pauseMillisecondsMax: UInt64 = 3_600_000
+
+    private let files: NodeFiles
+    private let disk: DiskReserve
+    private let logger: Logger
+    private let path: String
+    private let thread = DeferredThread()
+    private let wakeUp = Semaphore()
+    private let isStopped = Atomic(false)
+    private var store: RocksKeyValueStore?
+    /// The data key epoch that all files of the open store use, or nil if it is not known.
+    private var epoch: UInt32?
+    private var nextCompaction = MonotonicTime.now.adding(milliseconds: compactionMilliseconds)
+    private var pauseMilliseconds: UInt64 = 0
+
+    /// Starts the thread and registers its metrics.
+    package init(
+        _ gateway: Gateway,
+        _ feed: ChangeFeed,
+        _ files: NodeFiles,
+        _ disk: DiskReserve,
+        _ configuration: Configuration,
+        _ metrics: Metrics,
+        _ logger: Logger
+    ) {
+        self.files = files
+        self.disk = disk
+        self.logger = logger
+        path = files.directory + "/" + Self.directoryName
+        let settings = configuration.testing
+        let quiet = UInt64(settings.searchIndexQuietSeconds) * 1_000
+        let writer =
+            settings.searchIndex
+            ? SearchIndexWriter(gateway.reading, feed: feed, quietMilliseconds: quiet) : nil
+        metrics.gauge(.searchIndexPendingRooms) { Double(writer?.pendingRooms ?? 0) }
+        metrics.gauge(.searchIndexBytes) { Double(writer?.index?.bytes ?? 0) }
+        if let writer { thread.start { [self] in run(writer) } }
+    }
+
+    /// Stops the thread and saves the index.
+    package func stop() {
+        isStopped.store(true, ordering: .relaxed)
+        wakeUp.signal()
+        thread.join()
+    }
+
+    private func run(_ writer: SearchIndexWriter) {
+        lowerThreadPriority(by: Self.niceness)
+        while !isStopped.load(ordering: .relaxed) {
+            var pause: UInt64 = 1_000
+            do {
+                if try work(writer) { continue }
+            } catch {
+                discard(writer, after: error)
+                pause = pauseMilliseconds
+                pauseMilliseconds = min(2 * pauseMilliseconds + 500, Self.pauseMillisecondsMax)
+            }
+            _ = wakeUp.wait(until: MonotonicTime.now.adding(milliseconds: pause))
+        }
+        try? store?.close()
+    }
+
+    /// Runs one round. Returns true if the next round should follow at once.
+    private func work(_ writer: SearchIndexWriter) throws -> Bool {
+        let store = try self.store ?? open(writer)
+        guard access(path + "/CURRENT", F_OK) == 0 else {
+            throw StoreError(.notFound, "the files in \(path) were deleted")
+        }
+        // The space that remains on a nearly full disk is reserved for the log.
+        guard disk.level == .enough else { return false }
+        let current = files.dataKeys.current
+        if epoch != current {
+            epoch = current
+            if try store.bytesByEpoch().keys.contains(where: { $0 != current }) {
+                // The tables are rewritten here, and the other files when the store is opened.
+                try store.rewriteOldEpochs()
+                writer.use(nil)
+                try store.close()
+                self.store = nil
+                return true
+            }
+        }
+        if MonotonicTime.now >= nextCompaction {
+            // This removes the former versions of rebuilt blocks from the disk.
+            nextCompaction = MonotonicTime.now.adding(milliseconds: Self.compactionMilliseconds)
+            pauseMilliseconds = 0
+            try store.compactRange(from: [], to: [], in: .default, bottommost: false)
+        }
+        return try writer.work(now: .now) { isStopped.load(ordering: .relaxed) }
+    }
+
+    private func open(_ writer: SearchIndexWriter) throws -> RocksKeyValueStore {
+        var options = RocksOptions(
+            path: path,
+            // Filters cannot be compressed.
+            families: [RocksFamily(.default, compression: .none, blockBytes: 16 << 10)],
+            durability: .noWAL,
+            encryption: files.encryption
+        )
+        // This holds the blocks of more than a million messages, and only searches fill it.
+        options.cacheBytes = 64 << 20
+        options.writeBufferBytes = 4 << 20
+        options.maxOpenFiles = 64
+        let opened = try RocksKeyValueStore(options)
+        store = opened
+        writer.use(try SearchIndex(opened))
+        return opened
+    }
+
+    private func discard(_ writer: SearchIndexWriter, after error: any Error) {
+        writer.use(nil)
+        logger.log(
+            .warning,
+            "search index is unusable; rebuilding it",
+            [.reason: LogValue("\(error)")]
+        )
+        try? store?.close(flushing: false)
+        store = nil
+        try? removeTree(path)
+    }
+}

@@ -1,0 +1,48 @@
+import Homeserver
+import MatrixModel
+import Primitives
+
+/// The parts of an event's content that a message search examines.
+struct SearchFields {
+    /// The texts that are present, such as the body and the file name of a message.
+    let all: [String]
+
+    /// Reads the fields from JSON content. For an edit, they come from `m.new_content`.
+    init(type: ByteString, content: ArraySlice<UInt8>) {
+        let root = try? JSONDocument(parsing: content).root
+        switch type {
+        case "m.room.message":
+            let relation = root?["m.relates_to"]
+            let isEdit =
+                relation?["rel_type"]?.isString("m.replace") == true
+                && relation?["event_id"]?.string.flatMap { EventID($0) } != nil
+            let current = isEdit ? root?["m.new_content"] : root
+            all = [current?["body"]?.string, current?["filename"]?.string].compactMap { $0 }
+        case "m.room.name": all = (root?["name"]?.string).map { [$0] } ?? []
+        case "m.room.topic": all = (root?["topic"]?.string).map { [$0] } ?? []
+        default: all = []
+        }
+    }
+
+    /// Returns whether events of this kind have searchable fields.
+    static func isSearchable(_ header: EventHeaderView) -> Bool { SearchedKey(of: header) != nil }
+}
+
+/// A value of `keys` in a search request. Each key belongs to one event type.
+enum SearchedKey: String, CaseIterable {
+    case body = "content.body"
+    case name = "content.name"
+    case topic = "content.topic"
+
+    init?(of header: EventHeaderView) {
+        if !header.isState, header.hasType("m.room.message") {
+            self = .body
+        } else if header.isState, header.hasType("m.room.name") {
+            self = .name
+        } else if header.isState, header.hasType("m.room.topic") {
+            self = .topic
+        } else {
+            return nil
+        }
+    }
+}

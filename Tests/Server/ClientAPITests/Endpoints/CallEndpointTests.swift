@@ -1,0 +1,121 @@
+import GatewayCore
+import GatewayTestSupport
+import MatrixModel
+import Testing
+
+private let delayedEvents = "/_matrix/client/unstable/org.matrix.msc4140/delayed_events"
+private let hourLater = "?org.matrix.msc4140.delay=3600000"
+
+extension TestUser {
+    /// Schedules a message with a delay of one hour, and returns its delay ID.
+    func schedule(_ text: String, in room: String) async throws -> String {
+        let response = try await put(
+            "/rooms/\(room)/send/m.room.message/\(text)\(hourLater)",
+            #"{"msgtype":"m.text","body":"\#(text)"}"#
+        )
+        return try #require(response["delay_id"]?.string)
+    }
+
+    fileprivate func pending() async throws -> [JSONValue] {
+        let list = try await server.ask(
+            "GET",
+            "/_matrix/client/unstable/org.matrix.msc4140/delayed_events",
+            token: token
+        ).expect(200)
+        return try #require(list["delayed_events"]?.elements)
+    }
+}
+
+/// Tests of the requests and responses. The integration tests cover timers and failures.
+@Suite("Endpoints for calls")
+struct CallEndpointTests {
+    @Test("The RTC transports are the configured LiveKit service, or an empty list")
+    func transports() async throws {
+        let path = "/_matrix/client/unstable/org.matrix.msc4143/rtc/transports"
+        try await TestServer.run({ $0.callsURL = "https://calls.test.example" }) { server in
+            let alice = try await server.user("alice")
+            let response = try await server.ask("GET", path, token: alice.token).expect(200)
+            let transports = try #require(response["rtc_transports"]?.elements)
+            #expect(transports.count == 1)
+            #expect(transports.first?["type"] == "livekit")
+            #expect(transports.first?["livekit_service_url"] == "https://calls.test.example")
+            try await server.ask("GET", path).expect(401, "M_MISSING_TOKEN")
+        }
+        try await TestServer.run { server in
+            let alice = try await server.user("alice")
+            let response = try await server.ask("GET", path, token: alice.token).expect(200)
+            #expect(response["rtc_transports"]?.elements?.isEmpty == true)
+        }
+    }
+
+    @Test("Only its owner sees a delayed event, and its ID cancels it without an access token")
+    func listAndCancel() async throws {
+        try await TestServer.run { server in
+            let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
+            let room = try await alice.createRoom()
+            let first = try await alice.schedule("first", in: room)
+            let second = try await alice.schedule("second", in: room)
+            #expect(try await alice.schedule("first", in: room) == first)
+            #expect(try await bob.pending().isEmpty)
+            #expect(try await alice.pending().count == 2)
+
+            try await server.ask("POST", "\(delayedEvents)/\(first)/cancel").expect(200)
+            let left = try await alice.pending()
+            #expect(left.map { $0["delay_id"]?.string } == [second])
+            #expect(left.first?["content"]?["body"] == "second")
+            #expect(left.first?["delay"]?.integer == 3_600_000)
+            #expect(left.first?["state_key"] == nil)
+
+            let path = "\(delayedEvents)/\(second)"
+            try await server.ask("POST", path + "/pause").expect(400, "M_INVALID_PARAM")
+            try await server.ask("POST", path, #"{"action":"cancel"}"#).expect(200)
+            try await server.ask("POST", path + "/restart").expect(404, "M_NOT_FOUND")
+        }
+    }
+
+    @Test("A delay that the server does not understand is rejected, and nothing is sent")
+    func invalidDelay() async throws {
+        try await TestServer.run { server in
+            let alice = try await server.user("alice")
+            let room = try await alice.createRoom()
+            let queries = ["delay=", "delay=-1", "delay=1.5", "delay=soon", "parent_delay_id=a"]
+            try await server.settle()
+            let before = try server.rows()
+            for path in ["send/m.test/t", "state/m.test", "state/m.test/key"] {
+                for query in queries {
+                    try await alice.ask(
+                        "PUT",
+                        "/rooms/\(room)/\(path)?org.matrix.msc4140.\(query)",
+                        "{}"
+                    ).expect(400, "M_INVALID_PARAM")
+                }
+            }
+            #expect(try server.rows() == before)
+        }
+    }
+
+    @Test("Guessed delay IDs are limited by address, and genuine IDs by their owner")
+    func rateLimit() async throws {
+        try await TestServer.run {
+            $0.rates[.other] = GatewaySettings.Rate(perSecond: 0.001, burst: 30)
+        } _: { server in
+            let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
+            let ofAlice = try await alice.schedule("a", in: try await alice.createRoom())
+            let ofBob = try await bob.schedule("b", in: try await bob.createRoom())
+            func statuses(of id: String) async throws -> [Int] {
+                var statuses: [Int] = []
+                while statuses.count <= 30, statuses.last != 429 {
+                    let response = try await server.ask("POST", "\(delayedEvents)/\(id)/restart")
+                    statuses.append(response.status)
+                }
+                return statuses
+            }
+            #expect(try await statuses(of: "guess").suffix(2) == [404, 429])
+            for id in [ofAlice, ofBob] {
+                #expect(try await statuses(of: id) == Array(repeating: 200, count: 30) + [429])
+            }
+            // The holder of an ID cannot exhaust the limit of the owner's own requests.
+            #expect(try await alice.pending().count == 1)
+        }
+    }
+}
