@@ -14,6 +14,7 @@ from harness.eventually import eventually
 from harness.history import page_to_start
 from harness.matrix import Client
 from harness.raft_snapshots import await_snapshots, data_partitions
+from harness.search import await_index
 
 from .test_backups import _shipped
 from .test_snapshots import restore
@@ -87,6 +88,8 @@ class Server:
         eventually(rooms_with_messages, "the messages have expired", 600, until=lambda rooms: rooms <= {self.rooms[0]}, interval=1)
         await_snapshots(self.node, 300)
         _shipped(self.node)
+        # While the index writer reads the state store, RocksDB cannot delete the files that it has replaced.
+        await_index(self.node)
 
     def restored_bytes(self):
         node = self.context.node(f"{self.name}-restored{next(self.transactions)}", settings=self.settings)
@@ -103,7 +106,8 @@ class Server:
             lambda: data_partitions(new), "the new node has caught up", 300,
             until=lambda seen: all(seen.get(number, {}).get("applied_index", 0) >= end for number, end in ends.items()),
         )  # fmt: skip
-        sent = self.node.metric("warbler_peer_sent_bytes_total")
+        # The metrics list a new peer only after the node's next maintenance round.
+        sent = eventually(lambda: self.node.metric("warbler_peer_sent_bytes_total"), "the metrics list the new node")
         with self.clients[0].clone(new.port) as reader:
             survivors = sum(event["type"] == "m.room.message" for event in page_to_start(reader, self.rooms[0]))
         return sent, survivors
