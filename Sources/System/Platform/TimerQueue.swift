@@ -43,7 +43,7 @@ package final class TimerQueue: Sendable {
             state.nextNumber += 1
             state.bodies[number] = TimerHeap.Callbacks(body: body, ifStopped: ifStopped)
             let isFirst = state.heap.first.map { deadline < $0.deadline } ?? true
-            state.push(TimerHeap.Entry(deadline: deadline, number: number))
+            state.heap.insert(TimerHeap.Entry(deadline: deadline, number: number))
             return (number, isFirst)
         }
         guard let (number, isFirst) = added else {
@@ -59,7 +59,7 @@ package final class TimerQueue: Sendable {
         let pending = state.withLock { state in
             defer { state.bodies = [:] }
             state.isStopped = true
-            state.heap = []
+            state.heap = MinHeap()
             return state.bodies
         }
         wakeSignal.fire()
@@ -90,9 +90,13 @@ package final class TimerQueue: Sendable {
 
 /// A min-heap of deadlines, with the callbacks of the timers that are not cancelled.
 struct TimerHeap: Sendable {
-    struct Entry: Sendable {
+    struct Entry: Comparable, Sendable {
         var deadline: MonotonicTime
         var number: UInt64
+
+        static func < (a: Entry, b: Entry) -> Bool {
+            (a.deadline, a.number) < (b.deadline, b.number)
+        }
     }
 
     struct Callbacks: Sendable {
@@ -104,7 +108,7 @@ struct TimerHeap: Sendable {
         case stop, fire([@Sendable () -> Void]), wait(until: MonotonicTime?)
     }
 
-    var heap: [Entry] = []
+    var heap = MinHeap<Entry>()
     var bodies: [UInt64: Callbacks] = [:]
     var nextNumber: UInt64 = 0
     var isStopped = false
@@ -113,43 +117,14 @@ struct TimerHeap: Sendable {
         if isStopped { return .stop }
         var due: [@Sendable () -> Void] = []
         while let first = heap.first, first.deadline <= now {
-            pop()
+            heap.popFirst()
             if let timer = bodies.removeValue(forKey: first.number) { due.append(timer.body) }
         }
         return due.isEmpty ? .wait(until: heap.first?.deadline) : .fire(due)
     }
 
     mutating func dropCancelled() {
-        heap.removeAll { bodies[$0.number] == nil }
-        // A sorted array is a heap.
-        heap.sort { $0.deadline < $1.deadline }
-    }
-
-    mutating func push(_ entry: Entry) {
-        heap.append(entry)
-        var child = heap.count - 1
-        while child > 0 {
-            let parent = (child - 1) / 2
-            guard heap[child].deadline < heap[parent].deadline else { return }
-            heap.swapAt(child, parent)
-            child = parent
-        }
-    }
-
-    mutating func pop() {
-        heap.swapAt(0, heap.count - 1)
-        heap.removeLast()
-        var parent = 0
-        while true {
-            var least = parent
-            for child in [2 * parent + 1, 2 * parent + 2]
-            where child < heap.count && heap[child].deadline < heap[least].deadline {
-                least = child
-            }
-            guard least != parent else { return }
-            heap.swapAt(parent, least)
-            parent = least
-        }
+        heap = MinHeap(heap.elements.filter { bodies[$0.number] != nil })
     }
 }
 

@@ -103,14 +103,14 @@ def test_killing_leaders_drops_none_of_50_members_and_silent_members_leave_once(
     # The rate limits and the attack detection have their defaults, and all heartbeats come from one address.
     cluster = Cluster(context, 3, {**FEW, "rate_limits": None, "detection": None})
     nodes = list(cluster.nodes.values())
-    everybody = [Member(number, [node.port for node in nodes]) for number in range(63)]
-    host = everybody[0].client
+    all_members = [Member(number, [node.port for node in nodes]) for number in range(63)]
+    host = all_members[0].client
     room = _call_room(host)
-    for member in everybody[1:]:
+    for member in all_members[1:]:
         member.client.join(room)
-    for member in everybody:
+    for member in all_members:
         member.join_call(room)
-    active, silent, waits = list(everybody), [], []
+    active, silent, waits = list(all_members), [], []
 
     def silence(members):
         for member in members:
@@ -153,7 +153,7 @@ def test_killing_leaders_drops_none_of_50_members_and_silent_members_leave_once(
     retries = sum(member.retries for member in active)
     assert retries >= 50, "the members did not use the killed nodes"
     context.note(
-        f"{sum(member.heartbeats for member in everybody)} heartbeats and {retries} retries; {len(silent)} silent members "
+        f"{sum(member.heartbeats for member in all_members)} heartbeats and {retries} retries; {len(silent)} silent members "
         f"left {min(waits):.1f} to {max(waits):.1f} s after their last heartbeat, {killed_timers} of them under a new leader"
     )
 

@@ -206,5 +206,11 @@ def test_new_node_downloads_snapshots_of_many_chunks(context):
     megabytes = second.metric(RECEIVED) / 1e6
     context.note(f"a new node joined with {megabytes:.0f} MB of snapshots in {seconds:.1f} s")
     assert megabytes > 10
-    digests = [node.cli("log", "digest", "--json").stdout for node in (first, second)]
-    assert digests[0] == digests[1]
+
+    def read_digests():
+        return [node.cli("log", "digest", "--json").stdout for node in (first, second, first)]
+
+    # The cluster still records the progress of the join. Digests are comparable only if no write
+    # happened between them, which the unchanged digest of the first node proves.
+    digests = eventually(read_digests, "the cluster stops writing", until=lambda seen: seen[0] == seen[2])
+    assert digests[1] == digests[0]

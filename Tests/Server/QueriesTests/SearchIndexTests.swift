@@ -116,13 +116,13 @@ final class SearchIndexTests {
         try #require(rows.count == 2)
         let block = [
             "02", partition, "05", id, "01", "0000000000000000", " ",
-            "01", "0000001b", "8110", time, time, "01", "08", "40616c6963653a74", "020101",
+            "01", "00000014", "8110", time, "08", "40616c6963653a74", "020101",
             "0002c85189000413",
         ]
         #expect(rows[1] == block.joined())
         // The tokenizer version, which depends on ICU, lies between these two parts.
         #expect(rows[0].hasPrefix("01" + partition + id + " 01"))
-        let progress = ["0101", "8110", "2c", hexadecimal(Array(event.utf8)), "00", "8060", "003a"]
+        let progress = ["0101", "8110", "2c", hexadecimal(Array(event.utf8)), "00", "8060", "0033"]
         #expect(rows[0].hasSuffix(progress.joined()))
         #expect(writer.index?.bytes == rows.reduce(0) { $0 + $1.utf8.count / 2 })
     }
@@ -233,6 +233,32 @@ final class SearchIndexTests {
         try settle()
         #expect(try await search("expiring").reads < 50)
         #expect(try await search("kept").hits == [edited])
+    }
+
+    @Test(
+        "Before a block is rebuilt, a removed word causes the same reads as an absent word",
+        arguments: ["expiring", "redacted", "withdrawn"]
+    )
+    func staleBlock(term: String) async throws {
+        let expiring = world.send(room, alice, "expiring")
+        let redacted = world.send(room, alice, "redacted")
+        let edited = world.send(room, alice, "kept")
+        fill(300)
+        let change = edit(edited, "withdrawn")
+        fill(300)
+        try settle()
+        if term == "expiring" {
+            try expire([expiring])
+        } else {
+            world.redact(room, alice, term == "redacted" ? redacted : change)
+        }
+        // The first search fills the caches, so that the next two are comparable.
+        _ = try await search("nowhere")
+        let absent = try await search("nowhere")
+        let removed = try await search(term)
+        #expect(removed.hits.isEmpty && removed.reads == absent.reads)
+        // Only the first of the three blocks is scanned.
+        #expect(absent.reads > 200 && absent.reads < 500)
     }
 
     @Test("The index becomes complete when the last message expires before it is indexed")

@@ -10,11 +10,19 @@ struct SearchScan {
     /// The work after which `advance` returns, so that other users' requests can run.
     private static let sliceWork = 1_000
 
+    /// A heap element that orders rooms by descending `bound`.
+    private struct NewestFirst: Comparable {
+        let room: RoomSearch
+
+        static func == (a: Self, b: Self) -> Bool { a.room.bound == b.room.bound }
+        static func < (a: Self, b: Self) -> Bool { a.room.bound > b.room.bound }
+    }
+
     private let request: SearchRequest
     private var workMax: Int
     private var work = SearchWork()
-    /// The unfinished rooms, as a binary max-heap by `bound`.
-    private var rooms: [RoomSearch]
+    /// The unfinished rooms.
+    private var rooms: MinHeap<NewestFirst>
     private var hits: [SearchHit] = []
     /// Where the scan began and where it is. Both are nil if there was nothing to search.
     private let start: SearchWatermark?
@@ -23,8 +31,9 @@ struct SearchScan {
     init(_ rooms: [RoomSearch], for request: SearchRequest, workMax: Int) {
         self.request = request
         self.workMax = workMax
-        self.rooms = rooms.sorted { $0.bound > $1.bound }
-        start = request.cursor?.start ?? self.rooms.first.map(Self.watermark)
+        self.rooms = MinHeap(rooms.map { NewestFirst(room: $0) })
+        let newest = self.rooms.first?.room
+        start = request.cursor?.start ?? newest.map(Self.watermark)
         reached = start
     }
 
@@ -37,7 +46,7 @@ struct SearchScan {
     /// Scans for a short time. Returns false when the scan of this request is complete.
     mutating func advance() throws -> Bool {
         let sliceEnd = work.total + Self.sliceWork
-        while let room = rooms.first {
+        while let room = rooms.first?.room {
             if let last = reached, room.bound < last.point { reached = Self.watermark(of: room) }
             if let window, room.bound <= window.end { return false }
             if hits.count >= SearchRequest.hitsMax { return false }
@@ -52,25 +61,14 @@ struct SearchScan {
                 if work.total >= sliceEnd { return true }
                 try room.step(&work)
             }
-            restoreHeap()
+            if room.isFinished {
+                rooms.popFirst()
+            } else {
+                // The room's bound may have decreased.
+                rooms.replaceFirst(with: NewestFirst(room: room))
+            }
         }
         return false
-    }
-
-    /// Moves the first room to its place after its bound has decreased, or removes it.
-    private mutating func restoreHeap() {
-        if rooms[0].isFinished {
-            rooms.swapAt(0, rooms.count - 1)
-            rooms.removeLast()
-        }
-        var parent = 0
-        while 2 * parent + 1 < rooms.count {
-            var child = 2 * parent + 1
-            if child + 1 < rooms.count, rooms[child + 1].bound > rooms[child].bound { child += 1 }
-            guard rooms[child].bound > rooms[parent].bound else { return }
-            rooms.swapAt(parent, child)
-            parent = child
-        }
     }
 
     // MARK: Results
@@ -83,7 +81,7 @@ struct SearchScan {
     /// returns the rest in `recent` order, which lets the start of the window advance.
     private var sortsByRank: Bool {
         guard request.isRanked else { return false }
-        guard let window, let next = rooms.first else { return true }
+        guard let window, let next = rooms.first?.room else { return true }
         return next.bound <= window.end
     }
 

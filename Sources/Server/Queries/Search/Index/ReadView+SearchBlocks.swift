@@ -8,16 +8,21 @@ import Synchronization
 /// The answer of one block of the search index to a query.
 struct SearchCandidates {
     let range: Range<StreamPosition>
-    /// The earliest and the latest timestamp of all events in the range.
+    /// The earliest timestamp of all events in the range.
     let oldest: WallTime
-    let newest: WallTime
-    /// The number of senders that were tested.
-    let senderCount: Int
     /// The senders whose messages in the range may match. No other sender's messages do.
     ///
-    /// A sender may be listed by chance, or because of text that was redacted, was replaced or is
-    /// hidden from the reader.
+    /// A sender may be listed by chance, or because of text that was replaced or is hidden from the
+    /// reader.
     var senders: Set<UserID>
+}
+
+/// The changes to a room that its blocks do not reflect yet.
+private struct UnindexedChanges {
+    /// The edits, ordered by the position of the edited message.
+    var edits: [(target: StreamPosition, sender: UserID)] = []
+    /// The positions whose blocks may still contain redacted or expired text.
+    var removed: [Range<StreamPosition>] = []
 }
 
 extension ReadView {
@@ -30,7 +35,8 @@ extension ReadView {
     /// false.
     ///
     /// Any range may lack a block, and the caller must scan such ranges. A failure of the index
-    /// ends the visit early and is not thrown.
+    /// ends the visit early and is not thrown. Blocks that may contain redacted or expired text are
+    /// omitted, because the work that they cause would reveal which words the text contained.
     func searchBlocks(
         of rows: RoomRows,
         tokens: [UInt64],
@@ -52,13 +58,14 @@ extension ReadView {
         }
         do {
             guard let progress = try stored.progress(keys),
-                var edits = try unindexedEdits(in: rows, after: progress)
+                var changes = try unindexedChanges(in: rows, after: progress, stored, keys)
             else { return }
             try stored.blocks(keys, before: before) { block in
+                if changes.removed.contains(where: { $0.overlaps(block.range) }) { return true }
                 var candidates = try index.checked { try block.candidates(hashes) }
-                while let edit = edits.last, edit.target >= block.range.lowerBound {
+                while let edit = changes.edits.last, edit.target >= block.range.lowerBound {
                     if block.range.contains(edit.target) { candidates.senders.insert(edit.sender) }
-                    edits.removeLast()
+                    changes.edits.removeLast()
                 }
                 return try body(candidates)
             }
@@ -67,24 +74,39 @@ extension ReadView {
         }
     }
 
-    /// Returns the edits that the blocks do not contain yet, ordered by the position of the edited
-    /// message. Returns nil if the blocks cannot be used with this view.
-    private func unindexedEdits(
+    /// Returns the changes that the blocks do not reflect yet, or nil if the blocks cannot be used
+    /// with this view.
+    private func unindexedChanges(
         in rows: RoomRows,
-        after progress: SearchProgress
-    ) throws -> [(target: StreamPosition, sender: UserID)]? {
+        after progress: SearchProgress,
+        _ stored: SearchIndexRows,
+        _ keys: SearchIndexKeys
+    ) throws -> UnindexedChanges? {
+        // Events that expired before they were indexed may have redacted a name or a topic.
         guard let head = try rows.reader.head(rows.room),
-            try continues(progress, in: rows, head: head)
+            try continues(progress, in: rows, head: head),
+            head.expiredEnd <= max(progress.end, progress.expiredEnd)
         else { return nil }
-        var edits: [(target: StreamPosition, sender: UserID)] = []
+        var changes = UnindexedChanges()
+        if progress.expiredEnd < head.expiredEnd {
+            changes.removed.append(progress.expiredEnd..<head.expiredEnd)
+        }
         var eventsLeft = Self.unindexedEventsMax
         try rows.timeline(from: progress.end, to: head.lastPosition.next, reverse: false) { event in
-            if let header = event.header, let target = try rows.editedPosition(by: header) {
-                edits.append((target, header.senderText))
+            if let header = event.header {
+                if let target = try rows.editedPosition(by: header) {
+                    changes.edits.append((target, header.senderText))
+                } else if header.hasType("m.room.redaction"), let id = try event.row().redacts,
+                    let redacted = try rows.position(of: id)
+                {
+                    let target = try stored.editTarget(of: redacted, keys) ?? redacted
+                    changes.removed.append(target..<target.next)
+                }
             }
             eventsLeft -= 1
             return eventsLeft >= 0
         }
-        return eventsLeft >= 0 ? edits.sorted { $0.target < $1.target } : nil
+        changes.edits.sort { $0.target < $1.target }
+        return eventsLeft >= 0 ? changes : nil
     }
 }

@@ -132,10 +132,7 @@ struct RoomIndexer {
         }
         for position in Set(redacted) where position < next.end {
             // A redacted edit has lost its relation, so only the index knows where its text is.
-            let target = try stored.get(keys.edit(position)).map { value in
-                var reader = ByteReader(value)
-                return StreamPosition(try stored.index.checked { try reader.u64() })
-            }
+            let target = try stored.editTarget(of: position, keys)
             if target != nil { try remove(keys.edit(position), keys.edit(position.next)) }
             try invalidate((target ?? position)..<(target ?? position).next)
         }

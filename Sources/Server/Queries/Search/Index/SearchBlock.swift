@@ -20,8 +20,6 @@ struct SearchBlock {
 
     let range: Range<StreamPosition>
     private let oldest: WallTime
-    private let newest: WallTime
-    private let senderCount: Int
     private let entries: ArraySlice<UInt8>
     private let filter: UnsafeRawBufferPointer
 
@@ -35,8 +33,6 @@ struct SearchBlock {
         guard start < end else { throw .invalid("a search block has an empty range") }
         range = start..<end
         oldest = try reader.wallTime()
-        newest = try reader.wallTime()
-        senderCount = try reader.count(limit: Self.eventsMax)
         entries = reader.rest()
         filter = UnsafeRawBufferPointer(rebasing: value[split...])
     }
@@ -61,13 +57,7 @@ struct SearchBlock {
                 senders.insert(UserID(trusted: String(decoding: sender, as: UTF8.self)))
             }
         }
-        return SearchCandidates(
-            range: range,
-            oldest: oldest,
-            newest: newest,
-            senderCount: senderCount,
-            senders: senders
-        )
+        return SearchCandidates(range: range, oldest: oldest, senders: senders)
     }
 
     private func contains(_ hash: UInt64) -> Bool {
@@ -83,7 +73,6 @@ struct SearchBlockBuilder {
     }
 
     private var oldest = WallTime.distantFuture
-    private var newest = WallTime.zero
     /// The entries in the order of their first use, which makes the encoding deterministic.
     private var entries: [Entry] = []
     private var tokens: [Entry: Set<UInt64>] = [:]
@@ -91,7 +80,6 @@ struct SearchBlockBuilder {
     /// Records the time of an event, whether or not it has text.
     mutating func add(time: WallTime) {
         oldest = min(oldest, time)
-        newest = max(newest, time)
     }
 
     /// Adds the tokens of one text.
@@ -114,8 +102,6 @@ struct SearchBlockBuilder {
         var header = ByteWriter()
         header.varint(end.raw)
         header.varint(oldest)
-        header.varint(newest)
-        header.varint(Set(entries.map(\.sender)).count)
         var hashes: [UInt64] = []
         for entry in entries {
             header.string(entry.sender)

@@ -100,6 +100,15 @@ struct SearchIndexRows {
         return try index.checked { try value.withUnsafeBytes { try SearchProgress($0) } }
     }
 
+    /// Returns the position of the message that an indexed edit replaces, or nil if no indexed edit
+    /// is at `position`.
+    func editTarget(of position: StreamPosition, _ keys: SearchIndexKeys) throws -> StreamPosition?
+    {
+        guard let value = try get(keys.edit(position)) else { return nil }
+        var reader = ByteReader(value)
+        return StreamPosition(try index.checked { try reader.u64() })
+    }
+
     /// Visits the blocks that start before `end`, newest first, until `body` returns false.
     func blocks(
         _ keys: SearchIndexKeys,

@@ -7,7 +7,7 @@ package import Primitives
 import Projections
 import Synchronization
 
-/// The schedule by which a node indexes its rooms. The change feed tells it which rooms to examine.
+/// The schedule by which a node indexes its rooms. It examines the rooms in the change feed.
 ///
 /// A block is written as soon as its events exist. A partial block is written only after its room
 /// has been quiet, because each further event would make it necessary to write the block again.
