@@ -127,11 +127,14 @@ final class LinkedNode: Sendable {
         var message = Message(.append, from: ReplicaID(of: id), to: ReplicaID(of: NodeID(9)))
         message.index = LogIndex(index)
         if bytes > 0 {
+            // The payload is incompressible, so that it fills the socket buffers of a stalled peer.
+            var random = SeededGenerator(seed: index)
+            let words = (0...bytes / 8).map { _ in random.next() }
             message.entries = [
                 Entry(
                     term: Term(1),
                     index: LogIndex(index + 1),
-                    payload: [UInt8](repeating: 7, count: bytes)
+                    payload: words.withUnsafeBytes { Array($0.prefix(bytes)) }
                 )
             ]
         }

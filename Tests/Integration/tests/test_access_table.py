@@ -89,6 +89,8 @@ EVERYWHERE = re.compile(
 OPEN = re.compile(
     r"\w+ /(warbler/.*|login|login/sso/.*|register.*|auth/.*/fallback/web)"
     r"|GET /|GET /(metrics|directory/room/.*|directory/list/.*|_matrix/federation/v1/openid/userinfo)"
+    # The delay ID is the credential of these routes (MSC4140), so that a media server can use them.
+    r"|POST /delayed_events/.*"
 )
 #: For each role, the roles whose accounts it may not change and that it may not assign.
 PROTECTED_ROLES = {

@@ -8,6 +8,7 @@ import time
 import pytest
 
 from harness.cluster import Cluster
+from harness.eventually import eventually
 from harness.matrix import Client, Refused
 from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots, data_partitions
 from harness.remote_cli import PUBLIC, RemoteUser, ask
@@ -263,7 +264,7 @@ def test_node_seeded_with_raft_snapshots_receives_only_the_missing_data(context)
     one = Cluster(context, 1, {"partitions": {"count": 2}, "testing": {"snapshot_log_bytes": 400_000}})
     node = one.nodes["a"]
     anna, room = _chat(node, 1_000)
-    assert node.metric("warbler_raft_snapshots_total") > 0
+    eventually(lambda: any(one["snapshot_index"] for one in data_partitions(node).values()), "a Raft snapshot is taken")
     key, file = context.scratch / "recovery", context.scratch / "snapshot"
     _export(node, file, key)
     anna.send(room, "last", "after the export")

@@ -114,6 +114,7 @@ private enum Style {
         .facts>div+div{border-top:1px solid var(--rule)}
         .facts dt{color:var(--soft)}
         .facts dd{margin:0}
+        .facts .badge{white-space:normal}
         .badge{font-size:.75rem;padding:.125rem .5rem}
         .badge:has(+.badge){margin:0 .25rem .25rem 0}
         .empty{padding:1.5rem 1rem;text-align:center}
