@@ -122,19 +122,24 @@ final class LinkedNode: Sendable {
 
     func send(_ message: PeerMessage, to node: LinkedNode) { links.send([(node.id, message)]) }
 
+    /// The start of every payload. It is incompressible, so that messages fill the socket buffers
+    /// of a stalled peer.
+    private static let noise: [UInt8] = {
+        var random = SeededGenerator(seed: 1)
+        return (0..<512 << 10).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+    }()
+
     /// Returns an append message from this node's replica, identified by its index.
     func append(_ index: UInt64, bytes: Int = 0) -> PeerMessage {
         var message = Message(.append, from: ReplicaID(of: id), to: ReplicaID(of: NodeID(9)))
         message.index = LogIndex(index)
         if bytes > 0 {
-            // The payload is incompressible, so that it fills the socket buffers of a stalled peer.
-            var random = SeededGenerator(seed: index)
-            let words = (0...bytes / 8).map { _ in random.next() }
             message.entries = [
                 Entry(
                     term: Term(1),
                     index: LogIndex(index + 1),
-                    payload: words.withUnsafeBytes { Array($0.prefix(bytes)) }
+                    payload: Array(Self.noise.prefix(bytes))
+                        + [UInt8](repeating: 7, count: max(0, bytes - Self.noise.count))
                 )
             ]
         }
